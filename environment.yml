@@ -1,5 +1,6 @@
-# The packages of pyproject.toml, for those who work with conda. This way was not tried; `./workshop` does not use this
-# file, and installs the pinned versions of labhelpers/requirements.lock with pip.
+# The packages of pyproject.toml, for those who work with conda, mamba or micromamba. Tried with micromamba 2.9 on Debian 12
+# (2026-12-23): this environment, `workshop doctor`, a lab, and chapter 03 in it. `./workshop` does not use this file; it
+# installs the pinned versions of labhelpers/requirements.lock.
 #
 #   conda env create -f environment.yml && conda activate patroni-workshop
 #   pip install --no-deps --no-build-isolation -e .
@@ -45,7 +46,9 @@ dependencies:
   - pytest
   - pytest-xdist
   - ruff
+  - setuptools
   - types-pyyaml
+  - uv
   - pip:
       - axe-playwright-python
       - import-linter

@@ -1,12 +1,11 @@
-"""How long does a return take, against building the same state again?
+"""How long does the first ``goto`` to a chapter take, and how long a return?
 
     .venv/bin/python -m benchmarks.goto [--resets 20] [--lab test-bench]
 
-The state is the one that chapter 06 starts from: a whole cluster. It is built twice on fresh nodes, timed from the
-image on: by the commands of chapters 03 to 05 alone, and as ``goto 06`` does where nothing is kept yet, by executing
-the chapters. Then the lab goes back to it ``--resets`` times, every other time from a changed state. Prints a Markdown
-table. Healthy means: a leader, and two replicas that stream from it, seen by PostgreSQL itself. Nothing of it stays on
-the machine.
+Every state that a chapter starts from is built by a first ``goto``, each on a new lab. The state of chapter 06, a
+whole cluster, is also built by executing all of chapters 03 to 05, to compare with. Then the lab goes back to it
+``--resets`` times, every other time from a changed state. Prints a Markdown table. Healthy means: a leader, and two
+replicas that stream from it, seen by PostgreSQL itself. Nothing of it stays on the machine.
 """
 
 from __future__ import annotations
@@ -15,34 +14,42 @@ import argparse
 import os
 import statistics
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
 
 from benchmarks.progress import say
 from labhelpers.course import chapter_states
+from labhelpers.course.chapters import chapter_files, choose
+from labhelpers.course.execute import execute_notebook
+from labhelpers.course.kernels import ensure_kernels
 from labhelpers.course.repeated_runs import nearest_rank
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lab.provision import warm_up
 from labhelpers.operations.down import destroy
 from labhelpers.operations.up import ensure_up
 from labhelpers.snapshots import saves
-from tests.support.cluster_lab import cluster_lab
 from tests.support.options import lab_to_break
 
 TARGET_SECONDS = 12.0
-TARGET_FACTOR = 8.0
+TARGET_FIRST_SECONDS = 75.0
+TARGET_FACTOR = 3.0
+"""The chapters before it against the first ``goto``."""
 CHAPTER = "06"
+OTHERS = ("04", "10", "11")
+"""One chapter for each of the other states."""
 
 
 @dataclass
 class Measured:
     """Seconds."""
 
-    commands: float
-    """Fresh nodes, and the commands of the chapters alone."""
-    built: float
-    """Fresh nodes, and the first ``goto``."""
+    chapters: float
+    """The chapters before it, as a whole."""
+    first: dict[str, float]
+    """By chapter, the first ``goto``."""
     saved: float = 0.0
     resets: list[float] = field(default_factory=list)
     kept: list[float] = field(default_factory=list)
@@ -54,7 +61,7 @@ class Measured:
 
     @property
     def factor(self) -> float:
-        return self.built / statistics.median(self.resets)
+        return self.chapters / self.first[CHAPTER]
 
 
 def streaming(lab: Lab) -> int:
@@ -69,31 +76,38 @@ def change(lab: Lab, number: int) -> None:
     lab.nodes[leader].run(f'psql -Xc "create table t{number} as select generate_series(1, 100000)"', user="postgres")
 
 
-def timed(what: str, name: str, make: Callable[[str], Lab]) -> tuple[Lab, float]:
-    """The lab that ``make`` makes of fresh nodes, and the seconds from the image on."""
+def timed(what: str, name: str, act: Callable[[Lab], object]) -> tuple[Lab, float]:
+    """A new lab after the act, and the seconds that it took."""
     destroy(name)
-    warm_up()
+    ensure_up(name)
+    lab = open_lab(name)
     say(what)
     began = time.monotonic()
-    lab = make(name)
+    act(lab)
     seconds = time.monotonic() - began
     say(f"  {seconds:.0f} s")
     return lab, seconds
 
 
-def first_goto(name: str) -> Lab:
-    ensure_up(name)
-    lab = open_lab(name)
-    chapter_states.goto(lab, CHAPTER)
-    return lab
+def execute_chapters(lab: Lab) -> None:
+    """All cells of the chapters before it. Raises ``RuntimeError``."""
+    ensure_kernels()
+    with tempfile.TemporaryDirectory() as directory:
+        for file in choose(["03", "04", "05"], chapter_files()):
+            executed = Path(directory, f"{file.name}.ipynb")
+            done = execute_notebook(file.notebook("en"), executed, lab=lab.name, language="en")
+            if done.outcome != "passed":
+                raise RuntimeError(f"chapter {file.number}: {done.reason}")
 
 
 def build(name: str) -> tuple[Lab, Measured]:
-    """The lab at the start of the chapter, and how long that took in two ways."""
-    by_hand, commands = timed("fresh nodes, and the commands of chapters 03 to 05", name, cluster_lab)
-    by_hand.close()
-    lab, built = timed(f"fresh nodes, and goto {CHAPTER}", name, first_goto)
-    return lab, Measured(commands, built)
+    """The lab at the start of the chapter, and how long all that took."""
+    lab, chapters = timed("chapters 03 to 05", name, execute_chapters)
+    first = {}
+    for chapter in (*OTHERS, CHAPTER):
+        lab.close()
+        lab, first[chapter] = timed(f"goto {chapter}", name, partial(chapter_states.goto, target=chapter))
+    return lab, Measured(chapters, first)
 
 
 def go_back(lab: Lab, times: int, measured: Measured) -> bool:
@@ -117,14 +131,13 @@ def go_back(lab: Lab, times: int, measured: Measured) -> bool:
 def table(measured: Measured) -> str:
     median = statistics.median(measured.resets)
     rows = [
-        ("Building the state: fresh nodes, and the commands of chapters 03 to 05 alone", f"{measured.commands:.0f} s"),
-        (f"Building it as the first `goto {CHAPTER}` does: the chapters are executed", f"{measured.built:.0f} s"),
+        *((f"The first `goto {chapter}`", f"{seconds:.0f} s") for chapter, seconds in measured.first.items()),
+        (f"Chapters 03 to 05, which lead to {CHAPTER} too", f"{measured.chapters:.0f} s"),
+        (f"… against the first `goto {CHAPTER}`", f"{measured.factor:.1f} ×"),
         (f"Going back, median of {len(measured.resets)}", f"{median:.1f} s"),
         ("Going back, 95th percentile", f"{measured.worst:.1f} s"),
         ("Going back, slowest", f"{max(measured.resets):.1f} s"),
         ("… of these with an automatic save, median", f"{statistics.median(measured.kept):.1f} s"),
-        ("Executing the chapters against going back (medians)", f"{measured.factor:.1f} ×"),
-        ("The commands alone against going back", f"{measured.commands / median:.1f} ×"),
         ("Saving the state under a name, until healthy again", f"{measured.saved:.1f} s"),
     ]
     width = max(len(name) for name, _ in rows)
@@ -152,7 +165,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         lab.close()
         destroy(options.lab)
     print(table(measured))
-    return 0 if measured.worst <= TARGET_SECONDS and measured.factor >= TARGET_FACTOR else 1
+    in_time = measured.worst <= TARGET_SECONDS and max(measured.first.values()) <= TARGET_FIRST_SECONDS
+    return 0 if in_time and measured.factor >= TARGET_FACTOR else 1
 
 
 if __name__ == "__main__":

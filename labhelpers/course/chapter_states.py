@@ -1,12 +1,13 @@
 """Puts the lab into a save or into the state that a chapter starts from. That state is a save too, which is made once
-by executing the chapters before it.
+by executing the cells that build it, which the chapters before it mark (:mod:`labhelpers.course.dependencies`).
 
-A state is identified by the code of the chapters that lead to it and by the nodes' image: if either changes, it is made
-again. ``workshop run`` keeps the states that it passes (:func:`remember`), so that a later ``goto`` finds them.
+A state is identified by these cells and by the nodes' image: if either changes, it is made again. ``workshop run``
+keeps the states that it passes (:func:`remember`), so that a later ``goto`` finds them.
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -30,15 +31,14 @@ from labhelpers.snapshots.compatibility import (
 )
 from labhelpers.snapshots.errors import UnknownSave
 from labhelpers.snapshots.inspection import expectations, fingerprint, is_unchanged
+from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.records import FRESH, Position, Save, read_position, read_saves, record_path, write_position
 from labhelpers.snapshots.transition import Transition
 from labhelpers.support.i18n import language, tr
+from labhelpers.support.state_files import write_text
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-MINUTES_A_CHAPTER = 2
-"""How long it takes to execute a chapter and to keep its state, on two cores."""
 
 
 def goto(
@@ -68,7 +68,7 @@ def prepare(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = T
     """Put the lab into the state that the chapter starts from; None if it is already there.
 
     The former state is kept as an automatic save, which the arrival names, except with ``keep=False``. On a new
-    machine, the earlier chapters are executed first. Raises what :func:`goto` raises.
+    machine, it is built first. Raises what :func:`goto` raises.
     """
     with locked(lab.name, say_waiting):
         saves.resume(lab, progress)
@@ -86,11 +86,13 @@ def is_at_start(lab: Lab, chapter: str) -> bool:
     """Whether the lab is in the state that the chapter starts from, unchanged."""
     course = all_chapter_code()
     this = _known(chapter, course)
-    if this.needs_nothing:
-        return True
+    return this.needs_nothing or _is_at(lab, required_chapters(this.number, course))
+
+
+def _is_at(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
+    """Whether the lab is in the state that these chapters build, unchanged."""
     if packages_of(present_image(lab)) != fresh(lab).packages:  # the lab was built before an update
         return False
-    chain = required_chapters(this.number, course)
     where = read_position(lab.paths)
     if where is None:
         if chain or not is_unchanged(lab):
@@ -101,7 +103,7 @@ def is_at_start(lab: Lab, chapter: str) -> bool:
 
 
 def _is_where_they_lead(where: Position, chain: Sequence[ChapterCode]) -> bool:
-    """Whether the lab was put into the state that these chapters leave; without chapters, that is fresh nodes."""
+    """Whether the lab was put into the state that these chapters build; without chapters, that is fresh nodes."""
     return where.state == digest(chain) if chain else where.save == FRESH
 
 
@@ -167,36 +169,45 @@ def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: Report) -> Save:
 def goto_start(
     lab: Lab, chapter: str, *, progress: Report = silent, free: FreeBytes = free_bytes, keep: bool = True
 ) -> Arrival:
-    """Put the lab into the state that the chapter starts from, beginning at the nearest existing state."""
+    """Put the lab into the state that the chapter starts from. If it does not exist, it is built from the nearest one
+    that does."""
     course = all_chapter_code()
     this = _known(chapter, course)
     if this.needs_nothing:
         with locked(lab.name, say_waiting):
             saves.resume(lab, progress)
         return Arrival(None, None, 0.0, {})
+    began = time.monotonic()
     chain = required_chapters(this.number, course)
     length, nearest = next(
         (length, found) for length in range(len(chain), -1, -1) if (found := find_state(lab, chain[:length]))
     )
-    if chain[length:]:
-        tell(how_long(this.number, [each.number for each in chain[length:]]))
-    arrival = Transition(lab, progress, free).goto(nearest, keep=keep)
+    missing = chain[length:]
+    if not missing:
+        return Transition(lab, progress, free).goto(nearest, keep=keep)
+    tell(not_there_yet(this.number, [each.number for each in missing]))
+    arrival = Arrival(nearest, None, 0.0, {})
+    if not _can_build_here(lab, chain[:length]):
+        arrival = Transition(lab, progress, free).goto(nearest, keep=keep)
     with naming_kept_save(lab.paths, arrival.automatic):
-        for position, each in enumerate(chain[length:], start=length + 1):
-            _execute(lab, each, chapter, progress)
-            arrival = replace(arrival, save=_keep(lab, chain[:position], progress))
-    return arrival
+        _build(lab, missing, this.number, progress)
+        built = _keep(lab, chain, progress)
+    return replace(arrival, save=built, ready_seconds=time.monotonic() - began)
 
 
-def how_long(chapter: str, missing: Sequence[str]) -> str:
-    """The message for a person who has to wait: which chapters are executed first."""
-    minutes, listed = MINUTES_A_CHAPTER * len(missing), ", ".join(missing)
+def _can_build_here(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
+    """Whether the lab already is in the state that these chapters build, as on a machine where it has just started."""
+    with locked(lab.name, say_waiting):
+        return not is_cut_off(lab.paths) and not _has_incident(lab) and _is_at(lab, chain)
+
+
+def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
+    """The message for a person who has to wait: the commands of which chapters are executed first."""
     return tr(
-        "The state that chapter {chapter} starts from does not exist yet. It is being made now, by executing "
-        "{listed}. This takes about {minutes} minutes, only this once.",
+        "The state that chapter {chapter} starts from does not exist yet. It is being built now, with the commands of "
+        "{listed}. This takes about a minute, only this once.",
         chapter=chapter,
-        listed=listed,
-        minutes=minutes,
+        listed=", ".join(missing),
     )
 
 
@@ -231,26 +242,33 @@ def _has_incident(lab: Lab) -> bool:
     return bool(incidents.active(lab))
 
 
-def _execute(lab: Lab, chapter: ChapterCode, wanted: str, progress: Report) -> None:
-    """Run a chapter's notebook on the lab, as a batch does. Raises :class:`StateFailed`."""
-    from labhelpers.course.execute import execute_notebook
-    from labhelpers.course.kernels import ensure_kernels
+def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Report) -> None:
+    """Execute the cells that build the state for the chapter ``wanted``, then open it, which checks the state.
+
+    Raises :class:`StateFailed`.
+    """
+    import nbformat
+
+    from labhelpers.course.execute import CellStarted, execute_notebook
+    from labhelpers.course.kernels import KERNELS, ensure_kernels
+
+    cells = [(each.number, cell) for each in chapters for cell in each.builds]
+    cells.append((wanted, f"%chapter {wanted}"))
+    new, spoken = nbformat.v4, language()
+    kernel = {"name": KERNELS[spoken].name, "display_name": KERNELS[spoken].display_name, "language": "python"}
+    notebook = new.new_notebook(cells=[new.new_code_cell(cell) for _, cell in cells], metadata={"kernelspec": kernel})
+    path = lab.paths.log / "states" / f"before-{wanted}.ipynb"
+    write_text(path, nbformat.writes(notebook))
+
+    def say(begun: CellStarted) -> None:
+        number, _ = cells[begun.index - 1]
+        progress(tr("Preparing chapter {wanted}: executing {chapter}", wanted=wanted, chapter=number), {})
 
     ensure_kernels()
-    spoken = language()
-    notebook = chapter.file.notebook(spoken)
-    if not notebook.is_file():
-        raise NotebooksMissing(notebook)
-    directory = lab.paths.log / "states"
-
-    progress(tr("Preparing chapter {wanted}: executing {chapter}", wanted=wanted, chapter=chapter.number), {})
     lab.nodes.close()
-    done = execute_notebook(
-        notebook, directory / f"{chapter.file.name}.ipynb", lab=lab.name, language=spoken,
-        number=chapter.number, title=chapter.file.name, log=directory / f"{chapter.file.name}.log",
-    )  # fmt: skip
+    done = execute_notebook(path, path, lab=lab.name, language=spoken, on_cell=say, log=path.with_suffix(".log"))
     if done.outcome == "interrupted":
         raise KeyboardInterrupt
     if done.outcome != "passed":
-        reason = done.reason or done.outcome
-        raise StateFailed(wanted, chapter.number, reason, directory / f"{chapter.file.name}.ipynb")
+        failed = sum(cell.outcome == "passed" for cell in done.cells)
+        raise StateFailed(wanted, cells[failed][0], done.reason or done.outcome, path)

@@ -71,6 +71,7 @@ def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
     assert [node["state"] for node in document["nodes"]] == ["running"] * 7
     assert typed(machine, "./workshop ssh pg-1 hostname").strip().endswith("pg-1")
     assert "true" in typed(machine, "sudo lxc-ls -f | grep pg-1")
+    assert typed(machine, "find . -uid 0") == "", "the owner could not delete it"
 
 
 def test_chapters_00_to_04_run_there(machine: FreshMachine) -> None:

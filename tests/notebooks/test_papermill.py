@@ -17,14 +17,16 @@ import nbformat
 import pytest
 from playwright.sync_api import sync_playwright
 
-from labhelpers.course import batch
+from labhelpers.course import batch, chapter_states
 from labhelpers.course.book import build_book
 from labhelpers.course.chapters import ChapterFile, chapter_files, clone_root
 from labhelpers.course.execute import execute_notebook
 from labhelpers.course.records import ChapterRecord, RunRecord
 from labhelpers.course.report import write_report
 from labhelpers.course.versions import versions
+from labhelpers.lab.lab import open_lab
 from labhelpers.magics.blocks import FOLD_ABOVE
+from labhelpers.snapshots import saves
 from labhelpers.support.i18n import Language
 from labhelpers.support.paths import LabPaths
 from tests.support import course_labs
@@ -34,11 +36,14 @@ from tests.support.book_page import PHONE, reading
 from tests.support.chapter_order import course_foundations
 from tests.support.jupyterlab import launch, settled
 from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
+from tests.support.portrait import Portrait, changes, portrait
 from tests.support.screen import open_lines
 from tests.support.small_notebooks import write_notebook
 
 LANGUAGE: Language = "fr" if os.environ.get("WORKSHOP_TEST_PAPERMILL") == "fr" else "en"
 
+BUILT_FROM = {"03": ("03", "04"), "04": ("04", "05"), "07": ("05", "11"), "09": ("05", "10")}
+"""The chapters that build, each with the chapters whose starts lie before and after it."""
 LARGEST_BYTES = 2_000_000
 NONE: list[str] = []
 
@@ -53,6 +58,8 @@ class Course:
     output: Path
     begun: float = field(default_factory=time.monotonic)
     records: list[ChapterRecord] = field(default_factory=list)
+    built: dict[str, Portrait] = field(default_factory=dict)
+    """What each chapter that builds has changed on the nodes."""
 
     def record(self) -> RunRecord:
         return RunRecord(
@@ -63,6 +70,11 @@ class Course:
             chapters=tuple(self.records),
             versions=versions(),
         )
+
+
+def portrait_of(name: str) -> Portrait:
+    with closing(open_lab(name)) as lab:
+        return portrait(lab)
 
 
 @pytest.fixture(scope="module")
@@ -84,6 +96,7 @@ def test_chapter(course: Course, file: ChapterFile) -> None:
     log = course.output / f"{file.name}.log"
     log.unlink(missing_ok=True)
     batch.ensure_kernels()
+    before = portrait_of(course.lab) if file.number in BUILT_FROM else {}
     record = execute_notebook(
         file.notebook(LANGUAGE),
         course.output / f"{file.name}.ipynb",
@@ -97,6 +110,20 @@ def test_chapter(course: Course, file: ChapterFile) -> None:
     if record.outcome == "interrupted":
         raise KeyboardInterrupt
     assert record.outcome == "passed", log.read_text(encoding="utf-8")
+    if file.number in BUILT_FROM:
+        course.built[file.number] = changes(before, portrait_of(course.lab))
+
+
+def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) -> None:
+    """``goto`` executes them alone."""
+    with closing(open_lab(course.lab)) as lab:
+        here = saves.keep_to_return(lab)
+        alone = {}
+        for start in dict.fromkeys(start for pair in BUILT_FROM.values() for start in pair):
+            chapter_states.goto(lab, start, keep=False)
+            alone[start] = portrait(lab)
+        saves.goto(lab, here.id)
+    assert course.built == {number: changes(alone[a], alone[b]) for number, (a, b) in BUILT_FROM.items()}
 
 
 def test_every_notebook_in_the_directory_was_executed(course: Course) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import fcntl
+import http.server
 import os
 import pty
 import re
@@ -10,7 +12,11 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import tomllib
+import zipfile
+from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -152,3 +158,88 @@ def test_pip_keeps_the_sites_way_and_nothing_else_that_was_set(
     assert settings["trusted-host"] == "a.example b.example"
     assert settings.keys() <= PASSES | {"config-file", "disable-pip-version-check", "no-input"}
     assert len(settings) == len(passed.splitlines())
+
+
+@dataclass
+class Index:
+    """A package index with the package ``demo``, for those who know the password."""
+
+    address: str
+    asked: list[str]
+
+
+@pytest.fixture
+def wheel(tmp_path: Path) -> Path:
+    path = tmp_path / "wheels" / "demo-1-py3-none-any.whl"
+    path.parent.mkdir()
+    with zipfile.ZipFile(path, "w") as file:
+        file.writestr("demo.py", "")
+        file.writestr("demo-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: demo\nVersion: 1\n")
+        file.writestr("demo-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+        file.writestr("demo-1.dist-info/RECORD", "demo.py,,\n")
+    return path
+
+
+@pytest.fixture
+def index(wheel: Path) -> Iterator[Index]:
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            here = {
+                f"/{wheel.name}": wheel.read_bytes(),
+                "/simple/demo/": f'<a href="/{wheel.name}">{wheel.name}</a>'.encode(),
+            }
+            let_in = self.headers.get("Authorization") == f"Basic {base64.b64encode(PASSWORD.encode()).decode()}"
+            self.send_response(401 if not let_in else 200 if self.path in here else 404)
+            self.send_header("Content-Type", "text/html")
+            self.end_headers()
+            if let_in:
+                asked.append(self.path)
+                self.wfile.write(here.get(self.path, b""))
+
+        def log_message(self, *_: object) -> None:
+            """Nothing."""
+
+    asked: list[str] = []
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        yield Index(f"http://{PASSWORD}@127.0.0.1:{server.server_port}/simple", asked)
+        server.shutdown()
+
+
+PASSWORD = "site:s3cret"
+
+
+def site_install(package: str, home: Path, **variables: str) -> subprocess.CompletedProcess[str]:
+    environ = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "XDG_"))}
+    install = [
+        sys.executable,
+        "-m",
+        "labhelpers.support.site_pip",
+        "install",
+        "--no-deps",
+        "--target",
+        str(home / "site"),
+    ]
+    return subprocess.run(
+        [*install, package],
+        cwd=ROOT, env={**environ, "HOME": str(home), **variables}, capture_output=True, text=True, check=False,
+    )  # fmt: skip
+
+
+def test_packages_come_from_the_sites_index_and_nobody_reads_its_password(index: Index, tmp_path: Path) -> None:
+    """uv reads none of pip's files."""
+    (tmp_path / ".config/pip").mkdir(parents=True)
+    (tmp_path / ".config/pip/pip.conf").write_text(f"[global]\nindex-url = {index.address}\nretries = 0\n")
+    done = site_install("demo==1", tmp_path)
+    assert (tmp_path / "site" / "demo.py").exists(), done.stderr
+    assert index.asked == ["/simple/demo/", "/demo-1-py3-none-any.whl"], "one of them was enough"
+    failed = site_install("absent==1", tmp_path)
+    assert failed.returncode == 1 and "No matching distribution" in failed.stderr
+    assert "s3cret" not in done.stdout + done.stderr + failed.stdout + failed.stderr
+
+
+def test_pip_installs_what_uv_does_not_find_its_way_to(wheel: Path, tmp_path: Path) -> None:
+    """A directory that is not there stops uv, and is ignored by pip."""
+    links = f"{tmp_path / 'absent'} {wheel.parent}"
+    done = site_install("demo==1", tmp_path, PIP_NO_INDEX="yes", PIP_FIND_LINKS=links)
+    assert "Successfully installed demo-1" in done.stdout, done.stderr

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import subprocess
 import sys
@@ -101,3 +102,20 @@ def test_lock_can_be_installed_without_a_compiler(python: str, tmp_path: Path) -
         capture_output=True, text=True, check=False,
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
+
+
+def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_path: Path) -> None:
+    """As at a site that has the lock's packages on a disk."""
+    entries = tmp_path / "requirements.txt"
+    packages = locked_for(f"{sys.version_info.major}.{sys.version_info.minor}")
+    entries.write_text("\n".join(packages[canonicalize_name(name)] for name in (*SOURCES, "setuptools")) + "\n")
+    download = ["-m", "pip", "download", "--quiet", "--no-deps", "--dest", str(tmp_path / "disk")]
+    install = ["-m", "labhelpers.support.site_pip", "install", "--no-deps", "--target", str(tmp_path / "site")]
+    there = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path / "disk"), "PIP_CONFIG_FILE": os.devnull}
+    for argv, settings in ((download, {}), (install, {**there, "HOME": str(tmp_path)})):
+        done = subprocess.run(
+            [sys.executable, *argv, "--require-hashes", "-r", str(entries)],
+            cwd=ROOT, env={**os.environ, **settings}, capture_output=True, text=True, check=False,
+        )  # fmt: skip
+        assert done.returncode == 0, done.stderr
+    assert {"etcd", "ydiff.py"} <= {path.name for path in (tmp_path / "site").iterdir()}

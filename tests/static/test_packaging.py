@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 import sys
 import tomllib
 import zipfile
 from pathlib import Path
 
+import pytest
 import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
@@ -34,6 +36,18 @@ def test_environment_yml_and_pyproject_name_the_same_dependencies() -> None:
     assert python.removeprefix("python") == PYPROJECT["project"]["requires-python"]
     named = {str(Requirement(item)) for item in [*conda, *pip] if item not in (python, "pip")}
     assert named == named_in_pyproject()
+
+
+def test_conda_finds_the_packages_of_environment_yml() -> None:
+    """Those that its pip part names come from elsewhere."""
+    conda = next(filter(None, map(shutil.which, ("micromamba", "mamba", "conda"))), None)
+    if conda is None:
+        pytest.skip("neither conda, mamba nor micromamba is on this machine")
+    done = subprocess.run(
+        [conda, "env", "create", "--dry-run", "--name", "workshop-dry-run", "--file", "environment.yml"],
+        cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
+    )  # fmt: skip
+    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def test_packages_of_the_users_list_are_dependencies_and_used() -> None:

@@ -18,7 +18,6 @@ from labhelpers.checks import chapters, checks_of, leaves_no_trace
 from labhelpers.cli import lab as lab_commands
 from labhelpers.cli import main
 from labhelpers.cli.printing import print_table
-from labhelpers.course.chapter_states import how_long
 from labhelpers.course.errors import NoArbiter, ParameterTooLarge
 from labhelpers.course.parameters import require_in_range
 from labhelpers.incidents.catalogue import CATALOGUE
@@ -182,12 +181,6 @@ def test_an_incident_is_told_in_the_persons_clock_with_the_time_left() -> None:
     incident = replace(begun, since=since)
     said = lab_commands.incident_text(incident, "main")
     assert said.startswith(f"Freeze the primary: pg-1, since {since.astimezone():%H:%M:%S}. It is undone in 3 min 20 s")
-
-
-def test_a_first_goto_says_how_long() -> None:
-    said = how_long("07", ["03", "04", "05", "06"])
-    assert "03, 04, 05, 06" in said
-    assert "about 8 minutes" in said
 
 
 def test_the_images_steps_are_a_persons_not_the_package_managers() -> None:

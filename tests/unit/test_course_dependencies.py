@@ -1,4 +1,4 @@
-"""Which chapters make a chapter's start, and when that start is another one."""
+"""Which cells of which chapters build a chapter's start, and when that start is another one."""
 
 from __future__ import annotations
 
@@ -6,16 +6,26 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.course.chapters import read_course
 from labhelpers.course.dependencies import all_chapter_code, digest, left_out, required_chapters
 
-CODE = "```{{code-cell}} ipython3\n:tags: [solution]\n\n{code}\n```\n"
+CODE = "```{{code-cell}} ipython3\n:tags: [{tags}]\n\n{code}\n```\n"
 PROSE = '+++ {"lang": "en"}\nWords.\n'
+BUILDS = "solution, builds"
 
 
-def write(directory: Path, name: str, *, builds_on: str | None = None, code: str = "1 + 1", prose: str = PROSE) -> None:
+def write(
+    directory: Path,
+    name: str,
+    *,
+    builds_on: str | None = None,
+    code: str = "1 + 1",
+    prose: str = PROSE,
+    tags: str = BUILDS,
+) -> None:
     header = "---\ntitle: {en: T, fr: T}\n" + (f"builds_on: {builds_on}\n" if builds_on else "") + "---\n"
     (directory / "src").mkdir(exist_ok=True)
-    (directory / "src" / f"{name}.md").write_text(header + prose + CODE.format(code=code))
+    (directory / "src" / f"{name}.md").write_text(header + prose + CODE.format(code=code, tags=tags))
 
 
 @pytest.fixture
@@ -73,11 +83,17 @@ def test_other_prose_is_the_same_state(course: Path) -> None:
     assert state_of(course, "08") == before
 
 
-def test_other_question_is_the_same_state(course: Path) -> None:
+def test_what_does_not_build_is_no_part_of_the_state(course: Path) -> None:
     before = state_of(course, "08")
-    question = '```{code-cell} ipython3\n:lang: en\n%%predict who\nquestion: "Who?"\n```\n'
-    write(course, "03_etcd", builds_on="[]", prose=PROSE + question)
+    write(course, "03_etcd", builds_on="[]", prose=PROSE + CODE.format(code="4 + 4", tags="hide-input"))
     assert state_of(course, "08") == before
+
+
+def test_a_chapter_that_builds_nothing_leaves_the_state_of_those_before_it(course: Path) -> None:
+    write(course, "05_switchover", tags="solution")
+    write(course, "06_loss_of_the_dcs")
+    assert numbers(course, "06") == ["03", "04"]
+    assert state_of(course, "06") == state_of(course, "05")
 
 
 def test_code_of_a_chapter_that_is_not_in_the_way_changes_nothing(course: Path) -> None:
@@ -90,3 +106,17 @@ def test_own_course_has_a_way_to_each_chapter() -> None:
     course = all_chapter_code()
     for chapter in course:
         assert all(each.number < chapter.number for each in required_chapters(chapter.number, course))
+
+
+def test_cells_that_build_are_those_that_the_notebooks_tag() -> None:
+    """They are found without parsing the sources as notebooks."""
+    for code, chapter in zip(all_chapter_code(), read_course(), strict=True):
+        assert code.builds == tuple(cell.text for cell in chapter.cells if "builds" in cell.metadata.get("tags", []))
+
+
+def test_a_chapter_that_builds_opens_the_lab_first_and_checks_its_work_last() -> None:
+    building = [chapter for chapter in all_chapter_code() if chapter.builds]
+    assert [chapter.number for chapter in building] == ["03", "04", "07", "09"]
+    for chapter in building:
+        assert f"%chapter {chapter.number}" in chapter.builds[0]
+        assert chapter.builds[-1].startswith("%check")

@@ -16,7 +16,7 @@ from labhelpers.support.waiting import wait_until
 FOUNDATION = "90"
 """It starts from a whole cluster, with its clients."""
 
-ONE_AFTER_ANOTHER = ("08", "09", "10", "17")
+ONE_AFTER_ANOTHER = ("05", "07", "08", "09", "10", "17")
 """What wrong states change and the start of that chapter lacks. ``goto`` would undo each of them for the next."""
 SETTLED_SECONDS = 8.0
 

@@ -1,0 +1,59 @@
+"""A portrait of a lab: what the course's chapters build on its nodes, as far as a later chapter can notice it.
+
+Data is no part of it, nor are timelines: experiments leave both.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from labhelpers.lab.lab import Lab
+
+Portrait = dict[str, str]
+"""By node and thing, its contents."""
+
+LOOK = r"""
+find /etc /var/lib/postgresql -path /var/lib/postgresql/17 -prune -o -type f -print0 | xargs -0 sha256sum |
+  awk '{ print $2, $1 }'
+find /etc -type l -printf '%p %l\n'
+dpkg-query -W -f '${Package} ${Version}\n'
+[ ! -e /var/run/postgresql/.s.PGSQL.5432 ] || sudo -u postgres psql -XAtF ' ' <<'SQL'
+select 'role', rolname, rolsuper, rolreplication, rolcanlogin from pg_roles;
+select 'database', datname, pg_get_userbyid(datdba) from pg_database;
+SQL
+"""
+MADE_ANEW = ("/etc/ssl/", "/etc/ssh/", "/etc/shadow", "/etc/machine-id", "/etc/ld.so.cache", "/.ssh/")
+"""Files with keys, times or random numbers: only that they exist is compared."""
+PATRONIS_OWN = ("/etc/postgresql/17/main/", "/var/lib/postgresql/17-main.pgpass")
+"""Patroni writes these, and differently on a node that has been a replica. Its settings are compared instead."""
+
+
+def portrait(lab: Lab) -> Portrait:
+    """What is there now, and Patroni's settings in the DCS."""
+    seen: Portrait = {}
+    for result in lab.nodes.run(lab.topology.names, LOOK, timeout=120):
+        for line in result.stdout.splitlines():
+            name, _, value = line.partition(" ")
+            if name.startswith(PATRONIS_OWN):
+                continue
+            if name in ("role", "database"):
+                name, value = line, ""
+            seen[f"{result.node} {name}"] = "" if any(part in name for part in MADE_ANEW) else value
+    if lab.patroni.known_leader():
+        seen |= {f"DCS {name}": value for name, value in _flat(lab.patroni.config())}
+    return seen
+
+
+def _flat(settings: Mapping[str, Any], above: str = "") -> Iterator[tuple[str, str]]:
+    for name, value in settings.items():
+        if isinstance(value, Mapping):
+            yield from _flat(value, f"{above}{name}.")
+        else:
+            yield f"{above}{name}", str(value)
+
+
+def changes(before: Portrait, after: Portrait) -> Portrait:
+    """What was added or changed. What has gone is there without a value."""
+    changed = {name: value for name, value in after.items() if before.get(name) != value}
+    return changed | dict.fromkeys(before.keys() - after.keys(), "gone")
