@@ -56,6 +56,7 @@ LANES = (
     ("nbval", "papermill-fr"),
     ("live", "browser", "trials"),
     ("tour",),
+    ("image",),
     ("fresh_machine",),
     ("lab",),
     ("static", "fuzz", "processes", "simulation", "unit"),

@@ -27,13 +27,13 @@ if TYPE_CHECKING:
 def book(sources: tuple[Path, ...], output: Path | None) -> None:
     from labhelpers.cli.printing import steps
     from labhelpers.course.book import build_book
-    from labhelpers.course.chapters import clone_root
+    from labhelpers.course.chapters import own_folder
 
     with steps() as report:
         report(tr("Making the pages"), {})
         made = build_book(
-            sources or (clone_root() / "runs",),
-            output or clone_root() / "book",
+            sources or (own_folder() / "runs",),
+            output or own_folder() / "book",
         )
     for path in made.unreadable:
         click.echo(tr("{path} is not a notebook and was skipped.", path=path), err=True)

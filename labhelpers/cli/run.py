@@ -105,10 +105,10 @@ def _refuse_beside_resume(context: click.Context) -> None:
 
 
 def _request_to_resume(named: str) -> tuple[RunRequest, Path]:
-    from labhelpers.course.chapters import clone_root
+    from labhelpers.course.chapters import own_folder
     from labhelpers.course.run_request import last_cut_off, read_request, require_something_to_do
 
-    directory = last_cut_off(clone_root() / "runs") if named == LAST else Path(named).resolve()
+    directory = last_cut_off(own_folder() / "runs") if named == LAST else Path(named).resolve()
     request = read_request(directory)
     require_something_to_do(request, directory)
     return request, directory
@@ -168,11 +168,11 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
 
 def fresh_directory(wanted: Path | None) -> Path:
     """The requested directory, or a new ``runs/DATE`` in the clone. It is created."""
-    from labhelpers.course.chapters import clone_root
+    from labhelpers.course.chapters import own_folder
     from labhelpers.support.errors import LabError
 
     if wanted is None:
-        wanted = clone_root() / "runs" / datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
+        wanted = own_folder() / "runs" / datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
     try:
         wanted.mkdir(parents=True, exist_ok=True)
         (wanted / ".writable").touch()

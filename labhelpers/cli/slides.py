@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     help=tr("Where the slides go. Default: slides in the clone."),
 )
 def slides(chapters: tuple[str, ...], sources: tuple[Path, ...], output: Path | None) -> None:
-    from labhelpers.course.chapters import clone_root
+    from labhelpers.course.chapters import own_folder
     from labhelpers.course.slides import make_decks
 
-    made = make_decks(chapters, sources or (clone_root() / "runs",), output or clone_root() / "slides")
+    made = make_decks(chapters, sources or (own_folder() / "runs",), output or own_folder() / "slides")
     if made.left_out:
         listed = " ".join(made.left_out)
         click.echo(tr("These chapters have no slides and are left out: {listed}.", listed=listed), err=True)

@@ -39,15 +39,15 @@ SERVER = "server.pid"
 def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> None:
     from labhelpers.cli.lab import ensure_up
     from labhelpers.course import jupyterlab_settings, server_extension
-    from labhelpers.course.chapters import chapter_files, notebooks_directory
+    from labhelpers.course.chapters import chapter_files
     from labhelpers.course.kernels import KERNELS, ensure_kernels, environment
     from labhelpers.nodes.host import require_root_without_terminal
     from labhelpers.support.errors import LabError
     from labhelpers.support.paths import LabPaths
 
-    root = notebooks_directory()
     first = chapter_files()[0]
     require_root_without_terminal()
+    root = _notebooks()
     ensure_up(lab)
     ensure_kernels()
     jupyterlab_settings.ensure_settings()
@@ -70,7 +70,7 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
     shell = ["/bin/bash", "--rcfile", str(jupyterlab_settings.terminal_files(paths, directory)), "-i"]
 
     options: dict[str, object] = {
-        "ServerApp.ip": "localhost",
+        "ServerApp.ip": os.environ.get(server_extension.LISTEN, "localhost"),
         "ServerApp.port": port,
         "ServerApp.root_dir": root,
         "ServerApp.jpserver_extensions": {"labhelpers.course.server_extension": True},
@@ -103,6 +103,27 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
                     another=another,
                 )
             ) from None
+
+
+def _notebooks() -> Path:
+    """The folder that JupyterLab shows: the clone's or, once the notebooks are delivered there, the person's own."""
+    from labhelpers.course.chapters import OWN, notebooks_directory, own_folder
+    from labhelpers.course.delivery import deliver
+
+    course = notebooks_directory()
+    if OWN not in os.environ:
+        return course
+    if edited := deliver(course, own_folder()):
+        names = ", ".join(edited)
+        click.echo(
+            tr(
+                "There are newer versions of notebooks that you have edited. Yours stay: {names}. To get a new one, "
+                "rename yours and start again.",
+                names=names,
+            ),
+            err=True,
+        )
+    return own_folder()
 
 
 def _running(directory: Path) -> dict[str, Any] | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -12,10 +13,19 @@ from labhelpers.course.errors import NotebooksMissing, SourceError, SourceErrors
 from labhelpers.course.source import FILE_NAME, Chapter, read_chapter
 from labhelpers.support.i18n import Language
 
+OWN = "WORKSHOP_NOTEBOOKS"
+"""The variable with the person's own folder, where the course is not in a clone of theirs: the container image has
+it."""
+
 
 def clone_root() -> Path:
     """The directory of the clone that this package runs from."""
     return Path(__file__).resolve().parents[2]
+
+
+def own_folder() -> Path:
+    """Where commands put what they make for the person: :data:`OWN`, else the clone."""
+    return Path(os.environ.get(OWN) or clone_root())
 
 
 def notebooks_directory() -> Path:

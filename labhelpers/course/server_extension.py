@@ -26,6 +26,9 @@ from labhelpers.support.selected_lab import command
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"
 """The variable with the language of ``workshop start --language``, if given."""
+LISTEN = "WORKSHOP_LISTEN"
+"""The variable with the address that JupyterLab listens on, by default ``localhost``. In the container image it is
+``0.0.0.0``, because a published port leads to the container's own address."""
 
 
 def preferred_language(accept_language: str | None) -> Language:
@@ -74,19 +77,29 @@ def _load_jupyter_server_extension(server: Any) -> None:
 def _tell(server: Any) -> None:
     """Print the address once the server listens, because Jupyter's own log is off."""
     start, down = command("start"), command("down")
-    end = tr(
-        "Ctrl-C closes JupyterLab. The lab stays: {start} opens it again, {down} removes it.", start=start, down=down
+    end = (
+        tr("Ctrl-C, or stopping the container, stops the lab too. Nothing is lost: start it again.")
+        if LISTEN in os.environ
+        else tr(
+            "Ctrl-C closes JupyterLab. The lab stays: {start} opens it again, {down} removes it.",
+            start=start,
+            down=down,
+        )
     )
     print(f"\n{address_message(server.server_info())}\n{end}\n", file=sys.stderr, flush=True)
 
 
 def address(server: Mapping[str, Any]) -> str:
     """The course's address on a server, from Jupyter's description (``jupyter server list --json``)."""
-    return f"{url_path_join(server['url'], PATH)}?token={server['token']}"
+    # A container's own name and address mean nothing outside.
+    url = f"http://localhost:{server['port']}{server['base_url']}" if LISTEN in os.environ else server["url"]
+    return f"{url_path_join(url, PATH)}?token={server['token']}"
 
 
 def address_message(server: Mapping[str, Any]) -> str:
     """The message with the address, and how to reach it from a laptop."""
+    if LISTEN in os.environ:
+        return tr("The course is open at  {address}", address=address(server))
     tunnel = f"ssh {ssh_destination(os.environ)} -L {server['port']}:localhost:{server['port']}"
     return tr(
         "The course is open at  {address}\nFrom a laptop, first:  {tunnel}", address=address(server), tunnel=tunnel

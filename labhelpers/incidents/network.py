@@ -1,16 +1,22 @@
 """Cuts the network between nodes and slows links, with rules on this machine and never on a node.
 
-**Invariant.** One table of our own (nftables, family ``bridge``, the lab's name), with the incident's id as each
-rule's comment; no other table is touched, and the table is removed with its last rule. Frames between two nodes cross
-the bridge's forward hook; packets from this machine to a node do not, so SSH and the sampler still work.
+**Invariant.** One table of our own in nftables, with the incident's id as each rule's comment; no other table is
+touched, and the table is removed with its last rule. Frames between two nodes cross the bridge's forward hook; packets
+from this machine to a node do not, so SSH and the sampler still work.
 
-Syntax: https://wiki.nftables.org/wiki-nftables/index.php/Bridge_filtering and tc-tbf(8).
+The table is of the family ``bridge``. A kernel without it (WSL2's) shows the bridge's packets to the family ``ip``, if
+br_netfilter is on. That is only the second choice, because it concerns every bridge of the machine.
+
+Syntax: https://wiki.nftables.org/wiki-nftables/index.php/Bridge_filtering and tc-tbf(8);
+https://docs.kernel.org/networking/ip-sysctl.html#proc-sys-net-bridge-variables
 """
 
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Iterable, Sequence
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -22,6 +28,11 @@ CLIENT = "client"
 """The name, beside the nodes', of the client with its own network namespace."""
 Way: TypeAlias = tuple[str, str]
 """The sender and the receiver."""
+FAMILY = "WORKSHOP_NFT_FAMILY"
+"""The variable that chooses the rules' family, ``bridge`` or ``ip``, in place of the kernel: for the tests."""
+SHOW_BRIDGED_TO_IP = (
+    "[ -e /proc/sys/net/bridge ] || modprobe br_netfilter; sysctl -qw net.bridge.bridge-nf-call-iptables=1"
+)
 _UP = 0x1  # IFF_UP, the lowest flag of /sys/class/net/NAME/flags (netdevice(7))
 
 
@@ -30,13 +41,32 @@ def client_link(topology: Topology) -> str:
     return f"{topology.prefix}-{CLIENT}"
 
 
+@cache
+def _kernel_has_family_bridge() -> bool:
+    trial = "table bridge workshop { chain cuts { type filter hook forward priority 0; }; }"
+    return as_root(["nft", "--check", trial], check=False).returncode == 0
+
+
 class HostNetwork:
     """The lab's part of this machine's network. Nodes are given by name."""
 
     def __init__(self, topology: Topology) -> None:
-        self.table = topology.group.replace("-", "_")
+        self._name = topology.group.replace("-", "_")
         self._links = {node.name: node.interface for node in topology.nodes}
         self._links[CLIENT] = client_link(topology)
+        self._addresses = {node.name: node.address for node in topology.nodes}
+        self._addresses[CLIENT] = topology.client_address
+
+    @cached_property
+    def table(self) -> str:
+        """Family and name of our table, as ``nft`` takes them. The lab's own rules have its name in the family
+        ``ip``."""
+        family = os.environ.get(FAMILY) or ("bridge" if _kernel_has_family_bridge() else "ip")
+        return f"bridge {self._name}" if family == "bridge" else f"ip {self._name}_cuts"
+
+    @property
+    def _is_of_bridge(self) -> bool:
+        return self.table.startswith("bridge ")
 
     def cut(self, tag: str, ways: Iterable[Way]) -> None:
         """Block these ways in one transaction. Repeating this changes nothing.
@@ -44,18 +74,26 @@ class HostNetwork:
         If the opposite way stays open, ARP still passes, because otherwise that way would fail too.
         """
         closed = set(ways)
+        if not self._is_of_bridge:
+            as_root(["sh", "-c", SHOW_BRIDGED_TO_IP])
         lines = [
-            f"add table bridge {self.table}",
-            f"add chain bridge {self.table} {CHAIN} {{ type filter hook forward priority 0; policy accept; }}",
+            f"add table {self.table}",
+            f"add chain {self.table} {CHAIN} {{ type filter hook forward priority 0; policy accept; }}",
         ]
         lines += [self._delete(handle) for handle, comment in self._rules() if comment == tag]
         lines += [
-            f"add rule bridge {self.table} {CHAIN} "
-            f'iifname "{self._links[sender]}" oifname "{self._links[receiver]}" '
-            f'{"" if (receiver, sender) in closed else "ether type != arp "}counter drop comment "{tag}"'
-            for sender, receiver in sorted(closed)
+            f'add rule {self.table} {CHAIN} {self._match(way, both=way[::-1] in closed)} counter drop comment "{tag}"'
+            for way in sorted(closed)
         ]
         self._load(lines)
+
+    def _match(self, way: Way, *, both: bool) -> str:
+        """What a rule says of the packets on this way; ``both``: the opposite way is closed too."""
+        sender, receiver = way
+        if not self._is_of_bridge:  # which never sees ARP
+            return f"ip saddr {self._addresses[sender]} ip daddr {self._addresses[receiver]}"
+        links = f'iifname "{self._links[sender]}" oifname "{self._links[receiver]}"'
+        return links if both else f"{links} ether type != arp"
 
     def join(self, tag: str) -> None:
         """Remove the cuts of ``tag``, and the table after its last rule."""
@@ -68,14 +106,13 @@ class HostNetwork:
 
     def drop_table(self) -> None:
         """Remove all cuts. Naming the table first makes this repeatable."""
-        name = f"table bridge {self.table}"
-        self._load([name, f"delete {name}"])
+        self._load([f"table {self.table}", f"delete table {self.table}"])
 
     def table_exists(self) -> bool:
         return self._listing() is not None
 
     def _delete(self, handle: int) -> str:
-        return f"delete rule bridge {self.table} {CHAIN} handle {handle}"
+        return f"delete rule {self.table} {CHAIN} handle {handle}"
 
     def _load(self, lines: Sequence[str]) -> None:
         as_root(["nft", "-f", "-"], input="\n".join([*lines, ""]))
@@ -89,7 +126,7 @@ class HostNetwork:
         return [(int(rule["handle"]), str(rule.get("comment", ""))) for rule in found]
 
     def _listing(self) -> dict[str, Any] | None:
-        done = as_root(["nft", "-j", "list", "table", "bridge", self.table], check=False)
+        done = as_root(["nft", "-j", "list", "table", *self.table.split()], check=False)
         if done.returncode != 0:
             return None
         listing: dict[str, Any] = json.loads(done.stdout)

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.nodes.host import RootNeedsPassword, as_root, require_root_without_terminal
-from labhelpers.playbook.files import preflight
+from labhelpers.playbook.files import kernel, preflight
 from labhelpers.support import documents
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import STATE
@@ -94,6 +94,18 @@ def firewall(lab: str, listing: str, devices: Path = preflight.NETWORK_DEVICES) 
     )
 
 
+def kernel_facts(said: str) -> Iterator[MachineFact]:
+    """What the kernel lacks, and which incidents fail without it. ``said``: what ``try-kernel.sh`` printed."""
+    for feature, reason in kernel.missing(said):
+        what, incidents = f"{feature.title} ({reason})", ", ".join(feature.incidents)
+        found = (
+            tr("lacks {what}; these incidents fail: {incidents}", what=what, incidents=incidents)
+            if incidents
+            else tr("lacks {what}; no lab runs without it", what=what)
+        )
+        yield MachineFact(tr("kernel"), found, feature.remedy)
+
+
 def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     """Run all checks of this machine."""
     yield MachineFact(tr("system"), f"{platform.system()} {platform.release()}, Python {platform.python_version()}")
@@ -106,19 +118,13 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     )
     root = _root()
     yield root
+    if root.remedy is None:
+        lacking = list(kernel_facts(as_root(["env", f"STATE={STATE}", str(kernel.TRY)]).stdout))
+        yield from lacking
+        if not lacking and not missing:  # without a package, some features are not tried
+            yield MachineFact(tr("kernel"), tr("has all that the lab uses"))
     if root.remedy is None and "nftables" not in missing:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
-    overlay = "overlay" in Path("/proc/filesystems").read_text(encoding="ascii") or Path("/sys/module/overlay").exists()
-    yield MachineFact(
-        "overlayfs", tr("yes") if overlay else tr("not loaded"), None if overlay else "sudo modprobe overlay"
-    )
-    cgroups = Path("/sys/fs/cgroup")
-    freezer = (cgroups / "freezer").is_dir() or (cgroups / "cgroup.controllers").exists()
-    yield MachineFact(
-        tr("freezer (cgroups)"),
-        tr("yes") if freezer else tr("absent"),
-        None if freezer else "sudo mount -t cgroup2 none /sys/fs/cgroup",
-    )
     yield from room(
         disk_mb=preflight.megabytes_free(STATE),
         disk_mb_needed=max(preflight.megabytes_needed(STATE, lab), preflight.SAVE_MEGABYTES),

@@ -37,6 +37,8 @@ Report = Callable[[str, Mapping[str, str]], None]
 
 SSH_BANNER_SECONDS = 2.0
 WARMUP_SECONDS = 1800.0
+BROUGHT = Path("/usr/share/patroni-workshop")
+"""Where the course's container image has the nodes' image; ``warmup.sh`` links to it."""
 ENDS_WITHIN_SECONDS = 20.0
 """How long a command may take to stop once its standard input is closed."""
 
@@ -130,7 +132,7 @@ def _work_on_image(log: str) -> str:
 
 def image_is_there() -> bool:
     """Whether an image exists. If its recipe has changed since, the playbook builds a new one."""
-    return any((STATE / "images").glob("[0-9a-f]*"))
+    return any(any((directory / "images").glob("[0-9a-f]*")) for directory in (STATE, BROUGHT))
 
 
 def ansible_playbook() -> str:

@@ -64,6 +64,6 @@ def _purge_machine(lab: str) -> None:
     script = (
         f'[ ! -s {range_of_ids} ] || sed -i "/^$(cat {range_of_ids})\\$/d" /etc/subuid /etc/subgid; '
         f"rm -rf --one-file-system {STATE}/images {STATE}/log {STATE}/ansible {labs} {held} {range_of_ids}; "
-        f"rmdir {STATE}"
+        f"mountpoint -q {STATE} || rmdir {STATE}"  # a container's volume
     )
     as_root(["sh", "-c", script], timeout=120)

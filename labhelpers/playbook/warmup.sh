@@ -20,8 +20,11 @@ fail() { echo "$1" >&2; exit 1; }
 reason() {
   grep -m 1 -E '^E: Failed to fetch|No space left|Could not resolve' "$1" || grep -m 1 -E '^E: |^Err' "$1" || tail -n 1 "$1"
 }
-# Mounts of our own, which go when this process goes, however it ends.
-[ -n "${WORKSHOP_OWN_MOUNTS:-}" ] || exec env WORKSHOP_OWN_MOUNTS=1 unshare --mount "$0"
+# Mounts of our own, which go when this process goes, however it ends. While a container's image is built, root may not
+# mount, and mmdebstrap does without.
+if [ -z "${WORKSHOP_OWN_MOUNTS:-}" ] && unshare --mount true 2>/dev/null; then
+  exec env WORKSHOP_OWN_MOUNTS=1 unshare --mount "$0"
+fi
 mkdir -p "$STATE/images" "$STATE/log"
 
 # The first 65536 ids that nobody has, of the lines of /etc/subuid and /etc/subgid. Below 2^31, because some programs take
@@ -76,8 +79,12 @@ own_mirror() {
 exec 9>"$STATE/images/.lock"
 flock -n 9 || { echo "Another warm-up is at work here: waiting for it." >&2; flock 9; }
 base="$(own_id_range)"
-recipe="$(cat "$0" "$here/files/customize-image.sh" "$here/files/shift_owners.py" "$here/files/dpkg.cfg" <(echo "$suite $mirror $source $POSTGRES_VERSION $base") | sha256sum | cut -c1-12)"
+# A container's image brings the nodes' image along. `made` has the day, because another day's packages may be others.
+brought=/usr/share/patroni-workshop
+made="$(cat "$brought/made" 2>/dev/null || true)"
+recipe="$(cat "$0" "$here/files/customize-image.sh" "$here/files/shift_owners.py" "$here/files/dpkg.cfg" <(echo "$suite $mirror $source $POSTGRES_VERSION $base$made") | sha256sum | cut -c1-12)"
 image="$STATE/images/$recipe"
+if [ ! -d "$image" ] && [ -d "$brought/images/$recipe" ]; then ln -s "$brought/images/$recipe" "$image"; fi
 
 if [ ! -d "$image" ]; then
   rm -rf --one-file-system "$STATE"/images/.new-*
@@ -86,7 +93,7 @@ if [ ! -d "$image" ]; then
   trap '[ "$where" = "$new" ] || umount "$where"; rm -rf --one-file-system "$new"' EXIT
   chmod 755 "$new"
   # Built in memory where there is plenty, and copied when it is whole: a quarter of the time is the disk's.
-  if [ "$(awk '$1 == "MemAvailable:" { print int($2 / 1024) }' /proc/meminfo)" -ge 4096 ]; then
+  if [ -n "${WORKSHOP_OWN_MOUNTS:-}" ] && [ "$(awk '$1 == "MemAvailable:" { print int($2 / 1024) }' /proc/meminfo)" -ge 4096 ]; then
     mkdir "$new/memory"
     mount -t tmpfs -o size=2g,mode=755 workshop-image "$new/memory"
     where="$new/memory"

@@ -270,8 +270,8 @@ GROUPS: dict[str, dict[str, Command]] = {
             tr("Run the tests."),
             (tr("WHAT is a part, that is a folder of tests/: static, fuzz, processes, simulation and unit need no lab; "
                 "then lab, live, browser, notebooks (papermill runs the English course, nbval the French one), "
-                "wrong_states, trials, fresh_machine and tour. Without one, all run but the tour. Or WHAT is a file, "
-                "and pytest runs it."),
+                "wrong_states, trials, image, fresh_machine and tour. Without one, all run but the tour. Or WHAT is a "
+                "file, and pytest runs it."),
              tr("Labs whose names begin with `test` are made and removed; no other lab is touched. The exit status is "
                 "0 only if something ran and all of it passed.")),
             (("test unit", tr("under a minute, without a lab")),

@@ -20,6 +20,7 @@ from labhelpers.lab.ownership import hand_over
 from labhelpers.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.operations.down import destroy
 from labhelpers.operations.up import ensure_up
+from labhelpers.playbook.files import kernel
 from labhelpers.support.errors import NameTaken
 from labhelpers.support.paths import STATE, LabPaths
 from labhelpers.support.waiting import wait_until
@@ -69,6 +70,19 @@ def test_a_container_without_our_mark_is_refused_before_anything_is_built(tmp_pa
     assert looked.returncode == 1
     assert "pg-1" in looked.stderr
     assert "--lab" in looked.stderr
+
+
+def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Path) -> None:
+    state, tools = tmp_path / "state", tmp_path / "tools"
+    tools.mkdir()
+    (tools / "tc").write_text("#!/bin/sh\necho no such qdisc >&2; exit 2\n")
+    (tools / "tc").chmod(0o755)
+    environ = {**os.environ, "STATE": str(state / "of-a-lab"), "PATH": f"{tools}:{os.environ['PATH']}"}
+    state.mkdir()
+    tried = subprocess.run([kernel.TRY], env=environ, capture_output=True, text=True, check=False)
+    assert (tried.stdout, tried.stderr) == ("slow-link\tno such qdisc\n", "")
+    assert list(state.iterdir()) == list(Path("/sys/fs/cgroup").glob("**/workshop-trial-*")) == []
+    assert "trial" not in output_of("ip", "link") + output_of("nft", "list", "tables")
 
 
 def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:

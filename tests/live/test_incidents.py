@@ -19,6 +19,7 @@ import pytest
 from labhelpers import incidents
 from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.client_network import ClientNetwork
+from labhelpers.incidents.network import FAMILY, HostNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.nodes.ssh import Nodes
 from labhelpers.support import documents
@@ -43,8 +44,21 @@ def lab() -> Iterator[Lab]:
     lab.close()
 
 
+@pytest.fixture
+def family(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """nftables' family of the cuts: this kernel's, unless a test names one."""
+    if hasattr(request, "param"):
+        monkeypatch.setenv(FAMILY, request.param)
+
+
+with_each_family = pytest.mark.parametrize("family", ["bridge", "ip"], indirect=True)
+with_each_family_if_long = pytest.mark.parametrize(
+    "family", ["bridge", pytest.param("ip", marks=pytest.mark.long)], indirect=True
+)
+
+
 @pytest.fixture(autouse=True)
-def healthy_before_and_after(lab: Lab) -> Iterator[None]:
+def healthy_before_and_after(lab: Lab, family: None) -> Iterator[None]:
     report = incidents.heal(lab)
     assert report.ok, report
     yield
@@ -175,11 +189,13 @@ def test_frozen_patroni_alone_is_stopped(lab: Lab, kind: str) -> None:
     is_clean(lab)
 
 
+@with_each_family
 @pytest.mark.parametrize("kind", ["primary-cut-from-etcd"])
 def test_leader_cut_off_from_etcd_still_reaches_its_replicas(lab: Lab, kind: str) -> None:
     [leader] = incidents.inject(lab, kind).nodes
     replica = lab.topology.replicas(leader)[0]
-    assert lab.topology.node(leader).interface in eyes.our_rules(lab)
+    node, rules = lab.topology.node(leader), eyes.our_rules(lab)
+    assert node.interface in rules or node.address in rules
     assert not any(eyes.reaches(lab, leader, arbiter, 2379) for arbiter in lab.topology.etcd)
     assert eyes.reaches(lab, replica, "e1", 2379) and eyes.reaches(lab, leader, replica, 5432)
     incidents.heal(lab)
@@ -187,6 +203,7 @@ def test_leader_cut_off_from_etcd_still_reaches_its_replicas(lab: Lab, kind: str
     is_clean(lab)
 
 
+@with_each_family_if_long
 @pytest.mark.parametrize("kind", ["primary-cut-from-replicas"])
 def test_leader_cut_off_from_its_replicas_still_reaches_etcd(lab: Lab, kind: str) -> None:
     before = led_by(lab)
@@ -201,6 +218,7 @@ def test_leader_cut_off_from_its_replicas_still_reaches_etcd(lab: Lab, kind: str
     came_out_as_foreseen(lab, running, before)
 
 
+@with_each_family_if_long
 @pytest.mark.parametrize("kind", ["partition"])
 def test_leader_in_the_minority_stops_and_the_majority_elects_another(lab: Lab, kind: str) -> None:
     lab.patroni.switchover(lab.topology.postgres[0])  # the first to be asked for the cluster
@@ -221,6 +239,7 @@ def test_leader_in_the_minority_stops_and_the_majority_elects_another(lab: Lab, 
     came_out_as_foreseen(lab, running, before)
 
 
+@with_each_family
 @pytest.mark.parametrize("kind", ["one-way-partition"])
 def test_one_way_partition_lets_the_answers_pass(lab: Lab, kind: str) -> None:
     with incidents.incident(lab, kind, "pg-3", "backup,e3") as running:
@@ -231,6 +250,7 @@ def test_one_way_partition_lets_the_answers_pass(lab: Lab, kind: str) -> None:
     is_clean(lab)
 
 
+@with_each_family_if_long
 @pytest.mark.parametrize("kind", ["primary-cut-from-client"])
 def test_client_cut_off_from_the_leader_reaches_the_others(lab: Lab, kind: str) -> None:
     namespace = ClientNetwork(lab.topology).ensure()
@@ -502,6 +522,7 @@ def test_heal_after_everything_of_ours_was_killed(lab: Lab) -> None:
     is_clean(lab)
 
 
+@with_each_family_if_long
 def test_heal_after_a_reboot(lab: Lab) -> None:
     """Rules, bridge and processes are gone, the automatic undo too; the journal is of another boot."""
     for kind in ("primary-cut-from-etcd", "replica-slow-link", "etcd-node-lost"):
@@ -512,7 +533,7 @@ def test_heal_after_a_reboot(lab: Lab) -> None:
     assert isinstance(engine.driver.nodes, Nodes)
     engine.driver.nodes.close()  # no process with an open connection outlives a reboot
     take_down_like_a_reboot(lab.name)
-    eyes.command("nft", "delete", "table", "bridge", lab.topology.group.replace("-", "_"))
+    eyes.command("nft", "delete", "table", *HostNetwork(lab.topology).table.split())
     for entry in engine.active():
         engine.journal.write(replace(entry, boot="another"))
     code, said = ended(workshop("heal", "--lab", lab.name))

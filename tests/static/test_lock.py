@@ -25,10 +25,10 @@ SOURCES = ("python-etcd", "ydiff")
 """Packages without a wheel. They are pure Python, and setuptools builds them."""
 
 
-def locked() -> dict[NormalizedName, tuple[str, list[str]]]:
+def locked(lock: str = LOCK) -> dict[NormalizedName, tuple[str, list[str]]]:
     """Each package of the lock with its version and hashes."""
     found = {}
-    for entry in re.split(r"\n(?=\S)", LOCK.strip()):
+    for entry in re.split(r"\n(?=\S)", lock.strip()):
         match = re.match(r"([A-Za-z0-9._-]+)(?:\[[^]]*\])?==([^\s;\\]+)", entry)
         assert match, entry[:80]
         found[canonicalize_name(match[1])] = (match[2], re.findall(r"--hash=sha256:[0-9a-f]{64}", entry))
@@ -43,6 +43,15 @@ def test_lock_pins_every_dependency_with_hashes() -> None:
         assert requirement.specifier.contains(version, prereleases=True), item
         assert hashes
     assert all(hashes for _, hashes in packages.values())
+
+
+def test_container_image_has_the_same_packages_but_those_for_tests() -> None:
+    packages, ours = locked((ROOT / "container" / "requirements.lock").read_text(encoding="utf-8")), locked()
+    assert packages == {name: entry for name, entry in ours.items() if name in packages}
+    project = PYPROJECT["project"]
+    needed = {canonicalize_name(Requirement(item).name) for item in project["dependencies"]}
+    only_for_tests = {"hypothesis", "mypy", "playwright", "ruff"}
+    assert needed <= packages.keys() and not only_for_tests & packages.keys() and only_for_tests < ours.keys()
 
 
 def test_lock_names_no_host() -> None:

@@ -156,7 +156,10 @@ def patronictl(lab: Lab, node: str) -> str:
 
 
 def our_rules(lab: Lab) -> str:
-    return command("nft", "list", "table", "bridge", lab.topology.group.replace("-", "_")).stdout
+    """The cuts, in whichever of the two families they are."""
+    name = lab.topology.group.replace("-", "_")
+    tables = (("bridge", name), ("ip", f"{name}_cuts"))
+    return "".join(command("nft", "list", "table", *table).stdout for table in tables)
 
 
 _WRONG_INSIDE = """\

@@ -59,7 +59,8 @@ def residues(lab: str) -> list[str]:
 
 def _rules(topology: Topology) -> list[str]:
     table = topology.group.replace("-", "_")
-    tables = [line for line in output_of("nft", "list", "tables").splitlines() if line.endswith(f" {table}")]
+    listed = output_of("nft", "list", "tables").splitlines()
+    tables = [line for line in listed if line.endswith((f" {table}", f" {table}_cuts"))]
     accepted = output_of("iptables", "-S", "FORWARD").splitlines()
     return tables + [line for line in accepted if f"patroni-workshop:{topology.lab}" in line]
 

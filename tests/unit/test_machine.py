@@ -16,13 +16,14 @@ import pytest
 from labhelpers.cli import run_guarded
 from labhelpers.cli.printing import by_state, steps
 from labhelpers.course.server_extension import ssh_destination
-from labhelpers.lab.doctor import MEMORY_MB_NEEDED, firewall, room
+from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.lab.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.provision import _failure
 from labhelpers.nodes import host
 from labhelpers.nodes.host import SUDO_REFUSED, RootNeedsPassword, as_root
 from labhelpers.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.playbook.files import preflight
+from labhelpers.playbook.files import kernel, preflight
 from labhelpers.support.errors import HostProblem, NodeNotRunning
 
 
@@ -63,6 +64,18 @@ def test_doctor_asks_no_memory_of_a_lab_that_is_up() -> None:
 def test_doctor_says_the_disk_that_is_lacking() -> None:
     disk, _ = room(disk_mb=1500, disk_mb_needed=1900, memory_mb=9000, lab_is_up=False)
     assert disk.remedy is not None and "1900" in disk.remedy
+
+
+def test_doctor_says_what_a_kernel_without_a_feature_costs() -> None:
+    slow, overlay = kernel_facts("slow-link\tRTNETLINK answers: No such file\noverlay\tunknown filesystem type\n")
+    assert "replica-slow-link" in slow.found and slow.remedy == "sudo modprobe sch_tbf"
+    assert "no lab runs" in overlay.found and overlay.remedy == "sudo modprobe overlay"
+
+
+def test_features_are_those_that_are_tried_and_name_incidents_that_exist() -> None:
+    tried = re.findall(r"\btry ([\w-]+) ", kernel.TRY.read_text())
+    assert set(tried) == set(kernel.FEATURES)
+    assert {name for feature in kernel.FEATURES.values() for name in feature.incidents} < set(CATALOGUE)
 
 
 def test_two_names_that_come_to_one_network_are_told_apart(tmp_path: Path) -> None:

@@ -12,8 +12,10 @@ address_of() { local var="ADDRESS_${1//-/_}"; printf %s "${!var}"; }
 
 # Include only these two files: Debian 13's lxc has no debian.*.conf. The halt signal is systemd's, or each stop waits.
 # The hardware address is fixed, so that the node's neighbours need not learn a new one after each start.
+# In a container, AppArmor takes no profiles from LXC, which then would not start the node (lxc.container.conf(5)).
 write_config() {
-  local address hardware
+  local address hardware profile=generated
+  [ -d /sys/kernel/security/apparmor ] || profile=unchanged
   address="$(address_of "$1")"
   # shellcheck disable=SC2086  # four words
   hardware="$(printf '02:00:%02x:%02x:%02x:%02x' ${address//./ })"
@@ -30,7 +32,7 @@ lxc.idmap = u 0 $id_base 65536
 lxc.idmap = g 0 $id_base 65536
 lxc.keyring.session = 0
 lxc.seccomp.profile = $lab_dir/seccomp
-lxc.apparmor.profile = generated
+lxc.apparmor.profile = $profile
 lxc.apparmor.allow_nesting = 1
 lxc.cgroup.dir = workshop-$LAB
 lxc.signal.halt = SIGRTMIN+3

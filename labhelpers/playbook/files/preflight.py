@@ -22,6 +22,7 @@ if not __package__:  # run as a script, as root, by any Python of this machine
     sys.dont_write_bytecode = True
     sys.path[0] = str(Path(__file__).parents[3])
 
+from labhelpers.playbook.files import kernel
 from labhelpers.support.i18n import tr
 
 IMAGE_MEGABYTES = 1100
@@ -203,10 +204,17 @@ def problems(env: dict[str, str]) -> list[str]:
                     lxc_path=env["LXC_PATH"],
                 )
             )
-    if "overlay" not in Path("/proc/filesystems").read_text():
-        subprocess.run(["modprobe", "overlay"], capture_output=True, check=False)
-    if "overlay" not in Path("/proc/filesystems").read_text():
-        found.append(tr("this machine's kernel has no overlayfs; the lab needs it (try: sudo modprobe overlay)"))
+    tried = subprocess.run([kernel.TRY], env=env, capture_output=True, text=True, check=False).stdout
+    for feature, reason in kernel.missing(tried):
+        if not feature.incidents:
+            found.append(
+                tr(
+                    "the kernel lacks {feature}, and no lab runs without it ({reason}); try: {remedy}",
+                    feature=feature.title,
+                    reason=reason,
+                    remedy=feature.remedy,
+                )
+            )
     found += shut(env)
     state = Path(env["STATE"])
     free, needed = megabytes_free(state), megabytes_needed(state, lab)

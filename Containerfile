@@ -1,0 +1,38 @@
+# The course and its lab in one image; README, "Start", says how to run it. A build needs no privilege:
+#   docker build -f Containerfile -t patroni-workshop .
+# Where packages come from a proxy or an index of your own, name pip's settings and its certificates. They are not kept:
+#   --secret id=pip.conf,src=/etc/pip.conf --secret id=certificates,src=/etc/ssl/certs/ca-certificates.crt
+ARG BASE=docker.io/library/debian:trixie-slim
+FROM $BASE
+
+RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends \
+      lxc uidmap mmdebstrap nftables iptables iproute2 openssh-client procps sudo tini \
+      python3 python3-venv ca-certificates curl iputils-ping less nano && \
+    rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*
+
+# The nodes' image, from those files alone that make it. `made` tells it from another day's, whose packages may be others.
+WORKDIR /opt/patroni-workshop
+COPY labhelpers/playbook/warmup.sh labhelpers/playbook/inventory.yml labhelpers/playbook/
+COPY labhelpers/playbook/files/customize-image.sh labhelpers/playbook/files/dpkg.cfg \
+     labhelpers/playbook/files/shift_owners.py labhelpers/playbook/files/
+RUN mkdir /usr/share/patroni-workshop && date >/usr/share/patroni-workshop/made && \
+    STATE=/usr/share/patroni-workshop labhelpers/playbook/warmup.sh && \
+    rm -rf /usr/share/patroni-workshop/log /usr/share/patroni-workshop/images/*/root/var/cache/apt/*.bin \
+      /var/lib/apt/lists/* /var/cache/apt/*
+
+COPY container/requirements.lock container/
+RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=certificates \
+    python3 -m venv .venv && PIP_CONFIG_FILE=/run/secrets/pip.conf \
+    .venv/bin/pip install -q --no-cache-dir --no-compile --no-deps --require-hashes -r container/requirements.lock && \
+    .venv/bin/python3 -W ignore -m compileall -q -x '/tests?/' .venv
+
+COPY . .
+RUN .venv/bin/pip install -q --no-index --no-build-isolation --no-deps --editable . && \
+    .venv/bin/python3 -m compileall -q labhelpers && \
+    .venv/bin/python3 -c 'from labhelpers.course import jupyterlab_settings as lab, kernels; \
+      kernels.ensure_kernels(); lab.ensure_settings()' && \
+    ln -s /opt/patroni-workshop/container/workshop /usr/local/bin/
+
+ENV LANG=C.UTF-8 WORKSHOP_LISTEN=0.0.0.0 WORKSHOP_NOTEBOOKS=/notebooks JUPYTER_RUNTIME_DIR=/run/jupyter
+EXPOSE 8888
+ENTRYPOINT ["tini", "--", "/opt/patroni-workshop/.venv/bin/python3", "-P", "-m", "labhelpers.cli.in_container"]

@@ -1,0 +1,49 @@
+"""The container image: ``python -m benchmarks.image [--runs 3]``.
+
+It is built first, which takes some ten minutes and a network; the runs need none. Each run has an empty volume: the
+seconds until the course is open, those that stopping takes, and those of the next start. Prints a Markdown table; exit
+status 1 where a target is missed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import statistics
+import sys
+from collections.abc import Sequence
+
+from benchmarks.progress import say
+from tests.support.course_container import CourseContainer
+from tests.support.podman import Podman
+
+MEGABYTES = 450
+FIRST_SECONDS, LATER_SECONDS = 30, 15
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    parser = argparse.ArgumentParser(
+        prog="benchmarks.image", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--runs", type=int, default=3, metavar="N")
+    runs = parser.parse_args(arguments).runs
+    times: list[tuple[float, float, float]] = []
+    with Podman() as podman:
+        course = CourseContainer(podman)
+        for number in range(runs):
+            say(f"run {number + 1} of {runs}")
+            times.append((course.start(), course.stop(), course.start()))
+            course.remove()
+        size = course.compressed_megabytes()
+    first, stop, later = (statistics.median(column) for column in zip(*times, strict=True))
+    reached = (first <= FIRST_SECONDS, later <= LATER_SECONDS, size <= MEGABYTES)
+    marks = ["✓" if each else "✗" for each in reached]
+    print("| what | measured | goal |\n|---|--:|---|")
+    print(f"| first start, with an empty volume and no network | {first:.0f} s | ≤ {FIRST_SECONDS} s {marks[0]} |")
+    print(f"| later starts | {later:.0f} s | ≤ {LATER_SECONDS} s {marks[1]} |")
+    print(f"| stop | {stop:.0f} s | |")
+    print(f"| the image, compressed (`zstd -3`) | {size:.0f} MB | ≤ {MEGABYTES} MB {marks[2]} |")
+    return 0 if all(reached) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,38 @@
+#!/bin/bash
+# Tries each feature of the kernel that the lab uses, in namespaces of its own, so that nothing stays. For each that is
+# missing it prints a line: the feature's name (kernel.py), a tab, and what was said. Without a program it tries nothing.
+set -u
+try() { local name=$1 said; shift; command -v "$1" >/dev/null || return 0; said="$("$@" 2>&1)" || printf '%s\t%s\n' "$name" "${said##*$'\n'}"; }
+
+if [ -z "${WORKSHOP_TRYING:-}" ]; then
+  try namespaces unshare --mount --net true
+  exec env WORKSHOP_TRYING=1 unshare --mount --net "$0" 2>/dev/null
+fi
+
+place="$STATE" # or where it will be
+while [ ! -d "$place" ]; do place="$(dirname "$place")"; done
+here="$(mktemp -d "$place/.workshop-trial-XXXXXX")"
+group=/sys/fs/cgroup
+[ ! -d "$group/freezer" ] || group+=/freezer
+group+=/workshop-trial-$$
+trap 'umount "$here/root" 2>/dev/null; rm -rf "$here"; [ ! -d "$group" ] || rmdir "$group"' EXIT
+mkdir "$here"/{image,upper,work,root}
+ids="$(sed -n '/^root:[0-9]*:65536$/{s/^root:\([0-9]*\):.*/\1/p;q}' /etc/subuid 2>/dev/null)"
+
+forward_and_masquerade='table ip trial {
+  chain out { type nat hook postrouting priority srcnat; ip saddr 10.0.0.1 masquerade; }
+  chain in { type filter hook forward priority filter; ct state new counter drop; }
+}'
+cuts='table bridge trial { chain cuts { type filter hook forward priority 0; iifname "trial0" counter drop; }; }'
+cut() { nft "$cuts" || [ -e /proc/sys/net/bridge ] || modprobe br_netfilter; }
+freeze() { mkdir "$group" && { [ ! -e "$group/cgroup.freeze" ] || echo 1 >"$group/cgroup.freeze"; }; }
+
+try overlay mount -t overlay trial -o "lowerdir=$here/image,upperdir=$here/upper,workdir=$here/work" "$here/root"
+try users lxc-usernsexec -m "b:0:${ids:-1048576}:65536" -- true
+try bridge ip link add trial-br type bridge
+try veth ip link add trial0 type veth peer name trial1
+try nat nft "$forward_and_masquerade"
+try forwarding sysctl -qw net.ipv4.ip_forward=1
+! command -v nft >/dev/null || try cuts cut
+try slow-link tc qdisc replace dev trial0 root tbf rate 256kbit burst 16kb latency 400ms
+try freezer freeze

@@ -1,0 +1,94 @@
+"""The container image as the README runs it: the course opens without a network, and stopping or killing the container
+loses nothing."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import pytest
+
+from labhelpers.course.chapters import clone_root
+from labhelpers.incidents.network import FAMILY
+from labhelpers.support.waiting import slowness
+from tests.support.course_container import IMAGE, NAME, PRIVILEGED, VOLUME, CourseContainer
+from tests.support.podman import Podman
+
+CUTS = f"--env={FAMILY}=ip"
+"""As on a kernel whose nftables can't filter a bridge."""
+SOMEBODY = 1234
+"""An ordinary user's number, which the image does not know."""
+
+pytestmark = pytest.mark.live
+
+
+@pytest.fixture(scope="module")
+def course() -> Iterator[CourseContainer]:
+    with Podman() as podman:
+        yield CourseContainer(podman)
+
+
+def test_first_start_needs_no_network_and_opens_the_course_to_its_token_alone(course: CourseContainer) -> None:
+    assert course.start(CUTS) < 30 * slowness()
+    address = course.address()
+    assert address
+    fetch = ("curl", "--silent", "--output=/dev/null", "--write-out=%{http_code}")
+    assert course.podman.inside(*fetch, f"{address[1]}/api/contents{address[2]}") == "200"
+    assert course.podman.inside(*fetch, f"{address[1]}/api/contents") == "403"
+    assert "another container" in refusal(course.podman, VOLUME), "two would write to the same disks"
+
+
+def test_image_lacks_nothing(course: CourseContainer) -> None:
+    assert "→" not in course.workshop("doctor")
+
+
+def test_chapters_run(course: CourseContainer) -> None:
+    course.workshop("run", "00", "05", timeout=2400)
+
+
+@pytest.mark.long
+def test_loss_of_the_primary_runs(course: CourseContainer) -> None:
+    course.workshop("run", "07", timeout=2400)
+
+
+def test_partition_that_a_stop_cuts_short_is_over_at_the_next_start(course: CourseContainer, tmp_path: Path) -> None:
+    course.sql("create table kept(place text); insert into kept values ('before the stop')")
+    course.workshop("break", "partition")
+    course.stop()
+    assert course.podman("inspect", "--format={{.State.ExitCode}}", NAME).strip() == "0"
+    os.chown(tmp_path, SOMEBODY, SOMEBODY)
+
+    course.start(CUTS, f"--volume={tmp_path}:/notebooks")
+
+    course.wait_for_healthy()
+    assert course.sql("select place from kept") == "before the stop"
+    assert {path.stat().st_uid for path in tmp_path.rglob("*")} == {SOMEBODY}
+    assert len(list(tmp_path.glob("*/*.ipynb"))) == len(list(clone_root().glob("notebooks/*/*.ipynb")))
+
+
+def test_killed_container_loses_no_commit(course: CourseContainer) -> None:
+    course.workshop("break", "replica-frozen")
+    course.sql("insert into kept values ('before the kill')")
+    course.podman("kill", NAME)
+    course.start(CUTS)
+    course.wait_for_healthy()
+    assert course.sql("select count(*) from kept") == "2"
+
+
+def refusal(podman: Podman, *options: str, before: Sequence[str] = ()) -> str:
+    """The sentence with which a container ends at once. ``before``: a command that starts the image's own."""
+    entrypoint = [*before, *json.loads(podman("image", "inspect", "--format={{json .Config.Entrypoint}}", IMAGE))]
+    podman.run("--detach", "--name=refused", PRIVILEGED, f"--entrypoint={json.dumps(entrypoint)}", *options, IMAGE)
+    assert podman("wait", "refused").strip() == "1"
+    said = podman.log("refused")
+    podman("rm", "refused")
+    assert said.count("\n") == 1, said
+    return said
+
+
+def test_what_the_container_lacks_is_one_sentence(course: CourseContainer) -> None:
+    assert "-v patroni-workshop:" in refusal(course.podman)
+    unprivileged = ("setpriv", "--inh-caps=-sys_admin", "--bounding-set=-sys_admin")
+    assert "with  --privileged" in refusal(course.podman, VOLUME, before=unprivileged)

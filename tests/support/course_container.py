@@ -1,0 +1,84 @@
+"""The course's image in Podman: built from this clone, and started as the README says."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import time
+from typing import Any
+
+from labhelpers.course.chapters import clone_root
+from labhelpers.support.paths import STATE
+from labhelpers.support.waiting import slowness, wait_until
+from tests.support.podman import ENGINE, Podman
+
+IMAGE = "localhost/patroni-workshop"
+NAME = "course"
+VOLUME = f"--volume=patroni-workshop:{STATE}"
+PRIVILEGED = "--privileged"
+STOP_SECONDS = 60
+
+
+class CourseContainer:
+    """One container at a time, always on the same volume. The image is built first, which takes minutes."""
+
+    def __init__(self, podman: Podman) -> None:
+        self.podman = podman
+        podman.build(IMAGE, clone_root())
+
+    def start(self, *options: str) -> float:
+        """Replace the container by a new one; the seconds until the course is open."""
+        self.podman("rm", "--force", "--ignore", NAME)
+        began = time.monotonic()
+        given = (PRIVILEGED, VOLUME, "--publish=127.0.0.1:8888:8888", f"--env=WORKSHOP_SLOWNESS={slowness():g}")
+        self.podman.run("--detach", f"--name={NAME}", *given, *options, IMAGE)
+        wait_until(self.address, what="the course's address", within=90, every=0.2, seen=self.log)
+        return time.monotonic() - began
+
+    def stop(self) -> float:
+        """Stop the container as ``docker stop`` does; the seconds that it took."""
+        began = time.monotonic()
+        self.podman("stop", f"--time={STOP_SECONDS}", NAME)
+        return time.monotonic() - began
+
+    def remove(self) -> None:
+        """Remove the container and its volume."""
+        self.podman("rm", "--force", f"--time={STOP_SECONDS}", NAME)
+        self.podman("volume", "rm", "patroni-workshop")
+
+    def compressed_megabytes(self) -> float:
+        """What has to be fetched of the image, with zstd's usual effort."""
+        count = f"{shlex.join(ENGINE)} save {IMAGE} | zstd -3 | wc -c"
+        return int(self.podman.inside("sh", "-c", count, timeout=600)) / 1e6
+
+    def address(self) -> re.Match[str] | None:
+        """The address that was printed: the server's and the token are its groups."""
+        return re.search(r"(http://localhost:8888)/workshop(\?token=\w+)", self.log())
+
+    def log(self) -> str:
+        return self.podman.log(NAME)
+
+    def workshop(self, *arguments: str, timeout: float = 300) -> str:
+        """What a command of the course prints there. It must succeed."""
+        return self.podman("exec", NAME, "workshop", *arguments, timeout=timeout)
+
+    def status(self) -> dict[str, Any]:
+        document: dict[str, Any] = json.loads(self.workshop("status", "--json"))
+        return document
+
+    def sql(self, query: str) -> str:
+        """What the leader answers."""
+        leader = self.status()["cluster"]["leader"]
+        return self.workshop("ssh", leader, f'sudo -u postgres psql -qAtc "{query}"').strip()
+
+    def wait_for_healthy(self) -> None:
+        """Until a leader has two streaming replicas, and no incident is left."""
+
+        def is_healthy() -> bool:
+            seen = self.status()
+            members = seen["cluster"]["members"] if seen["cluster"] else []
+            states = sorted(member["state"] for member in members)
+            return states == ["running", "streaming", "streaming"] and not seen["incidents"]
+
+        wait_until(is_healthy, what="a healthy cluster", within=60, every=1, seen=lambda: str(self.status()))

@@ -1,0 +1,71 @@
+"""Notebooks in a person's own folder: an update brings new ones and leaves edited ones."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from labhelpers.course.delivery import deliver
+
+
+@pytest.fixture
+def course(tmp_path: Path) -> Path:
+    course = tmp_path / "course"
+    for language in ("en", "fr"):
+        (course / language).mkdir(parents=True)
+        for name in ("01_one", "02_two"):
+            (course / language / f"{name}.ipynb").write_text(f"{name}, first edition")
+    return course
+
+
+@pytest.fixture
+def own(tmp_path: Path, course: Path) -> Path:
+    own = tmp_path / "own"
+    assert deliver(course, own) == []
+    return own
+
+
+def publish(course: Path, name: str) -> None:
+    (course / name).write_text("second edition")
+
+
+def test_update_replaces_what_nobody_has_edited_and_leaves_the_rest(course: Path, own: Path) -> None:
+    (own / "en/01_one.ipynb").write_text("my answers")
+    publish(course, "en/01_one.ipynb")
+    publish(course, "en/02_two.ipynb")
+    publish(course, "en/03_three.ipynb")
+    assert deliver(course, own) == ["en/01_one.ipynb"]
+    assert (own / "en/01_one.ipynb").read_text() == "my answers"
+    assert (own / "en/02_two.ipynb").read_text() == (own / "en/03_three.ipynb").read_text() == "second edition"
+
+
+def test_edited_notebook_is_named_once_and_stays_through_later_updates(course: Path, own: Path) -> None:
+    (own / "en/01_one.ipynb").write_text("my answers")
+    publish(course, "en/01_one.ipynb")
+    assert [deliver(course, own), deliver(course, own)] == [["en/01_one.ipynb"], []]
+    (course / "en/01_one.ipynb").write_text("third edition")
+    assert deliver(course, own) == ["en/01_one.ipynb"]
+    assert (own / "en/01_one.ipynb").read_text() == "my answers"
+
+
+def test_edited_notebook_without_a_newer_version_is_not_mentioned(course: Path, own: Path) -> None:
+    (own / "en/01_one.ipynb").write_text("my answers")
+    assert deliver(course, own) == []
+    assert (own / "en/01_one.ipynb").read_text() == "my answers"
+
+
+def test_renamed_notebook_makes_room_for_the_delivered_one(course: Path, own: Path) -> None:
+    (own / "en/01_one.ipynb").rename(own / "en/mine.ipynb")
+    assert deliver(course, own) == []
+    assert (own / "en/01_one.ipynb").read_text() == (own / "en/mine.ipynb").read_text()
+
+
+def test_delivery_that_was_cut_off_goes_on(course: Path, own: Path) -> None:
+    """Between a notebook and its copy in ``.delivered``."""
+    publish(course, "fr/02_two.ipynb")
+    (own / "fr/02_two.ipynb").write_text("second edition")
+    assert deliver(course, own) == []
+    (course / "fr/02_two.ipynb").write_text("third edition")
+    assert deliver(course, own) == []
+    assert (own / "fr/02_two.ipynb").read_text() == "third edition"
