@@ -299,10 +299,11 @@ def _kept(save: Save, longest_chain: int = LONGEST_CHAIN) -> Kept:
 
 
 def _stop_order(lab: Lab) -> list[list[str]]:
-    """The order for stopping: replicas, leader, etcd. Each group waits for the one before it."""
+    """The order for stopping: replicas, leader, then what the leader needs to its end: etcd, and the backup server
+    for its last WAL. Each group waits for the one before it."""
     leader = lab.patroni.known_leader()
-    first = [*lab.topology.replicas(leader), *lab.topology.backup]
-    return [group for group in (first, [leader] if leader else [], list(lab.topology.etcd)) if group]
+    groups = (lab.topology.replicas(leader), [leader] if leader else [], [*lab.topology.etcd, *lab.topology.backup])
+    return [list(group) for group in groups if group]
 
 
 def _started_first(lab: Lab, leader: str | None) -> list[str]:

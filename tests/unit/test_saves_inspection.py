@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from labhelpers.nodes.topology import load_topology
 from labhelpers.snapshots.disks.survey import scan
 from labhelpers.snapshots.inspection import digest_of, has_unreadable_data
 from labhelpers.snapshots.records import NOTHING_EXPECTED, Expected
+from labhelpers.snapshots.transition import _stop_order
 
 ETCD_ONLY, CLUSTER = Expected(True, None), Expected(True, 2, "pg-1")
 
@@ -56,3 +59,10 @@ def test_a_key_on_any_of_three_that_are_on_their_own_is_seen(node: str) -> None:
     alone: dict[str, dict[str, str]] = {"e1": {}, "e2": {}, "e3": {}}
     assert digest_of({**alone, node: {"mine": "1"}}) != digest_of(alone)
     assert digest_of({**alone, node: {"mine": "1"}}) != digest_of({**alone, "e9": {"mine": "1"}})
+
+
+def test_the_backup_server_stops_after_the_leader_which_sends_it_its_last_wal() -> None:
+    lab: Any = SimpleNamespace(
+        topology=load_topology("test-unit"), patroni=SimpleNamespace(known_leader=lambda: "pg-2")
+    )
+    assert _stop_order(lab) == [["pg-1", "pg-3"], ["pg-2"], ["e1", "e2", "e3", "backup"]]
