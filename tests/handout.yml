@@ -86,8 +86,8 @@
 # --- PostgreSQL and Patroni ---
 - handout: apt-get update && apt-get install -y postgresql patroni pgbackrest
   chapter: "04"
-  cell: ["%%on pg-1 pg-2 pg-3", apt-get update, apt-get install -y, postgresql patroni python3-etcd pgbackrest]
-  today: python3-etcd is named, or Debian's patroni may come without a client for etcd
+  cell: ["%%on pg-1 pg-2 pg-3", apt-get install -y, postgresql patroni python3-etcd pgbackrest]
+  today: python3-etcd is named, or Debian's patroni may come without a client for etcd; the update is the cell before
 - handout: dpkg -l postgresql patroni pgbackrest | grep ^ii | cut -d ' ' -f 1,3
   chapter: "04"
   cell: ["%%on pg-1 pg-2 pg-3", "dpkg -l postgresql patroni pgbackrest | grep ^ii | cut -d ' ' -f 1,3"]

@@ -34,6 +34,7 @@ from labhelpers.snapshots.inspection import expectations, fingerprint, is_unchan
 from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.records import FRESH, Position, Save, read_position, read_saves, record_path, write_position
 from labhelpers.snapshots.transition import Transition
+from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import language, tr
 from labhelpers.support.state_files import write_text
 
@@ -242,6 +243,24 @@ def _has_incident(lab: Lab) -> bool:
     return bool(incidents.active(lab))
 
 
+class _Haste:
+    """Shortens Patroni's rounds while a state is built: several of its steps only wait for the next round."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._patroni = lab.patroni
+        self._usual: dict[str, object] = {}
+
+    def begin(self) -> None:
+        """As soon as there is a cluster."""
+        if not self._usual and self._patroni.known_leader() and (usual := self._patroni.config().get("loop_wait")):
+            self._usual = {"loop_wait": usual}
+            self._patroni.patch_config({"loop_wait": 1})
+
+    def end(self) -> None:
+        if self._usual:
+            self._patroni.patch_config(self._usual)
+
+
 def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Report) -> None:
     """Execute the cells that build the state for the chapter ``wanted``, then open it, which checks the state.
 
@@ -263,12 +282,17 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Rep
     def say(begun: CellStarted) -> None:
         number, _ = cells[begun.index - 1]
         progress(tr("Preparing chapter {wanted}: executing {chapter}", wanted=wanted, chapter=number), {})
+        haste.begin()
 
     ensure_kernels()
     lab.nodes.close()
+    haste = _Haste(lab)
     done = execute_notebook(path, path, lab=lab.name, language=spoken, on_cell=say, log=path.with_suffix(".log"))
-    if done.outcome == "interrupted":
-        raise KeyboardInterrupt
     if done.outcome != "passed":
+        with suppress(LabError):  # the cell's failure is the one to tell
+            haste.end()
+        if done.outcome == "interrupted":
+            raise KeyboardInterrupt
         failed = sum(cell.outcome == "passed" for cell in done.cells)
         raise StateFailed(wanted, cells[failed][0], done.reason or done.outcome, path)
+    haste.end()
