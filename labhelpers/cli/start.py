@@ -49,6 +49,7 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
     require_root_without_terminal()
     root = _notebooks()
     ensure_up(lab)
+    _undo_what_a_reboot_left(lab)
     ensure_kernels()
     jupyterlab_settings.ensure_settings()
     paths = LabPaths(lab)
@@ -103,6 +104,16 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
                     another=another,
                 )
             ) from None
+
+
+def _undo_what_a_reboot_left(lab: str) -> None:
+    """Incidents stay in the journal when this machine or container is killed, and their automatic undo does not."""
+    from labhelpers.support.paths import LabPaths
+
+    if any(LabPaths(lab).journal.glob("*.json")):
+        from labhelpers.incidents import auto_undo
+
+        auto_undo.start(lab, LabPaths(lab).log)
 
 
 def _notebooks() -> Path:

@@ -12,7 +12,6 @@ import pytest
 
 from labhelpers.course.chapters import clone_root
 from labhelpers.incidents.network import FAMILY
-from labhelpers.support.waiting import slowness
 from tests.support.course_container import IMAGE, NAME, PRIVILEGED, VOLUME, CourseContainer
 from tests.support.podman import Podman
 
@@ -31,10 +30,10 @@ def course() -> Iterator[CourseContainer]:
 
 
 def test_first_start_needs_no_network_and_opens_the_course_to_its_token_alone(course: CourseContainer) -> None:
-    assert course.start(CUTS) < 30 * slowness()
+    course.start(CUTS)  # how quickly, benchmarks.image says: here other labs keep the processors busy
     address = course.address()
     assert address
-    fetch = ("curl", "--silent", "--output=/dev/null", "--write-out=%{http_code}")
+    fetch = ("curl", "--silent", "--output", "/dev/null", "--write-out", "%{http_code}")
     assert course.podman.inside(*fetch, f"{address[1]}/api/contents{address[2]}") == "200"
     assert course.podman.inside(*fetch, f"{address[1]}/api/contents") == "403"
     assert "another container" in refusal(course.podman, VOLUME), "two would write to the same disks"
@@ -45,12 +44,12 @@ def test_image_lacks_nothing(course: CourseContainer) -> None:
 
 
 def test_chapters_run(course: CourseContainer) -> None:
-    course.workshop("run", "00", "05", timeout=2400)
+    course.workshop("run", "00", "05", "07", timeout=2400)
 
 
-@pytest.mark.long
-def test_loss_of_the_primary_runs(course: CourseContainer) -> None:
-    course.workshop("run", "07", timeout=2400)
+def test_a_chapter_begins_again(course: CourseContainer) -> None:
+    course.workshop("goto", "07")
+    course.wait_for_healthy()
 
 
 def test_partition_that_a_stop_cuts_short_is_over_at_the_next_start(course: CourseContainer, tmp_path: Path) -> None:
@@ -66,6 +65,12 @@ def test_partition_that_a_stop_cuts_short_is_over_at_the_next_start(course: Cour
     assert course.sql("select place from kept") == "before the stop"
     assert {path.stat().st_uid for path in tmp_path.rglob("*")} == {SOMEBODY}
     assert len(list(tmp_path.glob("*/*.ipynb"))) == len(list(clone_root().glob("notebooks/*/*.ipynb")))
+
+
+def test_frozen_primary_is_predicted_and_healed(course: CourseContainer) -> None:
+    assert "leads after" in course.workshop("break", "primary-frozen")
+    course.workshop("heal")
+    course.wait_for_healthy()
 
 
 def test_killed_container_loses_no_commit(course: CourseContainer) -> None:

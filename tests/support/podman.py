@@ -56,6 +56,8 @@ class Podman:
         """``podman run``, with limits that are not above this process's own."""
         limits = {"nofile": resource.RLIMIT_NOFILE, "nproc": resource.RLIMIT_NPROC}
         most = {name: resource.getrlimit(limit)[1] for name, limit in limits.items()}
+        # Podman lowers its own limit to this one, and may not raise it again.
+        most["nproc"] = min(most["nproc"], int(Path("/proc/sys/kernel/pid_max").read_text(encoding="ascii")))
         return self("run", "--pids-limit=-1", *(f"--ulimit={name}={n}:{n}" for name, n in most.items()), *arguments)
 
     def log(self, container: str) -> str:
