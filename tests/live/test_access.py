@@ -1,4 +1,4 @@
-"""A protected REST API is asked as its nodes' files say, and a cluster without a leader says why."""
+"""A protected REST API or etcd is asked as its nodes' files say, and a cluster without a leader says why."""
 
 from __future__ import annotations
 
@@ -29,6 +29,19 @@ END
 systemctl restart patroni@17-main"""
 RESTORE = f"mv /root/before-test.yml {CONFIG}; rm -f {PEM}; systemctl restart patroni@17-main"
 
+ETCD_PEM = "/etc/etcd-test.pem"
+ETCD_WITH_TLS = f"""\
+etcd=/etc/default/etcd
+cp -p $etcd /root/before-test
+sed -i '/CLIENT_URLS/s/http:/https:/g' $etcd
+printf 'ETCD_CERT_FILE={ETCD_PEM}\\nETCD_KEY_FILE={ETCD_PEM}\\n' >>$etcd
+systemctl restart etcd"""
+WITH_PASSWORD = "etcdctl user add root:p && etcdctl user grant-role root root && etcdctl auth enable"
+TO_PROTECTED_ETCD = f"""\
+cp -p {CONFIG} /root/before-test.yml
+sed -i '/^etcd3:/a\\  protocol: https\\n  cacert: {ETCD_PEM}\\n  username: root\\n  password: p' {CONFIG}
+systemctl start patroni@17-main"""
+
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
@@ -51,6 +64,30 @@ def test_cluster_whose_rest_api_wants_certificate_and_password_is_healthy_and_sw
         assert not [each for each in lab_status(lab.topology).troubles if each.kind == "rest-protected"]
     finally:
         lab.nodes.run(lab.topology.postgres, RESTORE, timeout=60)
+    assert incidents.heal(lab).ok
+
+
+def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
+    arbiters, members = lab.topology.etcd, lab.topology.postgres
+    names = ",".join(f"DNS:{node},IP:{lab.topology.node(node).address}" for node in arbiters)
+    request = f"openssl req -x509 -newkey rsa:2048 -noenc -keyout - -subj /O=test -addext subjectAltName={names}"
+    pem = lab.nodes["e1"].run(request).stdout
+    for node in (*arbiters, *members):
+        lab.nodes[node].write(ETCD_PEM, pem, mode="644")
+    lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
+    lab.nodes["e1"].run(WITH_PASSWORD)
+    lab.nodes.run(arbiters, ETCD_WITH_TLS, timeout=90)
+    lab.nodes.run(members, TO_PROTECTED_ETCD)
+    try:
+        assert incidents.heal(lab).ok
+        assert lab.etcd.has_quorum() and lab.etcd.get(lab.etcd.leader_key_path) == lab.patroni.leader()
+        assert not lab_status(lab.topology).troubles
+    finally:
+        lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
+        lab.nodes.run(arbiters, "mv /root/before-test /etc/default/etcd; systemctl restart etcd", timeout=90)
+        lab.nodes["e1"].run("etcdctl --user root:p --command-timeout 30s auth disable && etcdctl user delete root")
+        lab.nodes.run(members, RESTORE, timeout=60)
+        lab.nodes.run((*arbiters, *members), f"rm {ETCD_PEM}")
     assert incidents.heal(lab).ok
 
 
