@@ -30,6 +30,7 @@ from labhelpers.operations.down import destroy
 from labhelpers.support.child_environment import for_kernel
 from labhelpers.support.errors import LabError
 from labhelpers.support.paths import STATE
+from tests.support import turns
 from tests.support.course_labs import KEEP
 
 ROOT = Path(__file__).parents[1]
@@ -52,9 +53,9 @@ ARGUMENTS = {
 """What pytest is told for a part; for any other, its folder below ``tests``."""
 
 LANES = (
-    ("papermill", "wrong_states", "nbval-en"),  # the wrong states take over the lab that the English course has built
-    ("nbval", "papermill-fr"),
     ("live", "browser", "trials"),
+    ("papermill", "wrong_states", "nbval-en"),  # the wrong states take over the lab that papermill has built
+    ("nbval", "papermill-fr"),
     ("tour",),
     ("image",),
     ("fresh_machine",),
@@ -82,6 +83,12 @@ def chosen(names: Sequence[str], everything: bool = False) -> list[list[str]]:
         return part in names or (asked and (everything or part not in LONG))
 
     return [lane for lane in ([part for part in each if is_meant(part)] for each in LANES) if lane]
+
+
+def in_turn(lanes: Sequence[Sequence[str]], language: str) -> list[list[str]]:
+    """The lanes with that language for papermill, and the other one for nbval."""
+    other = {"papermill": "papermill-fr", "nbval": "nbval-en"} if language == "fr" else {}
+    return [[other.get(part, part) for part in lane] for lane in lanes]
 
 
 @dataclass
@@ -168,9 +175,9 @@ def environment(part: str, lane: Sequence[str]) -> dict[str, str]:
     found["PYTHONUNBUFFERED"] = "1"
     if part not in WITHOUT_LAB:
         found.setdefault("WORKSHOP_SLOWNESS", "2")  # other lanes run beside it
-    if part == "papermill-fr":
+    if "papermill-fr" in lane:
         found["WORKSHOP_TEST_PAPERMILL"] = "fr"
-    if part == "papermill" and "wrong_states" in lane:
+    if part.startswith("papermill") and "wrong_states" in lane:
         found[KEEP] = "1"
     return found
 
@@ -219,6 +226,11 @@ def main(arguments: Sequence[str], everything: bool) -> int:
     if unknown := [name for name in names if name not in NAMES]:
         raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(NAMES)}.")
     lanes = chosen(names, everything)
+    if not everything and (not names or turns.TURN in os.environ):
+        turn = os.environ[turns.TURN] = turns.todays()
+        lanes = in_turn(lanes, turn)
+        print(f"{turns.TURN}={turn}: papermill has {' '.join(turns.BY_PAPERMILL)} in that language, nbval the other "
+              "chapters in the other. With --all, both have all.")  # fmt: skip
     if os.geteuid() != 0 and not set(itertools.chain(*lanes)) <= WITHOUT_LAB:
         raise LabError("The tests make networks and machines of their own. As root: sudo ./workshop test")
     ensure_kernels()

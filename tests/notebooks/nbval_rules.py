@@ -24,7 +24,7 @@ from labhelpers.course.execute import OUTPUT_SECONDS
 from labhelpers.course.kernels import ensure_kernels
 from labhelpers.lab.lab import open_lab
 from labhelpers.support.i18n import LANGUAGES, Language
-from tests.support import course_labs
+from tests.support import course_labs, turns
 from tests.support.chapter_order import course_foundations, follows
 
 
@@ -69,6 +69,11 @@ def course_language(path: Path) -> Language | None:
         if path.parent == notebooks_directory() / language:
             return language
     return None
+
+
+def pytest_ignore_collect(collection_path: Path) -> bool | None:
+    is_papermills = course_language(collection_path) and not turns.is_for("nbval", collection_path.name)
+    return True if is_papermills else None
 
 
 @pytest.hookimpl(tryfirst=True)

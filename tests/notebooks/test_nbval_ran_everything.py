@@ -9,6 +9,7 @@ import pytest
 
 from labhelpers.course.chapters import notebooks_directory
 from tests.notebooks.nbval_rules import PROGRESS, course_language
+from tests.support import turns
 
 
 def test_every_notebook_in_the_directory_was_executed(pytestconfig: pytest.Config) -> None:
@@ -19,6 +20,7 @@ def test_every_notebook_in_the_directory_was_executed(pytestconfig: pytest.Confi
     passed = pytestconfig.stash[PROGRESS].passed
     for language in asked:
         there = sorted((notebooks_directory() / language).glob("*.ipynb"))
+        there = [path for path in there if turns.is_for("nbval", path.name)]
         assert there
         for path in there:
             assert course_language(path) == language

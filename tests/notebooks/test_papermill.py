@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime
 import json
-import os
 import time
 from collections.abc import Iterator
 from contextlib import closing
@@ -27,9 +26,8 @@ from labhelpers.course.versions import versions
 from labhelpers.lab.lab import open_lab
 from labhelpers.magics.blocks import FOLD_ABOVE
 from labhelpers.snapshots import saves
-from labhelpers.support.i18n import Language
 from labhelpers.support.paths import LabPaths
-from tests.support import course_labs
+from tests.support import course_labs, turns
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading
@@ -40,7 +38,8 @@ from tests.support.portrait import Portrait, changes, portrait
 from tests.support.screen import open_lines
 from tests.support.small_notebooks import write_notebook
 
-LANGUAGE: Language = "fr" if os.environ.get("WORKSHOP_TEST_PAPERMILL") == "fr" else "en"
+LANGUAGE = turns.papermills_language()
+CHAPTERS = [file for file in chapter_files() if turns.is_for("papermill", file.name)]
 
 BUILT_FROM = {"03": ("03", "04"), "04": ("04", "05"), "07": ("05", "11"), "09": ("05", "10")}
 """The chapters that build, each with the chapters whose starts lie before and after it."""
@@ -87,10 +86,11 @@ def course() -> Iterator[Course]:
     course_labs.leave(lab)
 
 
-@pytest.mark.parametrize("file", chapter_files(), ids=lambda file: file.name)
+@pytest.mark.parametrize("file", CHAPTERS, ids=lambda file: file.name)
 def test_chapter(course: Course, file: ChapterFile) -> None:
     done = {record.number: record.outcome for record in course.records}
-    broken = [number for number in course_foundations()[file.number] if done.get(number) != "passed"]
+    needed = course_foundations()[file.number] & {each.number for each in CHAPTERS}
+    broken = [number for number in needed if done.get(number) != "passed"]
     if broken:
         pytest.skip(f"it builds on {', '.join(sorted(broken))}, which did not pass")
     log = course.output / f"{file.name}.log"
@@ -127,7 +127,8 @@ def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) ->
 
 
 def test_every_notebook_in_the_directory_was_executed(course: Course) -> None:
-    there = sorted(path.name for path in chapter_files()[0].notebook(LANGUAGE).parent.glob("*.ipynb"))
+    directory = CHAPTERS[0].notebook(LANGUAGE).parent
+    there = sorted(path.name for path in directory.glob("*.ipynb") if turns.is_for("papermill", path.name))
     assert there == sorted(f"{record.name}.ipynb" for record in course.records)
     for name in there:
         for cell in nbformat.read(course.output / name, as_version=4).cells:
@@ -181,7 +182,7 @@ def test_the_book_of_this_run_is_whole_and_fetches_nothing(book: Path) -> None:
 
 def test_pages_of_this_run_have_no_serious_barrier_and_fit_a_phone(book: Path) -> None:
     with sync_playwright() as playwright, closing(launch(playwright)) as browser:
-        for name in ("04_patroni", "06_loss_of_the_dcs"):
+        for name in ("04_patroni", "07_loss_of_the_primary"):
             address = (book / LANGUAGE / f"{name}.html").as_uri()
             for scheme in ("light", "dark"):
                 with reading(browser, address, color_scheme=scheme) as page:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.run import LANES, LONG, Runner, chosen, counted, summary
+from tests.run import LANES, LONG, Runner, chosen, counted, in_turn, summary
 
 
 def ran(tmp_path: Path, *lanes: dict[str, str], options: tuple[str, ...] = ()) -> Runner:
@@ -75,6 +75,12 @@ def test_all_parts_run_without_a_name_but_the_long_ones() -> None:
     assert chosen([], everything=True) == [list(lane) for lane in LANES]
     assert chosen(["notebooks", "wrong_states"]) == [["papermill", "wrong_states"], ["nbval"]]
     assert chosen(["tour", "nbval"], everything=True) == [["nbval-en"], ["nbval"], ["tour"]]
+
+
+def test_the_languages_take_turns_and_the_wrong_states_follow_papermill() -> None:
+    lanes = chosen(["notebooks", "wrong_states"])
+    assert in_turn(lanes, "en") == lanes
+    assert in_turn(lanes, "fr") == [["papermill-fr", "wrong_states"], ["nbval-en"]]
 
 
 def test_every_folder_with_tests_is_a_part() -> None:

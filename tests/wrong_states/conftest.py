@@ -8,14 +8,14 @@ import pytest
 
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.operations.down import destroy
-from tests.support import course_labs
+from tests.support import course_labs, turns
 from tests.wrong_states.course import go_through_the_course
 
 
 @pytest.fixture(scope="session")
 def lab() -> Iterator[Lab]:
-    """The lab that the English course leaves behind (``workshop test``); otherwise it is made here."""
-    name = course_labs.lab_of("en")
+    """The lab that papermill leaves behind (``workshop test``); otherwise it is made here."""
+    name = course_labs.lab_of(turns.papermills_language())
     course_labs.make_up(name)
     lab = open_lab(name)
     go_through_the_course(lab)
