@@ -1,12 +1,14 @@
-"""Who can write after each cut of the network: ``python -m benchmarks.truth [--results FILE] [--minutes N]``.
+"""Who can write after each cut of the network: ``python -m benchmarks.truth [--live]``.
 
 All ways to cut the cluster in two, and cuts of single links, each with ``failsafe_mode`` off and on and with the four
-kinds of replication. Each begins with the same leader and both replicas streaming, lasts until its effect is certain,
-and is healed; a cluster that does not recover is replaced by its save. One client goes wherever it can write, one stays
-at each node, and afterwards every acknowledged commit is looked for.
+kinds of replication. The simulation fills the table in some minutes, beside what was recorded on the lab.
 
-This takes a night. FILE has a line for each cut that is done, from which the same command continues. Prints a Markdown
-table with the model's prediction beside what happened; exit status 1 if the table is not whole or the model was wrong.
+``--live`` checks it anew, which takes a night. Each cut begins with the same leader and both replicas streaming, lasts
+until its effect is certain, and is healed; a cluster that does not recover is replaced by its save. One client goes
+wherever it can write, one stays at each node, and afterwards every acknowledged commit is looked for. ``--results`` has
+a line for each cut that is done, from which the same command continues.
+
+Prints a Markdown table; exit status 1 if it is not whole or a prediction was wrong.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
+from multiprocessing import Pool
 from pathlib import Path
 from typing import Any
 
@@ -30,12 +33,12 @@ from labhelpers.observe.invariants import dual_acknowledgement
 from labhelpers.observe.lease_settings import ordinary_client, set_lease
 from labhelpers.operations.up import ensure_up
 from labhelpers.prediction import Prediction, Timing
-from labhelpers.prediction.outcome import interval
 from labhelpers.snapshots import saves
 from labhelpers.snapshots.records import read_saves
 from labhelpers.support.errors import LabError
 from labhelpers.support.waiting import slowness, wait_until
 from labhelpers.widgets.partition import sides_of
+from tests.simulation import records
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import EVERY_SECONDS, PAUSE_SECONDS, judge
 from tests.trials.predictions import QUICK, Result, passed, prepared, settings
@@ -173,7 +176,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
 def certain_after_seconds(prediction: Prediction, timing: Timing) -> float:
     """How long a cut must last: also where nobody is to take over, somebody could until the lease has run out. A busy
     machine takes longer to promote."""
-    return max(prediction.high_seconds, interval("lease", timing)[1]) + SETTLE_SECONDS * slowness()
+    return max(prediction.high_seconds, timing.taken_over_seconds) + SETTLE_SECONDS * slowness()
 
 
 def is_taken_over(acknowledged: Mapping[str, Sequence[float]], old: str, now: float) -> bool:
@@ -202,7 +205,7 @@ def table(lines: Sequence[Line], whole: int) -> str:
     right, inside = sum(line.right for line in lines), sum(bool(line.inside) for line in timed)
     done = f"All {whole} cuts" if len(lines) == whole else f"**Partial**: {len(lines)} of {whole} cuts"
     rows = [
-        f"{done}. The model was right in {right}; inside its interval in {inside} of {len(timed)}.", "",
+        f"{done}. The prediction was right in {right}; inside its interval in {inside} of {len(timed)}.", "",
         "| cut | `failsafe_mode` | `synchronous_mode` | what happened | outage | lost | two at once | predicted | |",
         "|---|---|---|---|--:|--:|--:|---|---|",
     ]  # fmt: skip
@@ -265,6 +268,19 @@ def run(lab: Lab, wanted: Sequence[tuple[int, Case]], results: Path, minutes: fl
                 saves.goto(lab, START, keep=False)
 
 
+def print_simulated(only: str) -> bool:
+    """The table from the simulation, line by line; whether it agrees with all that was recorded."""
+    recorded, wrong = [record for record in records.read("cuts") if only in str(record)], 0
+    print("| cut | settings | simulated | on the lab | |\n|---|---|---|---|---|")
+    with Pool() as pool:
+        for record, told in zip(recorded, pool.imap(records.predicted, recorded), strict=True):
+            right, cut = record.agrees_with(told), record.what.replace("|", "\\|")
+            seen = f"{record.kind} {_seconds(record.seconds or 0)}".strip()
+            print(f"| {cut} | {record.settings} | {told.short()} | {seen} | {'✓' if right else '✗'} |", flush=True)
+            wrong += not right
+    return not wrong
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(
         prog="benchmarks.truth", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
@@ -277,7 +293,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument(
         "--only", default="", metavar="TEXT", help="try only cuts whose settings and sides have this text"
     )
+    parser.add_argument("--live", action="store_true", help="make the cuts on a lab")
     options = parser.parse_args(arguments)
+    if not options.live:
+        return 0 if print_simulated(options.only) else 1
     plan = list(enumerate(cases(load_topology(options.lab).etcd), 1))
     done = read(options.results)
     if left := [(number, case) for number, case in plan if str(case) not in done and options.only in str(case)]:

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.charts.axes import fits, second_ticks
 from labhelpers.charts.incident import FONT
-from labhelpers.charts.marks import predicted_words
-from labhelpers.charts.palette import BLUE, ORANGE, PURPLE, THEMES, VERMILION, ThemeName
+from labhelpers.charts.marks import DOT, predicted_words, run_ticks
+from labhelpers.charts.palette import BLUE, ORANGE, PURPLE, RED, THEMES, VERMILION, ThemeName
 from labhelpers.observe.outage import Layer, Outage
 from labhelpers.prediction import Prediction
 from labhelpers.support.i18n import in_seconds, seconds, tr
@@ -57,8 +57,11 @@ def layers_figure(
     annotations += _below(outside, highest)
     if prediction is not None and shows_band:
         shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, colours.sand, opacity=1))
-        text = predicted_words(prediction.interval, prediction.leaders_then)
-        text += f"<br>({prediction.formula}; {_link(prediction)})"
+        text = predicted_words(prediction.interval, prediction.leaders)
+        text += "<br>" + tr("(a stroke for each simulated run; the dot was measured)")
+        shapes += run_ticks(prediction.simulated, PREDICTION, "y", colours)
+        if outage.measured_seconds is not None:
+            annotations.append(_words(outage.measured_seconds, sum(PREDICTION) / 2, DOT, RED))
         middle = (prediction.low_seconds + prediction.high_seconds) / 2
         annotations.append(_words(middle, PREDICTION[1] + 0.18, text, colours.sand_text))
     return Figure(
@@ -76,10 +79,6 @@ def layers_figure(
             "yaxis": {"range": [-0.32, 1], "visible": False, "fixedrange": True},
         },
     )  # fmt: skip
-
-
-def _link(prediction: Prediction) -> str:
-    return f'<a href="{prediction.url}">{tr("source")}</a>'
 
 
 def _title(outage: Outage, total: float) -> str:

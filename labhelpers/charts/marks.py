@@ -23,6 +23,9 @@ LABEL_SIZE = 12
 FOR_EVER_SECONDS = 1e6
 BRACKET_AT, BRACKET_TEXT_AT = 0.60, 0.47
 """Height of the bracket and of its words in the client's band, 0 to 1."""
+RUNS_AT = (0.0, 0.12)
+DOT = "●"
+"""What was measured, among the simulated runs."""
 SHOWN_GAPS = 6
 
 
@@ -151,6 +154,7 @@ def shapes(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]
                  "x1": round(start + band[1], 3), "y0": 0, "y1": 1, "fillcolor": theme.sand,
                  "line": {"width": 0}, "layer": "below"}
             )  # fmt: skip
+            found += run_ticks([start + at for at in mark.simulated], RUNS_AT, "y3 domain", theme)
     for standstill in digest.unwatched:
         found += [_blank(standstill, begin, band, theme) for band in ("y", "y2")]
     found += [_blank(standstill, begin, "y3", theme) for standstill in digest.unmeasured]
@@ -160,6 +164,11 @@ def shapes(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]
     for first, last in _gaps(digest):
         found += _bracket(first - begin, last - begin)
     return found
+
+
+def run_ticks(times: Sequence[float], height: tuple[float, float], axis: str, theme: Theme) -> list[dict[str, Any]]:
+    """A stroke for each simulated run."""
+    return [{**_line(at, theme.sand_text, "solid", 1), "yref": axis, "y0": height[0], "y1": height[1]} for at in times]
 
 
 def _predicted_band(mark: Mark, digest: Digest) -> tuple[float, float] | None:
@@ -229,6 +238,9 @@ def band_annotations(digest: Digest, window: Window, theme: Theme) -> list[dict[
         if band is None:
             continue
         low, high = band
+        if mark.measured_seconds is not None:
+            dot = _words(mark.at - begin + mark.measured_seconds, sum(RUNS_AT) / 2, DOT, RED, right_edge=False)
+            found.append({**dot, "xanchor": "center", "xshift": 0})
         at = mark.at - begin + high
         if not window.begin <= at <= window.end + window.span * 0.3:
             continue
@@ -251,7 +263,7 @@ def predicted_words(interval: str, leaders: Sequence[str] | None = None) -> str:
     text = tr("predicted") + f" {interval}"
     if leaders is None:
         return text
-    who = tr(" or ").join(leaders) or tr("no leader")
+    who = tr(" or ").join(sorted(leaders)) or tr("no leader")
     return f"{text}{tr(':')} {who}"
 
 

@@ -121,7 +121,7 @@ def print_story(described: Description, result: Result) -> None:
     """A typical run, as its members' Patroni has logged it. What a member repeats is told once."""
     sheet = Sheet(described)
     sheet.line((f"{result.trouble.name}{tr(':')} {result.trouble.title}", "bold"))
-    lines = list(words.told_lines(result.typical))
+    lines = result.told
     member, source = (max((len(getattr(line, part)) for line in lines), default=0) for part in ("member", "source"))
     for line in lines:
         sheet.line(
@@ -169,5 +169,5 @@ def told(result: Result) -> list[documents.LogLine]:
     """The story of a typical run, for the document."""
     return [
         {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
-        for line in words.told_lines(result.typical)
+        for line in result.told
     ]

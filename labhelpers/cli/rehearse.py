@@ -10,6 +10,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import json_option
+from labhelpers.simulation.model import RUNS
 from labhelpers.support import documents
 from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from labhelpers.rehearsal.description import Description
     from labhelpers.rehearsal.effects import Result
 
-RUNS, MOST_RUNS = 8, 200
+MOST_RUNS = 200
 
 
 def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -60,6 +61,10 @@ def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> 
 )
 @click.option("--members", type=click.IntRange(1, 9), help=tr("How many members there are."))
 @click.option("--etcd", type=click.IntRange(1, 9), help=tr("How many etcd nodes there are."))
+@click.option(
+    "--etcd-two-names", is_flag=True,
+    help=tr("etcd advertises other names than Patroni's file has for it, as in the lab: Patroni tries each twice."),
+)  # fmt: skip
 @click.option("--leader", metavar="MEMBER", help=tr("Who leads before the fault. Default: the first member."))
 @click.option(
     "--site", "sites", multiple=True, callback=_sites, metavar="NAME=NODES",
@@ -81,6 +86,7 @@ def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> 
 def rehearse(
     sources: tuple[str, ...], against: str | None, members: int | None, etcd: int | None, leader: str | None,
     sites: dict[str, tuple[str, ...]], tell: str | None, runs: int, page: Path | None, as_json: bool,
+    etcd_two_names: bool,
 ) -> None:  # fmt: skip
     from labhelpers.cli import rehearsal_printing as printing
     from labhelpers.rehearsal.corrections import understood
@@ -93,7 +99,7 @@ def rehearse(
         raise UsageProblem(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
     if page:
         require_place(page)
-    wishes = Wishes(members, etcd, leader, sites)
+    wishes = Wishes(members, etcd, leader, sites, etcd_two_names)
     described = describe(sources, wishes)
     both = (described, describe_other(against, wishes, described)) if against else (described,)
     troubles = (trouble_named(described, tell),) if tell else troubles_of(described)

@@ -210,7 +210,7 @@ def rest_api(written: Sequence[str], scope: str, address: str, read: ReadFiles) 
     Who asks is what ``PatroniRequest`` in patroni/request.py reads. We ourselves trust the API, and if it wants a
     certificate and ``patronictl`` has none, we show its own.
     """
-    documents = [document for document in map(_document, written) if document]
+    documents = [document for document in map(yaml_document, written) if document]
     if not documents:
         return None
     own = next((document for document in documents if str(document.get("scope")) == scope), documents[0])
@@ -262,7 +262,7 @@ def wants_login(etcd: Endpoint) -> bool:
 def logged_in(etcd: Endpoint, written: Iterable[str]) -> Endpoint:
     """The endpoint with the token that etcd gives for the user and the password in Patroni's files; unchanged if it
     gives none (https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/#authentication)."""
-    for login in (_section(_document(text), "etcd3") for text in written):
+    for login in (_section(yaml_document(text), "etcd3") for text in written):
         with suppress(httpx.HTTPError, ValueError):
             body = {"name": _text(login, "username"), "password": _text(login, "password")}
             if token := _text(_post(etcd, "auth/authenticate", body).json(), "token"):
@@ -279,7 +279,7 @@ def is_of_tls(error: httpx.HTTPError) -> bool:
     return "[SSL: " in str(error)
 
 
-def _document(text: str) -> Mapping[str, Any]:
+def yaml_document(text: str) -> Mapping[str, Any]:
     """A YAML file's mapping; empty if it has none."""
     try:
         document = yaml.safe_load(text)
@@ -334,4 +334,13 @@ def _decoded(line: str) -> str:
     return ""
 
 
-__all__ = ["ANYBODY", "Endpoint", "Identity", "Service", "etcd_service", "is_of_tls", "patroni_service"]
+__all__ = [
+    "ANYBODY",
+    "Endpoint",
+    "Identity",
+    "Service",
+    "etcd_service",
+    "is_of_tls",
+    "patroni_service",
+    "yaml_document",
+]

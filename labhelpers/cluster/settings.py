@@ -15,7 +15,7 @@ import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from copy import deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -29,6 +29,8 @@ _UNREADABLE = (ValueError, OverflowError)
 
 TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
 """The settings of a time in seconds that Patroni casts and clamps, with their defaults."""
+PROMOTION_SECONDS = 3.0
+"""The replicas give a silent leader 2 s to answer (ha.py, fetch_node_status); the rest was measured on the lab."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +40,17 @@ class Timing:
     ttl_seconds: float = 30
     loop_wait_seconds: float = 10
     retry_timeout_seconds: float = 10
+
+    @property
+    def given_up_seconds(self) -> float:
+        """By then a leader without its DCS has given up: its next round tries two requests
+        (https://github.com/patroni/patroni/issues/1579)."""
+        return self.loop_wait_seconds + 2 * self.retry_timeout_seconds
+
+    @property
+    def taken_over_seconds(self) -> float:
+        """By then the lease has ended, and whoever takes over has had a round and a promotion."""
+        return self.ttl_seconds + self.loop_wait_seconds + PROMOTION_SECONDS
 
     @classmethod
     def from_config(cls, config: Mapping[str, Any]) -> Timing:
@@ -66,6 +79,8 @@ class Settings:
     primary_start_timeout_seconds: int = 300
     check_timeline: bool = False
     """Debian's own configuration sets it."""
+    written: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    """The whole configuration, as it stands in the DCS."""
 
     @property
     def by_name(self) -> dict[str, str]:
@@ -102,6 +117,7 @@ class Settings:
             maximum_lag_bytes=value("maximum_lag_on_failover"),
             primary_start_timeout_seconds=value("primary_start_timeout"),
             check_timeline=read.check_mode("check_timeline"),
+            written=config,
         )
 
 

@@ -4,11 +4,13 @@ write again, compare several.
 >>> rec = experiment.start(lab, "07-freeze", pinned_to="pg-1")    # returns once its clients write
 >>> experiment.mark_by_hand(rec)            # after a cell froze nodes by a plain lxc-freeze, and again after the thaw
 >>> experiment.wait_for_writes(rec)
+>>> experiment.tell(rec)                    # what happened inside, in Patroni's own words
 >>> experiment.compare(frozen, crashed)     # the truth table
 """
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
@@ -22,14 +24,17 @@ from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Mark
 from labhelpers.observe.session import Session
 from labhelpers.observe.session import start as start_session
+from labhelpers.prediction import foresee
+from labhelpers.prediction.question import parts_of
 from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.i18n import tr
+from labhelpers.support.i18n import decimal, tr
 from labhelpers.support.waiting import wait_until
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 FIRST_COMMITS = 10
+TOLD_CHARACTERS = 90
 FIRST_WITHIN_SECONDS = 60.0
 BLINK_RATE = 100.0
 """Commits a second, so that several fall into the short time after a thaw when two nodes accept writes (measured: about
@@ -125,7 +130,7 @@ def wait_for_writes(session: Session, within: float = WRITES_WITHIN_SECONDS) -> 
 
     def over() -> Outage | None:
         session.check()
-        outage = measure_outage(session.recording, prediction=session.prediction())
+        outage = measure_outage(session.recording)
         if outage is None or not outage.is_over or not _all_write_on(outage.new_leader, session.recording):
             return None
         begun = outage.interrupted or outage.key_taken_at is not None
@@ -141,4 +146,19 @@ def _all_write_on(node: str | None, recording: Recording) -> bool:
     return all(client.client in wrote for client in recording.clients if client.pinned_to and client.pinned_to == node)
 
 
-__all__ = ["NoManualFreeze", "adjust", "compare", "mark_by_hand", "start", "wait_for_writes", "writers"]
+def tell(session: Session) -> None:
+    """Print what Patroni logs in a typical simulated run of the recording's incident, each line with its place in
+    Patroni's source. Raises :class:`LabError` if nothing was predicted."""
+    from labhelpers.simulation import simulate
+
+    question = session.question()
+    prediction = foresee(question)
+    if question is None or not prediction.runs:
+        raise LabError(tr("This recording has no incident that was simulated. Run the cell with the fault first."))
+    print(tr("A simulated run, not the lab's own log:"))
+    for line in simulate(*parts_of(question.text), prediction.seed).decisions:
+        said = textwrap.shorten(question.with_names(line.text), TOLD_CHARACTERS, placeholder=" …")
+        print(f"{decimal(line.at):>5} s  {question.with_names(line.member)}  {line.source:10}  {said}")
+
+
+__all__ = ["NoManualFreeze", "adjust", "compare", "mark_by_hand", "start", "tell", "wait_for_writes", "writers"]

@@ -18,6 +18,7 @@ What there is:
 catalogue  the incidents: their targets, their acts, and what to watch
 acts       the acts that incidents consist of, each with its inverse
 situation  the lab's present state, and the nodes that an incident would strike
+usual      makes the table of the predictions that the course needs most
 errors     the errors of incidents
 
 Injecting and undoing:

@@ -14,16 +14,16 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 from datetime import datetime
-from itertools import combinations, product
-from typing import ClassVar, TypeAlias
+from typing import ClassVar, TypeAlias, cast
 
 import msgspec
 
 from labhelpers.incidents.lab_driver import Commands, LabDriver
-from labhelpers.incidents.network import CLIENT, Way
 from labhelpers.nodes.ssh import Result
-from labhelpers.prediction import Fault
+from labhelpers.simulation import Fault
+from labhelpers.simulation.model import Kind
 from labhelpers.support.errors import CommandFailed
 from labhelpers.support.i18n import tr
 from labhelpers.support.waiting import wait_until
@@ -87,12 +87,26 @@ class _Act(msgspec.Struct, frozen=True, tag_field="do"):
 
     @property
     def fault(self) -> Fault:
-        """The fault for the prediction; by default only a delay."""
-        return Fault()
+        """The same for the simulation."""
+        raise NotImplementedError
 
     def fault_on(self, driver: LabDriver) -> Fault:
         """The same on this lab, where a node's own settings may prevent it."""
         return self.fault
+
+
+class _NodeAct(_Act, frozen=True):
+    """An act on one node. Its tag is the name of its fault."""
+
+    node: str
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        return (self.node,)
+
+    @property
+    def fault(self) -> Fault:
+        return Fault(cast(Kind, self.__struct_config__.tag), self.nodes)
 
 
 class Freeze(_Act, frozen=True, tag="freeze"):
@@ -103,7 +117,7 @@ class Freeze(_Act, frozen=True, tag="freeze"):
 
     @property
     def fault(self) -> Fault:
-        return Fault(silent=frozenset(self.nodes))
+        return Fault("freeze", self.nodes)
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         driver.containers.freeze(*self.nodes)
@@ -116,19 +130,9 @@ class Freeze(_Act, frozen=True, tag="freeze"):
         return all(states.get(node) != "frozen" for node in self.nodes)
 
 
-class PowerCut(_Act, frozen=True, tag="power-cut"):
+class PowerCut(_NodeAct, frozen=True, tag="power-cut"):
     """Cut a node's power. Its link is cut first, because killed processes would still close their sockets, which a
     power cut does not do."""
-
-    node: str
-
-    @property
-    def nodes(self) -> tuple[str, ...]:
-        return (self.node,)
-
-    @property
-    def fault(self) -> Fault:
-        return Fault(silent=frozenset(self.nodes))
 
     def inject(self, driver: LabDriver, tag: str) -> float:
         driver.network.set_link(self.node, up=False)
@@ -144,18 +148,8 @@ class PowerCut(_Act, frozen=True, tag="power-cut"):
         return driver.containers.states().get(self.node) == "running" and driver.network.is_up(self.node) is not False
 
 
-class Shutdown(_Act, frozen=True, tag="shutdown"):
+class Shutdown(_NodeAct, frozen=True, tag="shutdown"):
     """Shut a node down with ``systemctl poweroff``: services stop in order and the leader key is released."""
-
-    node: str
-
-    @property
-    def nodes(self) -> tuple[str, ...]:
-        return (self.node,)
-
-    @property
-    def fault(self) -> Fault:
-        return Fault(shut_down=frozenset(self.nodes))
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         [answer] = driver.nodes.try_run([self.node], "systemctl poweroff --no-block", timeout=5)
@@ -177,13 +171,7 @@ class Shutdown(_Act, frozen=True, tag="shutdown"):
         return answer.exited is None or answer.stdout.strip() == "stopping"
 
 
-class _ServiceAct(_Act, frozen=True):
-    node: str
-
-    @property
-    def nodes(self) -> tuple[str, ...]:
-        return (self.node,)
-
+class _ServiceAct(_NodeAct, frozen=True):
     def _ready(self, driver: LabDriver) -> None:
         """Bring the node back first, because it may be frozen or stopped by now."""
         if driver.containers.states().get(self.node) != "running":
@@ -193,10 +181,6 @@ class _ServiceAct(_Act, frozen=True):
 
 class CrashPostgres(_ServiceAct, frozen=True, tag="crash-postgres"):
     """Kill the postmaster with SIGKILL. Patroni restarts it, so there is nothing to undo."""
-
-    @property
-    def fault(self) -> Fault:
-        return Fault(postgres_killed=frozenset(self.nodes))
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         run_on(
@@ -215,6 +199,28 @@ class CrashPostgres(_ServiceAct, frozen=True, tag="crash-postgres"):
         return started is not None and started > since
 
 
+_SIGNAL_POSTGRES = """\
+pid=$(head -n 1 "{data}/postmaster.pid") && [ "$(cat /proc/$pid/comm)" = postgres ] || exit {without}
+kill -{signal} "$pid"
+pkill -{signal} -P "$pid" || true
+"""
+
+
+class HangPostgres(_ServiceAct, frozen=True, tag="hang-postgres"):
+    """Suspend the postmaster and its children with SIGSTOP, as a disk does that no longer answers."""
+
+    def inject(self, driver: LabDriver, tag: str) -> None:
+        script = _SIGNAL_POSTGRES.format(data=driver.topology.data_directory, signal="STOP", without=3)
+        run_on(driver.nodes, self.node, script)
+
+    def undo(self, driver: LabDriver, tag: str) -> None:
+        self._ready(driver)
+        script = _SIGNAL_POSTGRES.format(data=driver.topology.data_directory, signal="CONT", without=0)
+        run_on(driver.nodes, self.node, script)
+
+
+RESTART_SECONDS = 1.0
+"""Until a Patroni that systemd starts again runs."""
 RESTARTED_AFTER_SIGKILL = frozenset({"always", "on-failure", "on-abnormal", "on-abort"})
 """The values of ``Restart=`` with which systemd starts a killed service again (systemd.service(5))."""
 
@@ -223,16 +229,12 @@ class CrashPatroni(_ServiceAct, frozen=True, tag="crash-patroni"):
     """Kill only Patroni with SIGKILL. Debian's unit has ``Restart=no`` and ``KillMode=process``, so PostgreSQL
     continues."""
 
-    @property
-    def fault(self) -> Fault:
-        return Fault(patroni_lost=frozenset(self.nodes))
-
     def fault_on(self, driver: LabDriver) -> Fault:
-        """None where systemd starts Patroni again: it finds its own name in the leader key, and renews it
-        (dcs/etcd3.py:954)."""
+        """It lasts only a moment where systemd starts Patroni again."""
         asked = f"systemctl show --value -p Restart {driver.topology.patroni_unit}"
         [answer] = driver.nodes.try_run(self.nodes, asked, timeout=SCRIPT_SECONDS)
-        return Fault() if RESTARTED_AFTER_SIGKILL.intersection(answer.stdout.split()) else self.fault
+        is_restarted = RESTARTED_AFTER_SIGKILL.intersection(answer.stdout.split())
+        return replace(self.fault, until=RESTART_SECONDS) if is_restarted else self.fault
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         run_on(driver.nodes, self.node, f"systemctl kill --kill-whom=main --signal=KILL {driver.topology.patroni_unit}")
@@ -245,10 +247,6 @@ class CrashPatroni(_ServiceAct, frozen=True, tag="crash-patroni"):
 
 class StopPatroni(_ServiceAct, frozen=True, tag="stop-patroni"):
     """Suspend only Patroni with SIGSTOP: it loses its lease without noticing."""
-
-    @property
-    def fault(self) -> Fault:
-        return Fault(patroni_lost=frozenset(self.nodes))
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         run_on(driver.nodes, self.node, f"systemctl kill --kill-whom=main --signal=STOP {driver.topology.patroni_unit}")
@@ -368,10 +366,6 @@ class SmallDisk(_ServiceAct, frozen=True, tag="small-disk"):
 
     megabytes: int = SMALL_DISK_MEGABYTES
 
-    @property
-    def fault(self) -> Fault:
-        return Fault(postgres_killed=frozenset(self.nodes))
-
     def inject(self, driver: LabDriver, tag: str) -> None:
         taken = shlex.quote(tr("pg_wal has a disk of its own already, and that one stays"))
         script = _small_disk_script(driver, _PLACE_SMALL_DISK, megabytes=self.megabytes, taken=taken)
@@ -399,10 +393,6 @@ class WriteWal(_ServiceAct, frozen=True, tag="write-wal"):
     On a full disk a checkpoint fails before PostgreSQL does, so its failure ends nothing.
     """
 
-    @property
-    def fault(self) -> Fault:
-        return Fault(wal_written=frozenset(self.nodes))
-
     def inject(self, driver: LabDriver, tag: str) -> None:
         run_on(driver.nodes, self.node, _WRITE_WAL)
 
@@ -415,10 +405,9 @@ class WriteWal(_ServiceAct, frozen=True, tag="write-wal"):
         return answer.exited is not None and answer.stdout.strip() in ("inactive", "failed")
 
 
-class SlowLink(_Act, frozen=True, tag="slow-link"):
+class SlowLink(_NodeAct, frozen=True, tag="slow-link"):
     """Slow down the traffic to a node with a token bucket (tc tbf)."""
 
-    node: str
     kilobits_per_second: int = SLOW_KILOBITS_PER_SECOND
 
     def inject(self, driver: LabDriver, tag: str) -> None:
@@ -442,36 +431,18 @@ class Partition(_Act, frozen=True, tag="partition"):
 
     @property
     def fault(self) -> Fault:
-        """Cutting one direction has the same effect as both, because everything uses TCP, which waits for an answer."""
-        clients = {(one, other) for one, other in self._ways if CLIENT in (one, other)}
-        return Fault(
-            cuts=frozenset(set(self._ways) - clients),
-            clients_cut=frozenset(node for way in clients for node in way if node != CLIENT),
-        )
-
-    @property
-    def _ways(self) -> list[Way]:
-        return [way for one, other in combinations(self.groups, 2) for way in product(one, other)]
+        return Fault("partition", groups=self.groups, one_way=self.one_way)
 
     def inject(self, driver: LabDriver, tag: str) -> None:
-        back = [] if self.one_way else [(receiver, sender) for sender, receiver in self._ways]
-        driver.network.cut(tag, [*self._ways, *back])
+        driver.network.cut(tag, sorted(self.fault.cuts))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         driver.network.join(tag)
 
 
-class CutOff(Partition, frozen=True, tag="cut-off"):
-    """A partition in a journal of version 0.1. It is only undone, for which the incident's id is enough."""
-
-
-class CutClient(Partition, frozen=True, tag="cut-client"):
-    """As :class:`CutOff`, for the client."""
-
-
 Act: TypeAlias = (
     Freeze | PowerCut | Shutdown | CrashPostgres | CrashPatroni | StopPatroni | PauseReplay | SmallDisk
-    | WriteWal | SlowLink | Partition | CutOff | CutClient
+    | HangPostgres | WriteWal | SlowLink | Partition
 )  # fmt: skip
 """Each has ``inject``, which returns the time of the fault (monotonic seconds) if that is not the end of the act, and
 ``undo``."""

@@ -1,15 +1,13 @@
 """The catalogue of incidents, with one declaration for each.
 
-A declaration names the targets, the acts (which have inverses), and what to watch. The outcome is predicted from the
-acts and the cluster (:mod:`labhelpers.prediction`).
+A declaration names the targets, the act (which has an inverse), and what to watch. The outcome is predicted from the
+act and the cluster (:mod:`labhelpers.prediction`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import reduce
-from operator import or_
 from types import MappingProxyType
 
 from labhelpers.incidents import acts
@@ -17,9 +15,9 @@ from labhelpers.incidents.acts import Act
 from labhelpers.incidents.errors import UnknownIncident
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.network import CLIENT
-from labhelpers.incidents.situation import Aim
+from labhelpers.incidents.situation import Aim, Situation
 from labhelpers.nodes.topology import Topology
-from labhelpers.prediction import InitialState, Prediction, foresee
+from labhelpers.prediction import Question
 from labhelpers.support.i18n import Message, tr
 
 _WATCH = {
@@ -43,51 +41,50 @@ class Kind:
     button: Message
     undo_button: Message
     aim: Aim
-    acts: Callable[..., tuple[Act, ...]]  # of the topology and of each group of nodes
+    act: Callable[..., Act]  # of the topology and of each group of nodes
     watch: tuple[str, ...]  # what to look at, keys of _WATCH
 
     @property
     def freezes(self) -> bool:
         """Whether the incident only freezes whole nodes, and can be described as frozen and thawed."""
-        return self.acts is _freeze
+        return self.act is _freeze
 
     @property
     def to_watch(self) -> str:
         """What to look at, in words."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)
 
-    def prediction(self, before: InitialState, topology: Topology, *groups: Group) -> Prediction:
-        """The predicted outcome if it strikes these nodes in that state."""
-        faults = (act.fault for act in self.acts(topology, *groups))
-        return foresee(before, reduce(or_, faults))
+    def question(self, before: Situation, *groups: Group) -> Question | None:
+        """What does it do if it strikes these nodes in that situation?"""
+        return before.as_predicted_from().ask(self.act(before.topology, *groups).fault)
 
 
-def _freeze(_: Topology, nodes: Group) -> tuple[Act, ...]:
-    return (acts.Freeze(nodes),)
+def _freeze(_: Topology, nodes: Group) -> Act:
+    return acts.Freeze(nodes)
 
 
-def _each(act: Callable[[str], Act]) -> Callable[[Topology, Group], tuple[Act, ...]]:
-    return lambda _, nodes: tuple(act(node) for node in nodes)
+def _on_node(act: Callable[[str], Act]) -> Callable[[Topology, Group], Act]:
+    return lambda _, nodes: act(*nodes)
 
 
-def _cut_from_etcd(topology: Topology, leader: Group) -> tuple[Act, ...]:
-    return (acts.Partition((leader, topology.etcd)),)
+def _cut_from_etcd(topology: Topology, leader: Group) -> Act:
+    return acts.Partition((leader, topology.etcd))
 
 
-def _cut_from_replicas(topology: Topology, leader: Group) -> tuple[Act, ...]:
-    return (acts.Partition((leader, tuple(topology.replicas(*leader)))),)
+def _cut_from_replicas(topology: Topology, leader: Group) -> Act:
+    return acts.Partition((leader, tuple(topology.replicas(*leader))))
 
 
-def _cut_from_client(_: Topology, leader: Group) -> tuple[Act, ...]:
-    return (acts.Partition(((CLIENT,), leader)),)
+def _cut_from_client(_: Topology, leader: Group) -> Act:
+    return acts.Partition(((CLIENT,), leader))
 
 
-def _partition(_: Topology, *groups: Group) -> tuple[Act, ...]:
-    return (acts.Partition(groups),)
+def _partition(_: Topology, *groups: Group) -> Act:
+    return acts.Partition(groups)
 
 
-def _one_way_partition(_: Topology, *groups: Group) -> tuple[Act, ...]:
-    return (acts.Partition(groups, one_way=True),)
+def _one_way_partition(_: Topology, *groups: Group) -> Act:
+    return acts.Partition(groups, one_way=True)
 
 
 _FREEZE = Message("Freeze {nodes}")
@@ -106,14 +103,14 @@ _KINDS = (
         Message("Power cut"),
         Message("The leader's node loses its power: {nodes}."),
         Message("Cut {nodes}"), _RESTORE_POWER,
-        "leader", _each(acts.PowerCut), ("leader-key", "leader", "timeline", "client"),
+        "leader", _on_node(acts.PowerCut), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "postgres-crash",
         Message("PostgreSQL crash"),
         Message("SIGKILL of the postmaster on the leader, {nodes}."),
         Message("Crash {nodes}"), Message("Close"),
-        "leader", _each(acts.CrashPostgres), ("members", "timeline", "client"),
+        "leader", _on_node(acts.CrashPostgres), ("members", "timeline", "client"),
     ),
     Kind(
         "primary-cut-from-etcd",
@@ -152,14 +149,14 @@ _KINDS = (
         Message("Lagging replica"),
         Message("{nodes} stops replaying; it still receives."),
         Message("Pause {nodes}"), Message("Resume {nodes}"),
-        "replica", _each(acts.PauseReplay), ("lag",),
+        "replica", _on_node(acts.PauseReplay), ("lag",),
     ),
     Kind(
         "replica-slow-link",
         Message("Slow link"),
         Message("Traffic to {nodes} is limited to 256 kbit/s."),
         Message("Slow {nodes}"), Message("Full speed"),
-        "replica", _each(acts.SlowLink), ("lag",),
+        "replica", _on_node(acts.SlowLink), ("lag",),
     ),
     Kind(
         "replica-frozen",
@@ -172,21 +169,28 @@ _KINDS = (
         Message("Power cut of a replica"),
         Message("{nodes} loses its power."),
         Message("Cut {nodes}"), _RESTORE_POWER,
-        "replica", _each(acts.PowerCut), ("members", "client"),
+        "replica", _on_node(acts.PowerCut), ("members", "client"),
     ),
     Kind(
         "patroni-crash",
         Message("Patroni crash"),
         Message("SIGKILL of Patroni on {nodes}: PostgreSQL continues without it and stays writable."),
         Message("Kill Patroni"), Message("Start it again"),
-        "postgres", _each(acts.CrashPatroni), ("leader-key", "leader", "timeline", "client"),
+        "postgres", _on_node(acts.CrashPatroni), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "patroni-frozen",
         Message("Patroni frozen"),
         Message("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
         Message("Stop Patroni"), Message("Let it go on"),
-        "postgres", _each(acts.StopPatroni), ("leader-key", "leader", "timeline", "client"),
+        "postgres", _on_node(acts.StopPatroni), ("leader-key", "leader", "timeline", "client"),
+    ),
+    Kind(
+        "postgres-hung",
+        Message("PostgreSQL hangs"),
+        Message("SIGSTOP of all of PostgreSQL on {nodes}: its Patroni waits for an answer."),
+        Message("Suspend PostgreSQL"), Message("Let it go on"),
+        "leader", _on_node(acts.HangPostgres), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "primary-cut-from-replicas",
@@ -207,21 +211,21 @@ _KINDS = (
         Message("Clean shutdown"),
         Message("systemctl poweroff on {nodes}: the key is released."),
         Message("Power {nodes} off"), _RESTORE_POWER,
-        "leader", _each(acts.Shutdown), ("leader-key", "leader", "timeline", "client"),
+        "leader", _on_node(acts.Shutdown), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "small-disk",
         Message("Small disk for the WAL"),
         Message("PostgreSQL on {nodes} is restarted, with only 320 MB for its WAL."),
         Message("Shrink the disk"), Message("Give the room back"),
-        "leader", _each(acts.SmallDisk), ("members", "client"),
+        "leader", _on_node(acts.SmallDisk), ("members", "client"),
     ),
     Kind(
         "wal-writer",
         Message("WAL writer"),
         Message("A job on {nodes} writes a WAL file a second, without end."),
         Message("Start the job"), Message("Stop the job"),
-        "leader", _each(acts.WriteWal), ("lag", "client"),
+        "leader", _on_node(acts.WriteWal), ("lag", "client"),
     ),
     Kind(
         "partition",

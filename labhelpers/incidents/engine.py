@@ -9,8 +9,6 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from functools import reduce
-from operator import or_
 
 from labhelpers.incidents.acts import Freeze
 from labhelpers.incidents.catalogue import BY_HAND, Kind, kind_of, title_of
@@ -26,7 +24,6 @@ from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.signals import signals_blocked
 from labhelpers.incidents.situation import Situation, choose, groups_of
-from labhelpers.prediction import foresee
 from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
 from labhelpers.support.process_identity import Owner
@@ -83,11 +80,12 @@ class Engine:
         with self.journal.injecting(tr("injecting {name}", name=name)):
             before = self.situation()
             targets = self.targets(kind, nodes, before)
-            acts = kind.acts(self.driver.topology, *targets)
-            fault = reduce(or_, (act.fault_on(self.driver) for act in acts))
-            entry = new_incident(
-                name, targets, acts, minutes=minutes, owner=owner,
-                prediction=foresee(before.as_predicted_from(), fault), patroni_lost=fault.patroni_lost,
+            act = kind.act(self.driver.topology, *targets)
+            fault = act.fault_on(self.driver)
+            watchdogs = self.driver.cluster.watchdogs(before.free(before.topology.postgres))
+            entry = replace(
+                new_incident(name, targets, act, minutes=minutes, owner=owner), fault=fault, before=before.cluster,
+                question=replace(before.as_predicted_from(), watchdogs=watchdogs).ask(fault),
             )  # fmt: skip
             try:
                 self.journal.write(entry)
@@ -104,15 +102,12 @@ class Engine:
         return entry
 
     def _act(self, entry: Incident) -> Incident:
-        """Carry the acts out. The entry then also has the times of their beginning and of the fault, in the journal
+        """Carry the act out. The entry then also has the times of its beginning and of the fault, in the journal
         too."""
         started = time.monotonic()
-        moments: list[float] = []
-        for act in entry.acts:
-            moment = act.inject(self.driver, entry.id)
-            moments.append(time.monotonic() if moment is None else moment)
+        moment = entry.act.inject(self.driver, entry.id) or time.monotonic()
         done = replace(
-            entry, since_monotonic=started, acted_monotonic=min(moments),
+            entry, since_monotonic=started, acted_monotonic=moment,
             until_monotonic=entry.until_monotonic + started - entry.since_monotonic,  # its time begins with the act
         )  # fmt: skip
         self.journal.write(done)
@@ -127,7 +122,7 @@ class Engine:
             taken = any(node in entry.nodes for entry in self.active())
             if taken or self.driver.containers.states().get(node) != "frozen":
                 return None
-            entry = new_incident(BY_HAND, [(node,)], [Freeze((node,))], minutes=minutes, owner=owner, adopted=True)
+            entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=minutes, owner=owner, adopted=True)
             self.journal.write(entry)
         self.say(tr("{node} was frozen by hand", node=node))
         return entry
@@ -143,27 +138,15 @@ class Engine:
         return entry
 
     def undo_locked(self, entry: Incident, why: str = "") -> None:
-        """The same, for a caller who holds the journal's lock. Every act is tried, even if others fail.
-
-        Raises :class:`HealIncomplete` at the end if one failed.
-        """
-        problems: list[str] = []
-        with signals_blocked():
-            for act in reversed(entry.acts):
-                try:
-                    act.undo(self.driver, entry.id)
-                except Exception as problem:
-                    problems.append(str(problem))
-            if not problems:
-                try:
-                    self.journal.remove(entry.id)
-                except OSError as problem:
-                    problems.append(str(problem))
-        title = title_of(entry.kind)
-        nodes = entry.where
-        if problems:
-            self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problems[0]))
-            raise HealIncomplete(f"{title} ({nodes})", "; ".join(problems), self.driver.topology.lab)
+        """The same, for a caller who holds the journal's lock. Raises :class:`HealIncomplete`."""
+        title, nodes = title_of(entry.kind), entry.where
+        try:
+            with signals_blocked():
+                entry.act.undo(self.driver, entry.id)
+                self.journal.remove(entry.id)
+        except Exception as problem:
+            self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problem))
+            raise HealIncomplete(f"{title} ({nodes})", str(problem), self.driver.topology.lab) from problem
         because = f" ({why})" if why else ""
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
 
@@ -179,11 +162,11 @@ class Engine:
 
     def close_if_gone(self, entry: Incident) -> bool:
         """Close an incident that was repaired by hand (a plain ``lxc-unfreeze``) or has ended by itself (a crash)."""
-        if not all(act.gone(self.driver, entry.since) for act in entry.acts):
+        if not entry.act.gone(self.driver, entry.since):
             return False
         with self.journal.locked("close"):
             current = self.journal.find(entry.id)
-            if current is None or not all(act.gone(self.driver, current.since) for act in current.acts):
+            if current is None or not current.act.gone(self.driver, current.since):
                 return False
             self.journal.remove(entry.id)
         title, nodes = title_of(entry.kind), entry.where
@@ -200,7 +183,7 @@ class Engine:
             states = self.driver.containers.states() if keep_data else {}
             for entry in self.active():
                 has_memory = any(states.get(node) in ("running", "frozen") for node in entry.nodes)
-                if has_memory and any(act.holds_data for act in entry.acts):
+                if has_memory and entry.act.holds_data:
                     self.undo_locked(entry)
             if self.driver.network.table_exists():
                 self.driver.network.drop_table()

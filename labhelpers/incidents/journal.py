@@ -20,9 +20,11 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
+from labhelpers.cluster.model import Cluster
 from labhelpers.incidents.acts import POWEROFF_SECONDS, REACH_SECONDS, Act
 from labhelpers.incidents.errors import IncidentInProgress, IncidentOver, JournalBusy, JournalUnwritable
-from labhelpers.prediction import Prediction
+from labhelpers.prediction import Prediction, Question, foresee
+from labhelpers.simulation import Fault
 from labhelpers.support import documents
 from labhelpers.support.locks import LockHeld, held
 from labhelpers.support.process_identity import Owner, boot_id
@@ -46,14 +48,13 @@ class Incident:
     """A running incident, as stored on the disk. Times ``*_monotonic`` are seconds of this boot's CLOCK_MONOTONIC.
 
     ``since`` is the time of the entry, before the automatic undo started and before the act. ``acted_monotonic`` is the
-    time of the fault; None: not done yet, or done by hand. ``foreseen``: the outcome predicted from the cluster's
-    state just before; None: nobody looked.
+    time of the fault; None: not done yet, or done by hand.
     """
 
     id: str
     kind: str
     nodes: tuple[str, ...]
-    acts: tuple[Act, ...]
+    act: Act
     since: Annotated[datetime, msgspec.Meta(tz=True)]
     since_monotonic: float
     until_monotonic: float
@@ -61,15 +62,19 @@ class Incident:
     owner: Owner | None = None
     adopted: bool = False
     acted_monotonic: float | None = None
-    foreseen: Prediction | None = None
     sides: tuple[Group, ...] = ()
     """The sides of a partition; ``nodes`` has the nodes of all sides."""
-    patroni_lost: frozenset[str] = frozenset()
-    """The nodes whose Patroni is gone or hangs until it is undone; systemd may start a killed one again."""
+    fault: Fault | None = None
+    """What the act means on this lab; None: nobody looked."""
+    before: Cluster | None = None
+    """The cluster just before it."""
+    question: Question | None = None
 
     @property
     def prediction(self) -> Prediction:
-        return self.foreseen or Prediction("unknown")
+        """The outcome, predicted from the state just before it. The act does not wait for it, but this may, for a
+        second or two."""
+        return foresee(self.question)
 
     @property
     def where(self) -> str:
@@ -102,13 +107,11 @@ class Incident:
 def new_incident(
     kind: str,
     groups: Sequence[Group],
-    acts: Sequence[Act],
+    act: Act,
     *,
     minutes: float,
     owner: Owner | None,
     adopted: bool = False,
-    prediction: Prediction | None = None,
-    patroni_lost: frozenset[str] = frozenset(),
 ) -> Incident:
     """A new incident that begins now and ends after ``minutes``; nothing is written yet."""
     now = time.monotonic()
@@ -116,16 +119,14 @@ def new_incident(
         id=f"{kind}-{secrets.token_hex(3)}",
         kind=kind,
         nodes=tuple(node for group in groups for node in group),
-        acts=tuple(acts),
+        act=act,
         since=datetime.now(UTC),
         since_monotonic=now,
         until_monotonic=now + 60 * minutes,
         boot=boot_id(),
         owner=owner,
         adopted=adopted,
-        foreseen=prediction,
         sides=tuple(groups) if len(groups) > 1 else (),
-        patroni_lost=patroni_lost,
     )
 
 

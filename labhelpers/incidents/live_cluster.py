@@ -12,10 +12,12 @@ from contextlib import suppress
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from labhelpers.cluster.access import yaml_document
 from labhelpers.cluster.model import Cluster
 from labhelpers.cluster.settings import Settings
 from labhelpers.diagnosis import Trouble, diagnose, rejoin, why_etcd_fails
 from labhelpers.nodes.ssh import Nodes
+from labhelpers.simulation.selection import section
 from labhelpers.support.errors import EtcdUnreachable, LabError, PatroniRefused
 from labhelpers.support.i18n import tr
 
@@ -27,6 +29,7 @@ SETTINGS_EVERY_SECONDS = 2.0
 REJOIN_SECONDS = 40.0
 """Enough for an empty etcd to start and to copy the others' data."""
 SWITCH_SECONDS = 10.0
+READ_SECONDS = 2.0
 
 
 class LiveCluster:
@@ -92,6 +95,11 @@ class LiveCluster:
             with suppress(LabError):
                 self._settings, self._settings_at = Settings.from_config(self._lab.patroni.config(*running)), now
         return self._settings
+
+    def watchdogs(self, nodes: Sequence[str]) -> dict[str, Mapping[str, object]]:
+        """That section of Patroni's file on those of the nodes that answer. The REST API does not tell it."""
+        files = self._nodes.try_run(nodes, f"cat {self._lab.topology.patroni_config}", timeout=READ_SECONDS)
+        return {file.node: section(yaml_document(file.stdout), "watchdog") for file in files}
 
     def troubles(self) -> list[Trouble]:
         """The present problems of the cluster."""

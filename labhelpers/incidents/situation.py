@@ -6,16 +6,19 @@ is a sentence, the same on the panel's card, in the terminal and in the exceptio
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
-from labhelpers.cluster.model import Cluster, Member
+from labhelpers.cluster.model import Cluster
 from labhelpers.incidents.errors import IncidentNotPossible, WrongGroups, WrongTarget
 from labhelpers.incidents.journal import Group, Incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.nodes.topology import Topology
 from labhelpers.prediction import InitialState, Settings
+from labhelpers.prediction.state import LONG_AGO_SECONDS
+from labhelpers.simulation import Fault
 from labhelpers.support.i18n import state_text, tr
 from labhelpers.support.selected_lab import command
 
@@ -36,6 +39,8 @@ class Situation:
     etcd_leader: str | None
     active: tuple[Incident, ...]
     settings: Settings = field(default_factory=Settings)
+    exact_to_seconds: int = 1
+    """How exactly predictions take the age of the active incidents."""
 
     @classmethod
     def of(cls, driver: LabDriver, active: Sequence[Incident]) -> Situation:
@@ -69,30 +74,32 @@ class Situation:
         return [node for node in self.running(nodes) if self.entry_on(node) is None]
 
     def as_predicted_from(self) -> InitialState:
-        """The initial state for :func:`labhelpers.prediction.foresee`."""
-        cluster = self.cluster or Cluster(self.topology.scope)
-        arbiters, members = self.topology.etcd, [member.node for member in cluster.members]
+        """The state from which a further fault is simulated."""
+        seen = [entry.before for entry in self.active if entry.before and entry.before.leader]
+        # Without the DCS nobody can tell the roles, and the key stays where it was.
+        cluster = self.cluster or (seen[-1] if seen else Cluster(self.topology.scope))
         return InitialState(
-            cluster, replace(self.settings, paused=self.settings.paused or cluster.paused),
-            frozenset(self.running(arbiters)), len(arbiters),
-            silent=frozenset(members) - frozenset(self.running(members)),
-            disturbed=frozenset(node for node in members if self.entry_on(node)),
-            patroni_lost=frozenset(node for entry in self.active for node in entry.patroni_lost),
+            cluster, replace(self.settings, paused=self.settings.paused or cluster.paused), self.topology.etcd,
+            self.etcd_leader, tuple(self._present_faults(cluster)), seen[0] if seen else None,
         )  # fmt: skip
+
+    def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:
+        """Nodes that were frozen or stopped by hand, then the incidents."""
+        for node in (*self.topology.etcd, *self.topology.postgres):
+            if self.states.get(node) != "running" and self.entry_on(node) is None:
+                age = 1.0 if cluster.on(node) else LONG_AGO_SECONDS  # a member is listed until its lease ends
+                yield Fault("freeze" if self.states.get(node) == "frozen" else "power-cut", (node,), at=-age)
+        if not self.active:
+            return
+        latest, step = self.active[-1], self.exact_to_seconds
+        age = float(min(math.ceil(latest.age_seconds / step) * step, LONG_AGO_SECONDS))
+        for entry in self.active:
+            fault, at = entry.fault or entry.act.fault, round((entry.since - latest.since).total_seconds()) - age
+            yield replace(fault, at=at, until=None if fault.until is None else at + fault.until)
 
     @property
     def has_quorum(self) -> bool:
         return len(self.running(self.topology.etcd)) > len(self.topology.etcd) // 2
-
-
-def healthy(topology: Topology, settings: Settings, leader: str | None) -> InitialState:
-    """A healthy cluster with that leader (the first node if it is unknown)."""
-    leads = leader or topology.postgres[0]
-    members = tuple(
-        Member(node, "leader", "running") if node == leads else Member(node, "replica", "streaming")
-        for node in topology.postgres
-    )
-    return InitialState(Cluster(topology.scope, members), settings, frozenset(topology.etcd), len(topology.etcd))
 
 
 def groups_of(topology: Topology, words: Sequence[str]) -> tuple[Group, ...]:

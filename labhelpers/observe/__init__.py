@@ -10,6 +10,7 @@ The recording:
 session           one recording, from its start to its account
 recordings        a recording's file: written while things happen, and readable at any time
 records           the observations in a recording, one data class for each kind
+marks             the marks on its time axis, each with its prediction
 standstills       when the recording's own processes did not run
 recording_lock    one recording of a lab at a time
 early_end         ends a recording when the lab is put into another state or removed

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.incidents.situation import healthy
-from labhelpers.nodes.topology import Topology
-from labhelpers.prediction import Prediction, Settings
+from labhelpers.incidents.situation import Situation
+from labhelpers.observe.records import Mark
+from labhelpers.prediction import Question, healthy
 from labhelpers.support.i18n import LANGUAGES, Message
 
 
@@ -60,17 +61,19 @@ class IncidentFollower:
                 self._began(entry)
 
 
-def prediction_in_health(
-    kind: str, nodes: Sequence[str], topology: Topology, settings: Settings, leader: str | None
-) -> Prediction | None:
-    """The prediction for an incident made by hand, assuming a healthy cluster, because nobody looked at it beforehand.
+def question_by_hand(mark: Mark, before: Situation, leader: str | None) -> Question | None:
+    """The question for an incident that was made by hand. None for a kind that is not in the catalogue.
 
-    ``leader``: who held the key. None for a kind that is not in the catalogue.
+    Nobody looked at the cluster just before it. So it is taken as it was ``before``, when the recording began; or as
+    healthy, if it has another ``leader`` by now.
     """
-    declared = CATALOGUE.get(kind)
-    if declared is None or declared.aim == "groups":  # the sides of such a partition are unknown
+    declared, topology = CATALOGUE.get(mark.what), before.topology
+    if declared is None or declared.aim == "groups" or not mark.nodes:  # the sides of such a partition are unknown
         return None
-    return declared.prediction(healthy(topology, settings, leader), topology, tuple(nodes))
+    if leader in topology.postgres and leader != before.leader:
+        members = sorted(topology.postgres, key=lambda node: node != leader)
+        before = replace(before, cluster=healthy(members, topology.etcd, before.settings).cluster, active=())
+    return declared.question(before, mark.nodes)
 
 
 def labels_of(kind: str, where: str, en: str, fr: str) -> tuple[str, str]:

@@ -154,7 +154,7 @@ class Outage:
     def outcome_predicted(self) -> bool | None:
         """Whether the new leader is a predicted one; None if there was no prediction, or the outage is not over."""
         foreseen = self.prediction
-        if foreseen is None or foreseen.mechanism in ("until-healed", "unknown") or self.old_leader is None:
+        if foreseen is None or foreseen.measure is None or self.old_leader is None:
             return None
         if not foreseen.another_leader:  # as long as nobody repairs it
             return not self.failed_over or self._repaired_before_failover
@@ -171,21 +171,16 @@ class Outage:
         """The measured time that corresponds to the prediction: from the fault until writes stop, until they are back,
         or until there is a second leader.
         """
-        mechanism = self.prediction.mechanism if self.prediction is not None else None
-        if mechanism in ("until-healed", "unknown") or not self.wrote_before:
+        measure = self.prediction.measure if self.prediction is not None else "first commit"
+        if measure is None or not self.wrote_before or not (self.is_measured or measure == "promotion"):
             return None
-        if mechanism in ("two-leaders", "orphan-waits"):
-            leads_at = self.promoted_at or self.key_taken_at
-            return None if leads_at is None else leads_at - self.fault_at
-        if not self.is_measured:
-            return None
-        if mechanism == "read-only":
-            return None if self.last_commit_at is None else max(self.last_commit_at - self.fault_at, 0.0)
-        if mechanism == "none" and not self.interrupted:
-            return 0.0
-        if mechanism in ("none", "release"):
-            return self.client_seconds  # the leader still accepts writes for a while after the command or the fault
-        return self.seconds
+        leads_at = self.promoted_at or self.key_taken_at
+        return {
+            "promotion": None if leads_at is None else leads_at - self.fault_at,
+            "last commit": None if self.last_commit_at is None else max(self.last_commit_at - self.fault_at, 0.0),
+            "pause": self.client_seconds if self.interrupted else 0.0,
+            "first commit": self.seconds,
+        }[measure]
 
     @property
     def layers(self) -> tuple[Layer, ...]:

@@ -236,6 +236,8 @@ class Mark:
     low_seconds: float | None = None  # the prediction made beforehand, from ``at``
     high_seconds: float | None = None
     leaders: tuple[str, ...] | None = None  # the predicted leaders; empty: nobody, None: unknown
+    simulated: tuple[float, ...] = ()  # when it happened in each simulated run, in seconds from ``at``
+    measured_seconds: float | None = None  # and when it really did
     ordered_at: float | None = None  # when the act began, if ``at`` is its end; None: the same time
     origin: Origin = "told"
 

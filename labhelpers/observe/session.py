@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
 from labhelpers.incidents.catalogue import BY_HAND
+from labhelpers.incidents.journal import Incident
 from labhelpers.nodes.container_states import StatesReader
 from labhelpers.nodes.host import bridge_is_up
 from labhelpers.observe import latest_recording
@@ -36,18 +37,19 @@ from labhelpers.observe.findings import note_outage, outage_finding, without_com
 from labhelpers.observe.incident_follower import (
     IncidentFollower,
     labels_of,
-    prediction_in_health,
+    question_by_hand,
 )
 from labhelpers.observe.invariants import Report, report
 from labhelpers.observe.leader_key_watch import KeyLog
 from labhelpers.observe.manual_freezes import mark_manual_freezes
+from labhelpers.observe.marks import Marks
 from labhelpers.observe.node_logs import read_events
 from labhelpers.observe.outage import Outage, find_fault, last_holder, measure_outage
 from labhelpers.observe.recording_lock import take_lock
 from labhelpers.observe.recordings import Follower, Recording, RecordingWriter
 from labhelpers.observe.records import ClientEnd, Header, KeyEvent, Mark, Record
 from labhelpers.observe.sampler import SAMPLE_SECONDS, Sampler
-from labhelpers.prediction import Mechanism, Prediction, Settings, predict
+from labhelpers.prediction import Prediction, Question, Settings, foresee
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import seconds, tr
 from labhelpers.support.waiting import wait_until
@@ -84,6 +86,7 @@ class Session:
         recorded = lab.cluster(cluster)
         self.name = re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "recording"
         self.settings = _settings(recorded.patroni)
+        self._before = replace(incidents.engine(lab).situation(), settings=self.settings, active=())
         topology, timing = lab.topology, self.settings.timing
         directory = directory or lab.paths.recordings
         directory.mkdir(parents=True, exist_ok=True)
@@ -115,10 +118,8 @@ class Session:
             every=every,
             on_look=self._look_around,
         )
-        self._marks_lock = threading.Lock()
         self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), self._began, self._ended)
-        self._marks: dict[str, Mark] = {}
-        self._predictions: dict[str, Prediction] = {}
+        self._marks = Marks(self._writer.write)
         self.viewers: list[Callable[[Session], None]] = []
         """Told of this recording when it has ended and was counted, and whenever it is counted again."""
         self._was_told = False
@@ -180,6 +181,7 @@ class Session:
             self.sampler.stop()
             with contextlib.suppress(Exception):  # the recording must not fail because of these details
                 self._read_node_logs()
+            self._compare_with_predictions()
         finally:
             for client in self.clients:
                 client.ask_to_stop()
@@ -187,6 +189,12 @@ class Session:
             self._writer.close()
             if any(client.namespace for client in self.clients):
                 leave_client_network(self.lab)
+
+    def _compare_with_predictions(self) -> None:
+        self._marks.wait_for_predictions()
+        for mark in [mark for mark in self.recording.marks if mark.simulated]:
+            if outage := self.outage(mark):
+                self._marks.change(mark.id, measured_seconds=outage.measured_seconds)
 
     def __enter__(self) -> Session:
         return self
@@ -198,81 +206,36 @@ class Session:
 
     def mark(
         self,
-        what: Any,
+        what: Incident | Mark | str,
         *nodes: str,
         at: float | None = None,
         label_en: str = "",
         label_fr: str = "",
-        prediction: Prediction | Mechanism | None = None,
         is_incident: bool = True,
     ) -> Mark:
         """Write an incident on the time axis: an entry of the incidents' journal, a mark, or a word and its nodes.
 
-        ``at`` (monotonic seconds) is now unless the entry says when. ``prediction`` is drawn as a band.
+        A word's time ``at`` (monotonic seconds) is now, unless given.
         """
-        if isinstance(what, Mark):
-            mark = what
-        else:
-            kind = what if isinstance(what, str) else str(what.kind)
-            targets = nodes or tuple(getattr(what, "nodes", ()))
-            begin = at if at is not None else getattr(what, "since_monotonic", None) or time.monotonic()
-            identity = str(getattr(what, "id", f"{kind}-{len(self._marks) + 1}"))
-            if identity in self._marks:
-                return self._marks[identity]
-            label_en, label_fr = labels_of(kind, getattr(what, "where", " ".join(targets)), label_en, label_fr)
-            mark = Mark(begin, identity, kind, targets, label_en, label_fr, is_incident=is_incident)
-        if prediction is None and is_incident:
-            prediction = getattr(what, "prediction", None) or self._prediction_in_health(mark)
-        if isinstance(prediction, str):
-            prediction = predict(prediction, self.settings.timing)
-        if prediction is not None and prediction.has_interval:
-            mark = replace(
-                mark,
-                low_seconds=prediction.low_seconds,
-                high_seconds=prediction.high_seconds,
-                leaders=prediction.leaders_then,
-            )
-        if prediction is not None:
-            self._predictions[mark.id] = prediction
-        with self._marks_lock:
-            if mark.id in self._marks and not isinstance(what, Mark):  # the journal's follower has already marked it
-                return self._marks[mark.id]
-            self._marks[mark.id] = mark
-            self._writer.write(mark)
-        return mark
+        if isinstance(what, Incident):
+            return self._marks.follow(what)
+        if isinstance(what, str):
+            labels = labels_of(what, " ".join(nodes), label_en, label_fr)
+            identity, begin = f"{what}-{len(self._marks) + 1}", time.monotonic() if at is None else at
+            what = Mark(begin, identity, what, nodes, *labels, is_incident=is_incident)
+        key = last_holder(self.recording.keys, what.at)
+        question = question_by_hand(what, self._before, key.holder if key else None) if what.is_incident else None
+        return self._marks.put(what, question)
 
-    def _prediction_in_health(self, mark: Mark) -> Prediction | None:
-        key = last_holder(self.recording.keys, mark.at)
-        leader = key.holder if key is not None else None
-        return prediction_in_health(mark.what, mark.nodes, self.lab.topology, self.settings, leader)
-
-    def unmark(self, what: Any = None, at: float | None = None) -> None:
+    def unmark(self, what: Incident | Mark | str | None = None, at: float | None = None) -> None:
         """Mark an incident as over: the latest one, unless an entry, a mark or an id is given."""
-        identity = what if isinstance(what, str) else getattr(what, "id", None)
-        with self._marks_lock:
-            if identity is None:
-                identity = next((key for key, mark in reversed(self._marks.items()) if mark.until is None), None)
-            if identity in self._marks and self._marks[identity].until is None:
-                ended = at if at is not None else time.monotonic()
-                mark = self._marks[identity] = replace(self._marks[identity], until=ended)
-                self._writer.write(mark)
+        self._marks.end(what.id if isinstance(what, Incident | Mark) else what, at)
 
-    def _began(self, entry: Any) -> None:
+    def _began(self, entry: Incident) -> None:
         if entry.kind == BY_HAND:  # LXC gives the exact time, and the nodes together are one incident
             mark_manual_freezes(self)
         else:
-            self.mark(entry)
-            if entry.acted_monotonic is not None:
-                self._acted(entry)
-
-    def _acted(self, entry: Any) -> None:
-        """Update the mark of an incident whose act is now done."""
-        with self._marks_lock:
-            mark = self._marks[entry.id]
-            if mark.ordered_at is None:
-                mark = replace(mark, at=entry.acted_monotonic, ordered_at=entry.since_monotonic)
-                self._marks[entry.id] = mark
-                self._writer.write(mark)
+            self._marks.follow(entry)
 
     def _ended(self, identity: str) -> None:
         if identity in self._marks:
@@ -318,10 +281,15 @@ class Session:
                 self._recording.add(record)
         return self._recording
 
-    def prediction(self, mark: Mark | None = None) -> Prediction | None:
-        """The prediction made with ``mark`` (the latest incident, unless given)."""
+    def question(self, mark: Mark | None = None) -> Question | None:
+        """What the simulation was asked about ``mark`` (the latest incident, unless given)."""
         mark = mark or find_fault(self.recording)
-        return self._predictions.get(mark.id) if mark else None
+        return self._marks.questions.get(mark.id) if mark else None
+
+    def prediction(self, mark: Mark | None = None) -> Prediction | None:
+        """Its answer."""
+        question = self.question(mark)
+        return foresee(question) if question else None
 
     def outage(self, mark: Mark | None = None, client: str | None = None) -> Outage | None:
         """The outage after an incident (the latest, unless given), split by layer; None if there was no fault."""

@@ -1,17 +1,27 @@
 """Predicts the effect of a fault: the next leader, who can write, whether commits can be lost, and when.
 
-rules       each rule with its line in Patroni's source
-model       derives the outcome from the state before and the fault
-outcome     a prediction: its interval, its words, its verdict
+Nothing here knows a rule of Patroni. Its own code decides, in :mod:`labhelpers.simulation`.
 
->>> foresee(InitialState(cluster, Settings(), arbiters), Fault(silent=frozenset({"pg-1"}))).leaders
+state        a lab's cluster as the simulation takes it
+question     what the simulation is asked; clusters that differ only in their names ask the same
+answers      the answer: from the table, from memory, or from a process of its own
+runs         what that process does: it simulates, and sums the runs up
+sketch       what the reading edition's simulator shows
+outcome      a prediction: its interval, its words, its verdict
+
+>>> foresee(healthy(("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")).ask(Fault("freeze", ("pg-1",)))).leaders
 ('pg-2', 'pg-3')
 """
 
 from __future__ import annotations
 
 from labhelpers.cluster.settings import Settings, Timing
-from labhelpers.prediction.model import Fault, InitialState, foresee
-from labhelpers.prediction.outcome import Mechanism, Prediction, predict
+from labhelpers.prediction.answers import Foresight, foresee, known
+from labhelpers.prediction.outcome import Mechanism, Prediction
+from labhelpers.prediction.question import Question
+from labhelpers.prediction.state import InitialState, healthy
 
-__all__ = ["Fault", "InitialState", "Mechanism", "Prediction", "Settings", "Timing", "foresee", "predict"]
+__all__ = [
+    "Foresight", "InitialState", "Mechanism", "Prediction", "Question", "Settings", "Timing", "foresee", "healthy",
+    "known",
+]  # fmt: skip

@@ -9,7 +9,6 @@
 and no path can reach the screen, a file or a simulation.
 
 sources      files, and the REST API of a living cluster
-selection    what is taken from a configuration, and what is not simulated
 description  the cluster that they describe: members, etcd nodes, sites
 corrections  the settings that Patroni silently changes
 faults       all that can happen to this cluster

@@ -14,7 +14,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from labhelpers.cluster.settings import may_lead
-from labhelpers.rehearsal.selection import (
+from labhelpers.rehearsal.sources import RestApi, read_file
+from labhelpers.simulation import Cluster
+from labhelpers.simulation.selection import (
     SHARED_PARAMETERS,
     chosen,
     not_simulated,
@@ -22,8 +24,6 @@ from labhelpers.rehearsal.selection import (
     section,
     settings_of,
 )
-from labhelpers.rehearsal.sources import RestApi, read_file
-from labhelpers.simulation import Cluster
 from labhelpers.support.errors import UnknownNode, UsageProblem
 from labhelpers.support.i18n import tr
 
@@ -55,6 +55,7 @@ class Wishes:
     etcd: int | None = None
     leader: str | None = None
     sites: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    etcd_has_two_names: bool = False
 
 
 def describe(sources: Sequence[str], wishes: Wishes) -> Description:
@@ -187,7 +188,7 @@ def _described(
     left_out: tuple[str, ...], local: Mapping[Any, Any], assumed: tuple[str, ...], leader: str | None = None,
 ) -> Description:  # fmt: skip
     watched = (name for name, own in members.items() if own.get("watchdog", {}).get("mode") not in _NO_WATCHDOG)
-    cluster = Cluster(members, etcd, settings_of(settings), frozenset(watched))
+    cluster = Cluster(members, etcd, settings_of(settings), frozenset(watched), wishes.etcd_has_two_names)
     if wishes.leader and wishes.leader not in members:
         raise UnknownNode(wishes.leader, members)
     for name in (name for site in wishes.sites.values() for name in site):

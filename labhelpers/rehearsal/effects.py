@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.rehearsal.faults import Trouble
-from labhelpers.simulation.story import Outcome, OutcomeKind, Story
+from labhelpers.simulation.story import Line, Outcome, OutcomeKind, Story
 from labhelpers.support.i18n import tr
 
 NOTICED_SECONDS = 1.0
@@ -48,26 +48,21 @@ def effects(outcomes: Sequence[Outcome]) -> tuple[Effect, ...]:
 
 
 def _effect(alike: Sequence[Outcome], share: float) -> Effect:
+    from labhelpers.simulation.forecasts import span
     from labhelpers.simulation.world import COMMIT_EVERY_SECONDS
 
     writers = Counter(name for outcome in alike for name in outcome.writers)
     order = sorted(writers, key=lambda name: (-writers[name], name))
     outages = [outcome.outage_seconds for outcome in alike if outcome.outage_seconds is not None]
-    outage = _span(outages) if len(outages) == len(alike) else None
+    outage = span(outages) if len(outages) == len(alike) else None
     stops = [outcome.seconds for outcome in alike if outcome.seconds is not None]
     return Effect(
         alike[0].kind, share, tuple(order),
         (0.0, 0.0) if outages and outage and max(outages) < NOTICED_SECONDS else outage,
-        _span(stops) if outage is None and stops and max(stops) >= NOTICED_SECONDS else None,
+        span(stops) if outage is None and stops and max(stops) >= NOTICED_SECONDS else None,
         max(outcome.lost for outcome in alike) * COMMIT_EVERY_SECONDS,
         max(outcome.twice_seconds for outcome in alike),
     )  # fmt: skip
-
-
-def _span(times: Sequence[float]) -> Span:
-    from labhelpers.simulation.forecasts import EARLIER_SECONDS, LATER_SECONDS
-
-    return max(min(times) - EARLIER_SECONDS, 0.0), max(times) + LATER_SECONDS
 
 
 def differ(one: Sequence[Effect], other: Sequence[Effect]) -> bool:
@@ -98,6 +93,11 @@ class Result:
     effects: tuple[Effect, ...]
     typical: Story | None
     failure: str = ""
+
+    @property
+    def told(self) -> list[Line]:
+        """Patroni's log of the typical run."""
+        return self.typical.told if self.typical else []
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from labhelpers.rehearsal.corrections import Understood
 from labhelpers.rehearsal.description import Description
 from labhelpers.rehearsal.effects import NOTICED_SECONDS, Effect, Result, Span
-from labhelpers.simulation.story import Line, Story
 from labhelpers.support.i18n import plural, tr
 
 SHOWN_NAMES = 2
@@ -91,13 +90,3 @@ def settings_that_differ(before: Understood, after: Understood) -> Iterator[str]
     for name, value in before.settings.items():
         if after.settings[name] != value:
             yield f"{name} {value} → {after.settings[name]}"
-
-
-def told_lines(story: Story | None) -> Iterator[Line]:
-    """What Patroni has logged since the first fault, without what a member repeats."""
-    said: dict[str, str] = {}
-    for line in story.lines if story else ():
-        if line.text.startswith("Lock owner") or said.get(line.member) == line.text:
-            continue
-        said[line.member] = line.text
-        yield line

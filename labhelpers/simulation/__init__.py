@@ -19,6 +19,7 @@ It may run in any process, which stays as it is (:mod:`.copy_of_patroni`), and n
 Patroni is imported before the first run.
 
 model            a cluster, its state, and what happens to it, as data
+selection        what is taken from a person's configuration
 run              one run
 story            what happened in it: outcome, states, Patroni's log
 forecasts        many runs: how often, when, who

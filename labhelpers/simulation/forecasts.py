@@ -6,11 +6,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labhelpers.simulation.model import Cluster, Fault, Situation
+from labhelpers.simulation.model import RUNS, Cluster, Fault, Situation
 from labhelpers.simulation.run import simulate
 from labhelpers.simulation.story import Outcome, OutcomeKind, Story
 
-RUNS = 16
 EARLIER_SECONDS, LATER_SECONDS = 1.0, 1.5
 """What a real cluster adds to the simulated span: a client's pace, a busy machine. Set from recorded trials
 (``tests/simulation``)."""
@@ -42,8 +41,7 @@ class Forecast:
     @property
     def interval(self) -> tuple[float, float] | None:
         """Between which seconds after the fault a real cluster will do it; None: nothing changes."""
-        times = self.seconds
-        return (max(times[0] - EARLIER_SECONDS, 0.0), times[-1] + LATER_SECONDS) if times else None
+        return span(self.seconds) if self.seconds else None
 
     @property
     def leaders(self) -> dict[str, float]:
@@ -56,6 +54,11 @@ class Forecast:
     def loses(self) -> float:
         """In which share of the runs acknowledged commits are lost."""
         return sum(one.lost > 0 for one in self.outcomes) / len(self.outcomes)
+
+
+def span(times: Sequence[float]) -> tuple[float, float]:
+    """Between which seconds a real cluster will do what simulated ones did at these."""
+    return max(min(times) - EARLIER_SECONDS, 0.0), max(times) + LATER_SECONDS
 
 
 def forecast(cluster: Cluster, faults: Sequence[Fault], situation: Situation, runs: int = RUNS) -> Forecast:

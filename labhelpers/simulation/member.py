@@ -8,6 +8,7 @@ from contextlib import suppress
 from copy import deepcopy
 from typing import Any
 
+from etcd import EtcdConnectionFailed
 from simulated_patroni.__main__ import Patroni
 from simulated_patroni.daemon import abstract_main
 from simulated_patroni.exceptions import PatroniFatalException
@@ -38,12 +39,14 @@ class Node:
         self.server = Server(self.kernel, self.network, name, self.postgres)
         self.patroni = Process(self.kernel, name)
         self.api: Any = None
+        self._former_api: Any = None
         self._http = Http(etcd, name)
         self._config = _configuration(etcd, name, own)
         self._main: Fiber
 
     def start(self) -> None:
         """``systemctl start patroni``"""
+        self._former_api = self.api
         self.patroni = Process(self.kernel, self.name)
         self.patroni.context = {
             "node": self, "postgres": self.server, "http": self._http,
@@ -52,8 +55,11 @@ class Node:
         self._main = self.patroni.spawn(self._run)
 
     def _run(self) -> None:
-        with suppress(SystemExit, PatroniFatalException):
-            abstract_main(Patroni, "")
+        try:
+            with suppress(SystemExit, PatroniFatalException):
+                abstract_main(Patroni, "")
+        except EtcdConnectionFailed as error:  # it ends a real Patroni too, at its start: docs/surprises.md
+            self.kernel.said.append((self.kernel.now, self.name, repr(error), "dcs/etcd.py"))
         self.patroni.kill()
 
     def stop(self) -> None:
@@ -99,7 +105,7 @@ class Node:
 
     def answer(self, name: str, data: Any) -> Reply:
         """What Patroni's own method of that name answers."""
-        if self.api is None:
+        if self.api is self._former_api:  # this Patroni does not listen yet
             raise ConnectionRefusedError(f"{self.name} refused")
         request = stand_ins.ApiRequest(self.api, data)
         try:

@@ -17,6 +17,8 @@ from typing import Any, Literal, TypeAlias, get_args
 from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
 from labhelpers.support.i18n import tr
 
+RUNS = 16
+"""So many runs make a forecast."""
 MOST_NODES = 9
 """Of each kind. etcd recommends no more than seven (https://etcd.io/docs/v3.5/faq/)."""
 CLIENT = "client"

@@ -79,7 +79,7 @@ class _Run:
             world.run(watch_seconds)
         return Story(
             seed, leader, self._outcome(), self._times(), self._keys(), tuple(self._told), self._lines(),
-            world.could_lead(),
+            world.could_lead(), world.seconds,
         )  # fmt: skip
 
     def _watch_until_certain(self) -> None:

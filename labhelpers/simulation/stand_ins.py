@@ -319,6 +319,6 @@ def _replace(path: str, stand_in: Any) -> None:
             owner = getattr(owner, part)
         if name not in _ADDED:
             getattr(owner, name)
-    except (AttributeError, ImportError):
-        raise StandInBroken(f"this Patroni has no {path}") from None
+    except (AttributeError, ImportError) as error:
+        raise StandInBroken(f"this Patroni has no {path}") from error
     setattr(owner, name, stand_in)

@@ -89,6 +89,24 @@ class Story:
     lines: tuple[Line, ...]
     could_lead: tuple[str, ...]
     """Who runs in the end, reaches the majority of etcd, may be promoted, and has every acknowledged commit."""
+    seconds: float
+    """For how long it was watched."""
+
+    @property
+    def told(self) -> list[Line]:
+        """What Patroni has logged since the first fault, without what a member repeats."""
+        said: dict[str, str] = {}
+        found = []
+        for line in self.lines:
+            if not line.text.startswith("Lock owner") and said.get(line.member) != line.text:
+                said[line.member] = line.text
+                found.append(line)
+        return found
+
+    @property
+    def decisions(self) -> list[Line]:
+        """Of :attr:`told`, what comes from Patroni's rounds from now on. The rest is about single requests."""
+        return [line for line in self.told if line.at >= 0 and line.source.startswith("ha.py")]
 
     @property
     def reason(self) -> Line | None:

@@ -10,7 +10,9 @@ from __future__ import annotations
 import gettext
 import math
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -22,14 +24,28 @@ Name = TypeVar("Name")
 NARROW_NO_BREAK_SPACE = "\u202f"
 LOCALE = Path(__file__).parents[1] / "locale"
 
+_spoken: ContextVar[Language | None] = ContextVar("spoken", default=None)
+
 
 def language() -> Language:
     """``WORKSHOP_LANGUAGE`` where it is set, else the locale's language, else English."""
+    if spoken := _spoken.get():
+        return spoken
     for variable in ("WORKSHOP_LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG"):
         value = os.environ.get(variable)
         if value:
             return "fr" if value.lower().startswith("fr") else "en"
     return "en"
+
+
+@contextmanager
+def speaking(of: Language) -> Iterator[None]:
+    """Within the block this thread speaks that language: for a page whose language is not the reader's."""
+    before = _spoken.set(of)
+    try:
+        yield
+    finally:
+        _spoken.reset(before)
 
 
 def tr(message: str, /, **fields: object) -> str:

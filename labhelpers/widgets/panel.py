@@ -17,6 +17,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import replace
 from html import unescape
 from typing import TYPE_CHECKING, Any
 
@@ -27,6 +28,7 @@ from labhelpers.incidents.eventlog import tail
 from labhelpers.observe import latest_recording
 from labhelpers.observe.interactive import in_batch
 from labhelpers.operations.up import ensure_up_after_reboot
+from labhelpers.prediction import Foresight
 from labhelpers.support.errors import LabError, WaitTimeout
 from labhelpers.support.i18n import tr
 from labhelpers.support.waiting import slowness
@@ -42,6 +44,8 @@ if TYPE_CHECKING:
 LOOK_EVERY_SECONDS = 1.0
 LOOK_EVERY_SECONDS_IN_BATCH = 5.0
 """Nobody watches a batch. After each press the panel looks at the lab anyway."""
+FORESEE_EVERY_SECONDS = 10
+"""While an incident is young, a further one has another effect with every second."""
 LOG_LINES = 5
 MORE_MINUTES = 5.0
 TURN_SECONDS = 1.0
@@ -66,6 +70,7 @@ class Panel:
         self._worker = ThreadPoolExecutor(max_workers=2, thread_name_prefix="panel-worker")
         self._closed = threading.Event()
         self._nudged = threading.Event()
+        self._foresight = Foresight()
         self._canvas = NotebookCanvas()
         self._sidecar: Any = None
         self._state: PanelState | None = None
@@ -201,7 +206,10 @@ class Panel:
             self._leaders = [*self._leaders[-20:], (now, situation.leader)]
         busy = tr("Healing goes on.") if self._healing else ""
         before = {card.key: card.incident_id for card in self._state.cards} if self._state else {}
-        self._state = panel_state(situation, busy=busy)
+        roughly = replace(situation, exact_to_seconds=FORESEE_EVERY_SECONDS)
+        self._state = panel_state(roughly, busy=busy, answer=self._foresight.so_far)
+        if not in_batch():
+            self._foresight.want(card.question for card in sorted(self._state.cards, key=lambda card: not card.runs))
         for card in self._state.cards:
             if before.get(card.key) != card.incident_id:
                 self._turned[card.key] = now
@@ -262,6 +270,7 @@ class Panel:
         if self._closed.is_set():
             return
         self._closed.set()
+        self._foresight.want(())
         latest_recording.withdraw_chart_place(self.lab.name, self.view.show_figure)
         self._nudged.set()
         self._worker.shutdown(wait=False)

@@ -103,8 +103,8 @@ def _kept_together(text: str) -> str:
 
 
 def source_link(url: str) -> str:
-    """A link to the source of a prediction's formula."""
-    where = tr("Patroni's documentation")
+    """A link to the line of Patroni that decides."""
+    where = tr("The line in Patroni's source")
     word = tr("source")
     return f'<a href="{escape(url)}" target="_blank" rel="noopener" title="{where}">{word}</a>'
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
@@ -11,13 +11,14 @@ from labhelpers.incidents.errors import IncidentNotPossible
 from labhelpers.incidents.journal import Incident, named
 from labhelpers.incidents.situation import Situation, choose
 from labhelpers.observe.outage import Outage
-from labhelpers.prediction import Prediction
+from labhelpers.prediction import Prediction, Question, known
 from labhelpers.support.i18n import in_seconds, tr
 from labhelpers.widgets.output import escape
 
 FIRST_CARDS = 8
 """So many cards are always visible; the others are folded below."""
 
+Answer = Callable[[Question | None], Prediction | None]
 Shape = Literal["running", "leader", "frozen", "stopped", "unknown"]
 
 
@@ -42,8 +43,9 @@ class Card:
     tooltip: str
     enabled: bool
     incident_id: str | None = None  # set while it is running: the button then undoes it
-    source: str = ""  # the address of the page that the prediction comes from
+    source: str = ""  # the address of the line of Patroni that decides
     is_further: bool = False  # it has no card in the catalogue
+    question: Question | None = None
 
     @property
     def runs(self) -> bool:
@@ -84,11 +86,12 @@ class PanelState:
     anything_to_heal: bool
 
 
-def panel_state(situation: Situation, *, busy: str = "") -> PanelState:
-    """``busy``: a sentence on the work in progress, during which no button can be pressed."""
+def panel_state(situation: Situation, *, busy: str = "", answer: Answer = known) -> PanelState:
+    """``busy``: a sentence on the work in progress, during which no button can be pressed. ``answer`` gives the
+    predictions that are there already."""
     return PanelState(
         tiles=tuple(_tile(node, situation) for node in situation.topology.names),
-        cards=tuple(_card(kind, situation, busy) for kind in CATALOGUE.values())
+        cards=tuple(_card(kind, situation, busy, answer) for kind in CATALOGUE.values())
         + tuple(_running_card(entry, busy, is_further=True) for entry in _further(situation)),
         anything_to_heal=bool(situation.active) or any(s != "running" for s in situation.states.values()),
     )
@@ -126,7 +129,7 @@ def _member_tile(node: str, situation: Situation) -> Tile:
     return Tile(node, f"{member.state}{timeline}", "unknown")
 
 
-def _card(kind: Kind, situation: Situation, busy: str) -> Card:
+def _card(kind: Kind, situation: Situation, busy: str, answer: Answer) -> Card:
     running = [entry for entry in situation.active if entry.kind == kind.id]
     if running:
         return _running_card(running[0], busy)
@@ -138,11 +141,12 @@ def _card(kind: Kind, situation: Situation, busy: str) -> Card:
         return Card(kind.id, str(kind.title), reason, "", button, reason, enabled=False)
     where = named(*groups)
     text = kind.explanation.told(nodes=where)
-    prediction = kind.prediction(situation.as_predicted_from(), situation.topology, *groups)
-    words = predicted(prediction)
+    question = kind.question(situation, *groups)
+    prediction = answer(question)
+    words = predicted(prediction) or tr("Simulating …")
     return Card(
         kind.id, str(kind.title), text, words, kind.button.told(nodes=where), busy or f"{text} {words}",
-        enabled=not busy, source=prediction.url,
+        enabled=not busy, source=prediction.url if prediction else "", question=question,
     )  # fmt: skip
 
 
@@ -155,6 +159,7 @@ def _running_card(entry: Incident, busy: str, *, is_further: bool = False) -> Ca
         _since(entry), _until(entry),
         kind.undo_button.told(nodes=nodes) if kind else tr("Thaw ") + nodes,
         busy or tr("Undo this one"), enabled=not busy, incident_id=entry.id, is_further=is_further,
+        question=entry.question,
     )  # fmt: skip
 
 
@@ -199,7 +204,7 @@ def clock(situation: Situation, leaders: Sequence[tuple[float, str]], outage: Ou
     old = [name for at, name in leaders if at <= entry.since_monotonic][-1:] or entry.nodes
     new = next(((at, name) for at, name in leaders if at > entry.since_monotonic and name not in old), None)
     running = Clock(
-        entry.id, title_of(entry.kind), entry.age_seconds, entry.prediction,
+        entry.id, title_of(entry.kind), entry.age_seconds, known(entry.question),
         new_leader=new[1] if new else None,
         new_leader_after_seconds=new[0] - entry.since_monotonic if new else None,
     )  # fmt: skip
@@ -251,4 +256,4 @@ def predicted(prediction: Prediction | None) -> str:
     """The predicted outcome, as a sentence."""
     if prediction is None:
         return ""
-    return tr("Predicted: ") + prediction.short()
+    return (tr("First estimate: ") if prediction.all_runs == 1 else tr("Predicted: ")) + prediction.short()

@@ -54,7 +54,7 @@ class LatestOutage:
         mark = next((mark for mark in recording.marks if mark.id == incident_id), None)
         if mark is None or mark.at < recording.begin or not recording.attempts:
             return None
-        return measure_outage(recording, mark, prediction=session.prediction(mark))
+        return measure_outage(recording, mark)
 
     def _tell(self, incident_id: str, outage: Outage | None) -> None:
         """Add one line to the log when clients write again."""

@@ -1,4 +1,4 @@
-"""The partition explorer: choose the sides of a cut, read what Patroni's rules predict, then cut and compare.
+"""The partition explorer: choose the sides of a cut, read what the simulation predicts, then cut and compare.
 
     explorer = partition.Explorer(lab)
     explorer.run("leader", "etcd")                # cut, wait for the effect, heal, compare
@@ -29,11 +29,10 @@ from labhelpers.nodes.topology import Topology
 from labhelpers.observe.accounting import lost_commits
 from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording
-from labhelpers.prediction import Prediction, Timing
-from labhelpers.prediction.outcome import interval
+from labhelpers.prediction import Prediction, Timing, foresee
 from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.i18n import plural, tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.support.waiting import slowness, wait_until
 from labhelpers.widgets.nodemap import group_titles
 from labhelpers.widgets.output import BAD, FAINT, GOOD, LINE, MONO, MUTED, NotebookCanvas, card, draw_widget, escape
 
@@ -71,7 +70,7 @@ class Effect:
         """The predicted effect on a cluster with that leader; None if it can't be predicted."""
         if prediction.mechanism == "unknown":
             return None
-        then = prediction.leaders_then or ()
+        then = prediction.leaders
         leadership: Leadership = "same" if leader in then else "another" if then else "nobody"
         return cls(leadership, prediction.mechanism not in ("read-only", "until-healed"))
 
@@ -165,13 +164,12 @@ def in_roles(topology: Topology, leader: str | None, groups: Sequence[Group], *,
 def watch_seconds(prediction: Prediction, timing: Timing) -> float:
     """How long a cut must last until its effect is certain, in seconds.
 
-    A leader that can't renew its key has given up by the end of the interval ``read-only``. Only then does it matter
-    whether somebody takes its place, which the end of the interval ``lease`` shows.
+    A leader that is to stay must outlast the time in which it could give up. Otherwise somebody could take its place
+    until the lease has ended.
     """
-    stays = prediction.mechanism in ("none", "standby", "standby-cut") or bool(
-        prediction.mechanism == "until-healed" and prediction.leaders
-    )
-    return max(interval("read-only" if stays else "lease", timing)[1], prediction.high_seconds)
+    stays = prediction.leaders == (prediction.old_leader,)
+    latest = max(each.high_seconds for each in (prediction, *prediction.otherwise)) + PAUSE_SECONDS * slowness()
+    return max(timing.given_up_seconds if stays else timing.taken_over_seconds, latest)
 
 
 class Explorer:
@@ -193,7 +191,7 @@ class Explorer:
         situation = self._engine.situation()
         kind, groups = _incident(situation, sides, one_way=one_way)
         targets = self._engine.targets(incidents.kind_of(kind), _as_words(groups), situation)
-        return incidents.kind_of(kind).prediction(situation.as_predicted_from(), situation.topology, *targets)
+        return foresee(incidents.kind_of(kind).question(situation, *targets))
 
     def run(self, *sides: str, one_way: bool = False) -> Cut:
         """Record a client, cut the network, wait for the effect, heal, and compare it with the prediction.
@@ -383,12 +381,18 @@ class _Map:
         if self._cut.disabled:
             self._tell(tr("A cut needs two sides."))
             return
+        self._tell(tr("Simulating …"))
+        run = self._cell.copy().run
+        threading.Thread(target=run, args=(self._predict, self.sides, self._one_way.value), daemon=True).start()
+
+    def _predict(self, sides: Sequence[str], one_way: bool) -> None:
+        """In a thread, so that the next click need not wait."""
         try:
-            prediction = self._explorer.foresee(*self.sides, one_way=self._one_way.value)
+            said = f"{tr('predicted')}: {self._explorer.foresee(*sides, one_way=one_way).sentence()}"
         except LabError as problem:
-            self._tell(str(problem))
-        else:
-            self._tell(f"{tr('predicted')}: {prediction.sentence()}")
+            said = str(problem)
+        if (sides, one_way) == (self.sides, self._one_way.value):
+            self._tell(said)
 
     def _start(self) -> None:
         """Make the cut in a thread, so that the kernel stays free; its output appears below the map."""

@@ -33,7 +33,7 @@ def test_drawn_cut_is_predicted_made_and_compared(lab: Lab, page: Page, jupyterl
     for _ in range(2):
         shown.get_by_role("button", name="e3").click()
     expect(shown.get_by_role("button", name="e3 · B")).to_be_visible()
-    expect(shown).to_contain_text("Writes go on.")
+    expect(shown).to_contain_text("Writes go on.", timeout=CUT_MILLISECONDS)
 
     cut.click()
     expect(shown).to_contain_text("✓ as predicted", timeout=CUT_MILLISECONDS)

@@ -56,6 +56,7 @@ EXCUSED = {
     "observe.measure_outage": "takes a recording",
     "experiment.mark_by_hand": "takes a recording that runs",
     "experiment.wait_for_writes": "takes a recording that runs",
+    "experiment.tell": "takes a recording",
     "experiment.writers": "takes a recording",
     "panel.open": "begins an automatic undo: what it then takes, Panel.press is told",
     "quorum.circles_html": "takes a Quorum",

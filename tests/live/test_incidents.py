@@ -161,6 +161,16 @@ def test_crashed_patroni_leaves_postgresql_writable(lab: Lab, kind: str) -> None
     is_clean(lab)
 
 
+@pytest.mark.parametrize("kind", ["postgres-hung"])
+def test_hung_postgres_is_suspended_and_goes_on(lab: Lab, kind: str) -> None:
+    with incidents.incident(lab, kind) as running:
+        [node] = running.nodes
+        assert {state[0] for state in processes(lab, node, "postgres")} - {"Z"} == {"T"}
+    assert not any(state.startswith("T") for state in processes(lab, node, "postgres"))
+    assert incidents.heal(lab).ok
+    is_clean(lab)
+
+
 def test_killed_patroni_that_systemd_starts_again_keeps_the_leader_key(lab: Lab) -> None:
     before = led_by(lab)
     leader, drop_in = before[0], "/run/systemd/system/patroni@17-main.service.d"

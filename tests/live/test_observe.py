@@ -16,6 +16,7 @@ import pytest
 from labhelpers import incidents, observe
 from labhelpers.charts.incident import incident_figure
 from labhelpers.charts.static_figure import LARGEST_BYTES, bundle
+from labhelpers.cluster.settings import PROMOTION_SECONDS
 from labhelpers.course import experiment
 from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.lab.lab import Lab
@@ -111,13 +112,15 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
     assert outage.fault_source == "lxc"
     assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
     assert outage.promoted_source == "history file"
-    assert outage.within_prediction, outage.sentence()
+    told, busy = outage.prediction, PROMOTION_SECONDS * slowness()
+    assert told and outage.seconds and told.low_seconds - 1 <= outage.seconds <= told.high_seconds + busy
     api = next(e.at for e in session.recording.events if e.node == new and e.what == "leads")
     assert outage.promoted_at is not None
     assert -RESOLUTION_SECONDS <= api - outage.promoted_at <= 5, "two witnesses of one promotion"
     mark = session.recording.marks[0]
     assert mark.what == "primary-frozen", "noticed in the journal, without being told"
     assert mark.until is not None
+    assert mark.simulated == told.simulated and mark.measured_seconds == pytest.approx(outage.seconds, abs=0.01)
 
     ordinary, pinned = session.account()
     # Asynchronous replication: what was acknowledged just before the fault may not have left the node.

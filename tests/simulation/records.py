@@ -1,21 +1,25 @@
-"""What happened on the real lab, to compare simulated runs with: ``trials.csv`` and ``cuts.csv``.
+"""What happened on the real lab, to compare predictions with: ``trials.csv`` and ``cuts.csv``.
 
-``python -m tests.simulation.records`` makes both from the tables in ``BENCHMARKS.md``.
+``BENCHMARKS.md`` says how and when they were measured.
 """
 
 from __future__ import annotations
 
 import csv
 import re
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, fields
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from labhelpers.simulation import CLIENT, Cluster, Fault, Situation
+from labhelpers.prediction import Prediction, Settings, healthy
+from labhelpers.prediction.runs import answer
+from labhelpers.prediction.state import DEBIANS
+from labhelpers.simulation import CLIENT, Fault
+from labhelpers.simulation.model import RUNS
 
 HERE = Path(__file__).parent
-BENCHMARKS = HERE.parents[1] / "BENCHMARKS.md"
+
 
 MEMBERS = ("pg-1", "pg-2", "pg-3")
 LEADER, STANDBY, OTHER = MEMBERS
@@ -41,6 +45,18 @@ class Record:
     def __str__(self) -> str:
         return f"{self.settings} × {self.what}"
 
+    def agrees_with(self, told: Prediction) -> bool:
+        """Whether each run has this outcome, and no commit was lost that was to be safe."""
+        alike = {one.mechanism for one in (told, *told.otherwise)} <= _MECHANISMS[self.kind]
+        return alike and (told.loses or not self.lost)
+
+
+_MECHANISMS = {
+    "steady": {"none"}, "resumed": {"restart", "standby"}, "another": {"failover", "orphan-waits"},
+    "both": {"two-leaders"}, "read-only": {"read-only"}, "nobody": {"until-healed", "read-only"},
+}  # fmt: skip
+"""To a client that waits, read-only after a moment is nobody."""
+
 
 def read(name: str) -> list[Record]:
     """The records of ``trials`` or ``cuts``."""
@@ -58,18 +74,9 @@ def _number(text: str) -> float | None:
     return float(text) if text else None
 
 
-def write(name: str, records: Sequence[Record]) -> None:
-    with (HERE / f"{name}.csv").open("w", encoding="utf-8", newline="") as file:
-        writer = csv.DictWriter(file, [field.name for field in fields(Record)], lineterminator="\n")
-        writer.writeheader()
-        writer.writerows(asdict(record) for record in records)
-
-
 # What is simulated for a record
 
-QUICK = {
-    "ttl": 20, "loop_wait": 6, "retry_timeout": 6, "check_timeline": True, "postgresql": {"use_pg_rewind": True},
-}  # fmt: skip
+QUICK = {**DEBIANS.written, "ttl": 20, "loop_wait": 6, "retry_timeout": 6}
 """The shortest lease, and what Debian's configuration sets."""
 SETTINGS: Mapping[str, Mapping[str, Any]] = {
     "Patroni's own": {},
@@ -86,22 +93,24 @@ _REPLICATION: Mapping[str, Mapping[str, Any]] = {
 }  # fmt: skip
 
 
-def cluster(record: Record) -> Cluster:
-    """The cluster of the live run, with its settings."""
-    tags = {"tags": {"nofailover": True}} if record.settings.startswith("nofailover") else {}
+def predicted(record: Record, runs: int = RUNS) -> Prediction:
+    """What the lab predicts for the live run, with its settings."""
+    tags = {"nofailover": True} if record.settings.startswith("nofailover") else {}
     if record.settings in SETTINGS:
         settings = {**QUICK, "loop_wait": 5, "retry_timeout": 5, **SETTINGS[record.settings]}
     else:
         failsafe, replication = re.findall(r"failsafe (\w+), synchronous (\w+)", record.settings)[0]
         settings = {**QUICK, "failsafe_mode": failsafe == "on", **_REPLICATION[replication]}
-    return Cluster(
-        {LEADER: {}, STANDBY: tags, OTHER: tags}, ARBITERS, settings, etcd_has_two_names=True, lets_members_in=False
-    )
-
-
-def situation(of: Cluster) -> Situation:
-    """Healthy. ``STANDBY`` is the synchronous standby, if a single one is to be."""
-    return Situation(LEADER, synchronous=(STANDBY,) if of.settings.get("synchronous_mode") is True else ())
+    state = healthy(MEMBERS, ARBITERS, Settings.from_config(settings))
+    members = tuple(one if one.is_leader else replace(one, tags=tags) for one in state.cluster.members)
+    *present, fault = faults(record)
+    # Which arbiter led was not recorded.
+    question = replace(
+        state, cluster=replace(state.cluster, members=members), present=tuple(present), etcd_leader=None
+    ).ask(fault)
+    assert question is not None
+    told = answer(question.text, runs)
+    return replace(told, leaders=tuple(map(question.with_names, told.leaders)), old_leader=LEADER)
 
 
 def faults(record: Record) -> list[Fault]:
@@ -139,55 +148,3 @@ def _cut(text: str) -> Fault:
     groups = [tuple(one for name in side for one in names.get(name, (name,)) if one != "rest") for side in sides]
     rest = tuple(name for name in (*MEMBERS, *ARBITERS) if not any(name in group for group in groups))
     return Fault("partition", groups=tuple(group or rest for group in groups), one_way="→" in text)
-
-
-# From the tables
-
-
-_SEEN = (
-    ("Read-only after", "read-only"), ("Writes go on", "steady"), ("writes on. After", "both"),
-    ("writes again after", "resumed"), ("Commits wait", "resumed"), ("Nobody can write", "nobody"),
-    ("from then on commits on", "another"), ("leads after", "another"),
-)  # fmt: skip
-"""The outcome, by the words of the prediction, which was right in each trial."""
-_TRIAL = re.compile(r"^\| \d+ \| (.+?) × (.+?) \| (.+?) \| (.+?) \| ✓ \|", re.M)
-_CUT = re.compile(
-    r"^\| ([^|]*(?:\\\||→).*?) \| (off|on) \| (off|on|strict|quorum) \| (.*?) \| (.*?) \| (.*?)\| .*?\| .*? \| ✓", re.M
-)
-
-
-def _trials(text: str) -> Iterator[Record]:
-    for settings, what, predicted, seen in _TRIAL.findall(text):
-        kind = next(kind for words, kind in _SEEN if words in predicted)
-        if settings.startswith("synchronous") and kind in ("resumed", "nobody"):
-            what = what.replace("replica-frozen", "standby-frozen")  # the table does not say which it was
-        yield Record(settings, what, kind, _last(seen))
-
-
-def _cuts(text: str) -> Iterator[Record]:
-    for cut, failsafe, replication, seen, outage, lost in _CUT.findall(text):
-        seconds = _last(seen)
-        if seen.startswith("nobody"):
-            kind = "read-only" if seconds else "nobody"
-        else:
-            kind = "another" if LEADER not in seen else "resumed" if seconds else "steady"
-        waited = None if kind in ("read-only", "nobody") else _last(outage) or 0.0
-        yield Record(
-            f"failsafe {failsafe}, synchronous {replication}", cut.replace("\\|", "|"), kind, seconds, waited,
-            int(lost.replace(",", "").strip() or 0),
-        )  # fmt: skip
-
-
-def _last(text: str) -> float | None:
-    found = re.search(r"([\d.]+) s$", text.strip())
-    return float(found[1]) if found else None
-
-
-def main() -> None:
-    text = BENCHMARKS.read_text(encoding="utf-8")
-    write("trials", list(_trials(text)))
-    write("cuts", list(_cuts(text)))
-
-
-if __name__ == "__main__":
-    main()

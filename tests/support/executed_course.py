@@ -13,9 +13,9 @@ from labhelpers.course.chapters import read_course
 from labhelpers.course.generate import generate
 from labhelpers.observe.outage import measure_outage
 from labhelpers.observe.recordings import Recording
-from labhelpers.prediction import predict
 from labhelpers.support.i18n import LANGUAGES, Language
 from tests.support import scenes
+from tests.support.scenes import predict
 
 SOURCES = {
     "05_switchover": """---
@@ -194,5 +194,5 @@ def _outputs(source: str) -> list[Any]:
 def chart() -> dict[str, Any]:
     """The forms of a real figure, of a recorded scene."""
     recording = Recording(scenes.frozen_primary(end=40.0))
-    outage = measure_outage(recording, prediction=predict("lease"))
+    outage = measure_outage(recording, prediction=predict("failover"))
     return bundle(incident_figure(recording, outage), headline(recording, outage, []))

@@ -16,6 +16,7 @@ from labhelpers.observe.records import (
     NodeEvent,
     Record,
 )
+from labhelpers.prediction import Mechanism, Prediction
 
 MEMBERS = ("pg-1", "pg-2", "pg-3")
 ETCD = ("e1", "e2", "e3")
@@ -146,3 +147,9 @@ def two_leaders() -> list[Record]:
         records.append(_replica(now, "pg-3", 4 if at > 37 else 3, 0))
         records.append(Attempt(now, now + 0.005, "at-pg-1", tick + 1, 1, "acknowledged", "pg-1", 3))
     return records
+
+
+def predict(mechanism: Mechanism, leaders: tuple[str, ...] = ()) -> Prediction:
+    """A prediction for these scenes, in which pg-1 led before. Its interval is made up, as they are."""
+    low, high = {"none": (0, 0), "restart": (0, 15), "read-only": (10, 30)}.get(mechanism, (20, 43))
+    return Prediction(mechanism, low, high, leaders, old_leader="pg-1", simulated=(low + 2, high - 2))

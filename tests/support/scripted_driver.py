@@ -15,6 +15,7 @@ from labhelpers.incidents.network import Way
 from labhelpers.nodes.ssh import Result
 from labhelpers.nodes.topology import load_topology
 from labhelpers.prediction import Settings
+from labhelpers.prediction.state import DEBIANS
 from labhelpers.support.errors import CommandFailed, PatroniUnreachable
 
 HEALTHY = Cluster(
@@ -148,7 +149,8 @@ class ScriptedCluster:
 
     def __init__(self) -> None:
         self.seen: Cluster | None = HEALTHY
-        self.set_to = Settings()
+        self.set_to = DEBIANS
+        self.watchdog_of: dict[str, dict[str, object]] = {}
         self.etcd_leads: str | None = "e1"
         self.confirmed_after = 0
         """The members contradict the DCS that many times."""
@@ -181,6 +183,9 @@ class ScriptedCluster:
 
     def settings(self) -> Settings:
         return self.set_to
+
+    def watchdogs(self, nodes: Sequence[str]) -> Mapping[str, Mapping[str, object]]:
+        return self.watchdog_of
 
     def etcd_leader(self) -> str | None:
         return self.etcd_leads

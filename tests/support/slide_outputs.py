@@ -14,9 +14,9 @@ from labhelpers.course.comparison import Comparison
 from labhelpers.course.source import Chapter
 from labhelpers.observe.outage import measure_outage
 from labhelpers.observe.recordings import Recording
-from labhelpers.prediction import predict
 from labhelpers.support.i18n import LANGUAGES, Language
 from tests.support import executed_course, scenes
+from tests.support.scenes import predict
 
 COLUMNS = {
     "en": "incident, recording, no commit for, waiting for the key, then promotion, leader, timeline, "
@@ -61,7 +61,7 @@ def _output(source: str, language: Language) -> dict[str, Any]:
         table = Comparison([ROW] * 5, columns=COLUMNS[language].split(", "))
         return {"text/html": table._repr_html_(), "text/plain": "a table"}
     if "layers_figure" in source:
-        outage = measure_outage(Recording(scenes.frozen_primary(end=40.0)), prediction=predict("lease"))
+        outage = measure_outage(Recording(scenes.frozen_primary(end=40.0)), prediction=predict("failover"))
         assert outage is not None
         return bundle(charts.layers_figure(outage), outage.sentence())
     return executed_course.chart()

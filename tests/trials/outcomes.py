@@ -1,6 +1,6 @@
 """Finds out with separate clients which nodes accept writes after a fault, to judge predictions.
 
-This module does not use the prediction's model. Each node is asked to commit a row, again and again; it *writes* while
+This module does not use the simulation. Each node is asked to commit a row, again and again; it *writes* while
 it acknowledges.
 """
 
@@ -77,11 +77,11 @@ def judge(
     moment = _first(acknowledged, others, fault) if others else pause[1] if pause and old in writing else None
     stopped = pause[0] if pause else None
     mechanism = prediction.mechanism
-    if mechanism in ("lease", "release", "takeover", "orphan-waits"):
+    if mechanism in ("failover", "orphan-waits"):
         right = len(writing) == 1 and writing <= set(prediction.leaders)
     elif mechanism == "two-leaders":
         right = old in writing and len(others) == 1 and others <= set(prediction.leaders)
-    elif mechanism in ("restart", "standby", "standby-cut"):
+    elif mechanism in ("restart", "standby"):
         right = writing == {old} and pause is not None
     elif mechanism == "read-only":
         right, moment = not writing, stopped
@@ -90,6 +90,10 @@ def judge(
         right, moment = writing == {old} and is_steady, None
     else:
         right, moment = not writing, None
+    if not right:
+        rarer = (judge(other, old, acknowledged, fault, end) for other in prediction.otherwise)
+        if found := next((verdict for verdict in rarer if verdict.right), None):
+            return found
     after = None if moment is None else moment - fault
     inside = prediction.contains(after) if right and after is not None and prediction.has_interval else None
     said = " ".join(sorted(writing)) or "nobody"

@@ -41,13 +41,23 @@ SETTINGS: Mapping[str, Mapping[str, Any]] = {
     "synchronous": {"synchronous_mode": True},
     "synchronous, strict": {"synchronous_mode": True, "synchronous_mode_strict": True},
     "quorum": {"synchronous_mode": "quorum"},
-    "nofailover on both replicas": {"tags": "nofailover"},
+    "nofailover on both replicas": {"tags": [{"nofailover": True}] * 2},
+    'failover_priority: "0" on both replicas': {"tags": [{"failover_priority": "0"}] * 2},
+    "synchronous, nosync on one replica": {"synchronous_mode": True, "tags": [{"nosync": True}]},
+    "synchronous, nosync on both replicas": {"synchronous_mode": True, "tags": [{"nosync": True}] * 2},
+    'primary_start_timeout: "0"': {"primary_start_timeout": "0"},
+    'ttl: "25"': {"ttl": "25"},
+    "ttl: 5": {"ttl": 5},
 }
+"""``tags``: those of the first replica, and of the second."""
+COPY = "replica-copied"
+"""No incident: a replica is made again, over a slow link so that it lasts."""
 FAULTS: tuple[tuple[str, ...], ...] = (
     ("primary-frozen",), ("primary-power-cut",), ("primary-shutdown",), ("postgres-crash",), ("patroni-crash",),
     ("patroni-frozen",), ("primary-cut-from-etcd",), ("dcs-lost",), ("dcs-majority-lost",), ("etcd-leader-lost",),
     ("replica-frozen",), ("replica-frozen", "dcs-lost"), ("replica-frozen", "primary-frozen"),
-    ("partition",), ("one-way-partition",),
+    ("partition",), ("one-way-partition",), ("postgres-hung",), (COPY, "primary-frozen"),
+    ("replica-power-cut", "primary-power-cut"), ("patroni-frozen", "dcs-lost"),
 )  # fmt: skip
 
 
@@ -87,7 +97,7 @@ def run_trial(lab: Lab, trial: Trial) -> Result:
         old = lab.patroni.wait_for_leader(within=60)
         with Writers(lab) as writers:
             wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", within=30)
-            running = [incidents.inject(lab, kind) for kind in trial.faults]
+            running = [_copy(lab) if kind == COPY else incidents.inject(lab, kind) for kind in trial.faults]
             fault = running[-1].acted_monotonic or running[-1].since_monotonic
             prediction = running[-1].prediction
             end = _watch(prediction, fault)
@@ -96,11 +106,25 @@ def run_trial(lab: Lab, trial: Trial) -> Result:
     return _told(trial, prediction, verdict)
 
 
+def _copy(lab: Lab) -> incidents.Incident:
+    slowed = incidents.inject(lab, "replica-slow-link")
+    lab.patroni.reinitialize(*slowed.nodes)
+    wait_until(
+        lambda: any(member.state == "creating replica" for member in lab.patroni.cluster().members),
+        what="the copy to begin", within=60, every=0.5,
+    )  # fmt: skip
+    return slowed
+
+
 def _watch(prediction: Prediction, fault: float) -> float:
     """Until the outcome must be there, later on a busy machine. Where nothing is to happen, as long as a lease can
     last."""
     lasts = QUICK.ttl + QUICK.loop_wait + SETTLE_SECONDS
-    until = fault + (prediction.high_seconds if prediction.has_interval else lasts) + SETTLE_SECONDS * slowness()
+    until = (
+        fault
+        + (prediction.high_seconds + QUICK.loop_wait if prediction.has_interval else lasts)
+        + SETTLE_SECONDS * slowness()
+    )
     while (now := time.monotonic()) < until:
         time.sleep(min(0.5, until - now))
     return until
@@ -115,33 +139,34 @@ def _told(trial: Trial, prediction: Prediction, verdict: Verdict) -> Result:
 @contextmanager
 def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
     """A healthy cluster with these settings; afterwards it has its own again, and is healthy."""
-    barred = lab.topology.replicas(lab.patroni.wait_for_leader(within=60)) if "tags" in wanted else []
+    replicas = lab.topology.replicas(lab.patroni.wait_for_leader(within=60))
+    tags = dict(zip(replicas, wanted.get("tags", ()), strict=False))
     try:
-        put_in_force(lab, wanted, barred)
+        put_in_force(lab, wanted, tags)
         yield
     finally:
         incidents.heal(lab, wait=False)
-        changes = dict.fromkeys(_shared(wanted))
+        changes = {name: QUICK.ttl if name == "ttl" else None for name in _shared(wanted)}
         wait_until(lambda: _patched(lab, changes), what="the settings to be taken back", within=90)
-        _tag(lab, barred, on=False)
+        _tag(lab, {node: {} for node in tags})
         report = incidents.heal(lab)
         if not report.ok:
             raise LabError(f"not healthy afterwards: {report}")
 
 
-def put_in_force(lab: Lab, wanted: Mapping[str, Any], barred: Sequence[str] = ()) -> None:
-    """Apply the settings and the shortest lease, and wait until the cluster is healthy with them. ``barred``: the
-    members that get the tag nofailover."""
+def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping[str, Any]]) -> None:
+    """Apply the settings, these members' tags and the shortest lease, and wait until the cluster is healthy."""
     standby = {True: "sync_standby", "quorum": "quorum_standby"}.get(wanted.get("synchronous_mode", ""))
-    _tag(lab, barred, on=True)
+    _tag(lab, tags)
     set_lease(lab, QUICK.ttl)
     if changes := _shared(wanted):
         lab.patroni.patch_config(changes)
 
     def in_force() -> bool:
         members = lab.patroni.cluster().members
-        tagged = {member.name for member in members if not member.may_lead}
-        return tagged == set(barred) and (standby is None or any(member.role == standby for member in members))
+        able = [member for member in members if not member.is_leader and not member.tags.get("nosync")]
+        is_chosen = standby is None or not able or any(member.role == standby for member in able)
+        return {member.name for member in members if member.tags} == set(tags) and is_chosen
 
     wait_until(in_force, what=f"{dict(wanted)} to be in force", within=60, every=0.5)
     lab.patroni.wait_for_healthy(within=60)
@@ -163,16 +188,12 @@ def _patched(lab: Lab, changes: dict[str, Any]) -> bool:
     return True
 
 
-def _tag(lab: Lab, nodes: Sequence[str], *, on: bool) -> None:
-    """The tag is a member's own setting: it stands in its file."""
-    if not nodes:
-        return
-    file = f"/etc/patroni/{lab.topology.instance}.yml"
-    mark = "# trial"
-    script = f"sed -i '/{mark}$/d' {file}\n"
-    if on:
-        script += f"printf 'tags: {{nofailover: true}} {mark}\\n' >>{file}\n"
-    lab.nodes.run(nodes, f"{script}systemctl reload patroni@{lab.topology.instance}")
+def _tag(lab: Lab, tags: Mapping[str, Mapping[str, Any]]) -> None:
+    """Tags are a member's own settings: they stand in its file."""
+    file, mark = lab.topology.patroni_config, "# trial"
+    for node, own in tags.items():
+        add = f"echo 'tags: {json.dumps(own)} {mark}' >>{file}\n" if own else ""
+        lab.nodes[node].run(f"sed -i '/{mark}$/d' {file}\n{add}systemctl reload {lab.topology.patroni_unit}")
 
 
 def table(results: list[Result]) -> str:

@@ -1,25 +1,38 @@
-"""Predictions against the real cluster: a short draw with every run of the tests; many by
+"""Predictions against the real cluster: a dozen pairs with every run of the tests; many by
 ``python -m tests.trials.predictions``."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from importlib.resources import files
 
 import pytest
 
 from labhelpers import incidents
 from labhelpers.lab.lab import Lab
-from labhelpers.prediction import predict
-from labhelpers.prediction.rules import RULES, Rule
 from tests.support.cluster_lab import LAB, inside
+from tests.support.scenes import predict
 from tests.trials.outcomes import judge
-from tests.trials.predictions import Trial, drawn, prepared, run_trial
+from tests.trials.predictions import COPY, Trial, prepared, run_trial
 
 pytestmark = pytest.mark.live
 
 SOURCE = "/usr/lib/python3/dist-packages/patroni"
-DRAWN = 12
-SEED = 12
+PAIRS = (
+    ("synchronous, nosync on one replica", ("primary-power-cut",)),
+    ("synchronous, nosync on both replicas", ("primary-shutdown",)),
+    ('failover_priority: "0" on both replicas', ("primary-shutdown",)),
+    ('ttl: "25"', ("primary-frozen",)),
+    ('primary_start_timeout: "0"', ("postgres-crash",)),
+    ("ttl: 5", ("patroni-crash",)),
+    ("quorum", ("replica-power-cut", "primary-power-cut")),
+    ("Patroni's own", ("patroni-frozen", "dcs-lost")),
+    ("failsafe_mode", ("replica-power-cut", "dcs-majority-lost")),
+    ("Patroni's own", (COPY, "primary-frozen")),
+    ("Patroni's own", ("postgres-hung",)),
+    ("synchronous", ("postgres-hung",)),
+)
+"""None of them is among the records with which the simulation was made."""
 
 
 @pytest.fixture(scope="module")
@@ -39,12 +52,13 @@ def test_a_busy_machine_may_pause_a_client_that_nothing_disturbs(monkeypatch: py
     assert not judge(predict("none"), "pg-1", {**acknowledged, "pg-1": [4.0, 14.0]}, 5.0, 15.0).right
 
 
-@pytest.mark.parametrize("rule", RULES.values(), ids=RULES)
-def test_rule_stands_in_patronis_source(lab: Lab, rule: Rule) -> None:
-    assert rule.code in inside(lab, "pg-1", f"sed -n {rule.line}p {SOURCE}/{rule.file}").stdout
+def test_the_nodes_have_the_patroni_that_is_simulated(lab: Lab) -> None:
+    """Predictions cite lines of this file."""
+    ours = files("patroni").joinpath("ha.py").read_text(encoding="utf-8")
+    assert inside(lab, "pg-1", f"cat {SOURCE}/ha.py").stdout == ours
 
 
-@pytest.mark.parametrize("trial", drawn(DRAWN, SEED), ids=str)
+@pytest.mark.parametrize("trial", [Trial(number, *pair) for number, pair in enumerate(PAIRS, 1)], ids=str)
 def test_outcome_is_the_predicted_one(lab: Lab, trial: Trial) -> None:
     """The interval is judged by the long draw: here another lab may keep the processors busy."""
     result = run_trial(lab, trial)

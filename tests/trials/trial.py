@@ -33,7 +33,7 @@ AUTO_UNDO_WITHIN_SECONDS = 30.0
 LONGEST_MOMENT_SECONDS = 6.0
 HELD_SHARE = 0.3
 """Of the trials after which writes are to come back, these hold the incident until they do."""
-TO_BE_HELD = ("lease", "release", "restart")
+TO_BE_HELD = ("failover", "restart")
 HELD_SECONDS = 75.0
 
 

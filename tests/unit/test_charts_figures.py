@@ -33,10 +33,9 @@ from labhelpers.observe.accounting import account_for
 from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording, RecordingWriter
 from labhelpers.observe.records import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record
-from labhelpers.prediction import predict
-from labhelpers.prediction.outcome import DYNAMIC_CONFIGURATION
 from labhelpers.support.waiting import wait_until
 from tests.support import scenes
+from tests.support.scenes import predict
 
 Z = scenes.ZERO
 
@@ -48,7 +47,7 @@ def recording() -> Recording:
 
 @pytest.fixture
 def outage(recording: Recording) -> Outage:
-    found = measure_outage(recording, prediction=predict("lease"))
+    found = measure_outage(recording, prediction=predict("failover"))
     assert found is not None
     return found
 
@@ -179,18 +178,18 @@ def test_french_figure_speaks_french(recording: Recording, outage: Outage, monke
 
 
 def test_layers_say_who_was_predicted_to_lead(recording: Recording) -> None:
-    outage = measure_outage(recording, prediction=predict("lease", leaders=("pg-2", "pg-3")))
+    outage = measure_outage(recording, prediction=predict("failover", leaders=("pg-2", "pg-3")))
     assert outage is not None
     words = [note.text for note in layers_figure(outage).layout.annotations]
-    assert any(text.startswith("predicted 20–43 s: pg-2 or pg-3<br>(ttl") for text in words)
+    assert any(text.startswith("predicted 20–43 s: pg-2 or pg-3<br>") for text in words)
 
 
 def test_layers_stand_beside_the_prediction(outage: Outage) -> None:
     layout = layers_figure(outage).to_dict()["layout"]
     words = " ".join(note["text"] for note in layout["annotations"])
     assert "predicted 20–43 s" in words
-    assert "ttl − loop_wait" in words
-    assert f'<a href="{DYNAMIC_CONFIGURATION}">' in words
+    assert [shape["x0"] for shape in layout["shapes"] if shape["type"] == "line"] == [22, 41]
+    assert [note["x"] for note in layout["annotations"] if note["text"] == "●"] == [pytest.approx(32.14, abs=0.01)]
     for name in ("detect", "elect", "promote", "reconnect"):
         assert name in words
     assert layout["title"]["text"] == "Where the 32.1 s went"

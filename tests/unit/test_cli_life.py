@@ -20,6 +20,7 @@ from labhelpers.cli import main
 from labhelpers.cli.printing import print_table
 from labhelpers.course.errors import NoArbiter, ParameterTooLarge
 from labhelpers.course.parameters import require_in_range
+from labhelpers.incidents.acts import Freeze
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
 from labhelpers.lab.labs import state_of
@@ -177,7 +178,7 @@ def test_a_lab_is_what_its_nodes_are() -> None:
 
 def test_an_incident_is_told_in_the_persons_clock_with_the_time_left() -> None:
     since = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
-    begun = new_incident("primary-frozen", [("pg-1",)], [], minutes=200.2 / 60, owner=None)
+    begun = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=200.2 / 60, owner=None)
     incident = replace(begun, since=since)
     said = lab_commands.incident_text(incident, "main")
     assert said.startswith(f"Freeze the primary: pg-1, since {since.astimezone():%H:%M:%S}. It is undone in 3 min 20 s")

@@ -22,7 +22,7 @@ from labhelpers.classroom.exchange import Guest
 from labhelpers.course.errors import NothingToResume
 from labhelpers.course.records import RunRecord
 from labhelpers.course.run_request import RunRequest, last_cut_off, read_record, read_request
-from labhelpers.incidents.acts import Freeze, Partition
+from labhelpers.incidents.acts import Freeze
 from labhelpers.incidents.journal import Journal, new_incident
 from labhelpers.lab.lab import Lab
 from labhelpers.nodes.topology import Description, DescriptionDamaged, load_topology, read_description
@@ -130,9 +130,7 @@ SAVE = Save(
     secrets={"app": "s"},
 )  # fmt: skip
 ENTRY = replace(
-    new_incident(
-        "primary-frozen", [("pg-1",)], [Freeze(("pg-1",)), Partition((("pg-1",), ("e1",)))], minutes=5, owner=Owner.of()
-    ),
+    new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=5, owner=Owner.of()),
     id="primary-frozen-1a2b3c",  # the tests' names must be the same in every process
 )
 KERNEL = Owner.of()

@@ -29,7 +29,6 @@ from labhelpers.incidents.errors import (
 )
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network import CLIENT
-from labhelpers.prediction import Prediction, Settings
 from labhelpers.support.errors import UnknownNode, UsageProblem
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
@@ -58,8 +57,7 @@ def test_every_incident_is_undone_and_leaves_nothing(kind: str, engine: Engine, 
 def test_undoing_twice_is_undoing_once(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject(kind)
     engine.undo(entry.id)
-    for act in entry.acts:
-        act.undo(driver, entry.id)
+    entry.act.undo(driver, entry.id)
     assert engine.undo(entry.id) is None
     assert set(driver.containers.states().values()) == {"running"}
 
@@ -68,8 +66,7 @@ def test_undoing_twice_is_undoing_once(kind: str, engine: Engine, driver: Script
 def test_undoing_what_was_never_done_changes_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     declared = CATALOGUE[kind]
     targets = engine.targets(declared, (), engine.situation())
-    for act in declared.acts(driver.topology, *targets):
-        act.undo(driver, "never")
+    declared.act(driver.topology, *targets).undo(driver, "never")
     assert set(driver.containers.states().values()) == {"running"}
     assert not driver.network.table_exists()
 
@@ -447,81 +444,6 @@ def test_incident_of_etcd_is_refused_while_a_node_of_it_is_lost(
     assert f"e2 ({state})" in (engine.possible(kind) or "")
     asked = {"etcd-node-lost": ["e3"], "etcd-leader-lost": ["e1"]}.get(kind, ["e1", "e3"])
     assert f"e2 ({state})" in (engine.possible(kind, asked) or "")
-
-
-def predicted(engine: Engine, name: str) -> Prediction:
-    situation = engine.situation()
-    kind = CATALOGUE[name]
-    return kind.prediction(situation.as_predicted_from(), situation.topology, *engine.targets(kind, (), situation))
-
-
-@pytest.mark.parametrize(("restart", "mechanism"), [("no", "two-leaders"), ("always", "none"), ("on-failure", "none")])
-def test_a_killed_patroni_that_systemd_starts_again_is_no_loss(
-    restart: str, mechanism: str, engine: Engine, driver: ScriptedDriver
-) -> None:
-    driver.nodes.answers["pg-1"] = restart
-    assert engine.inject("patroni-crash").prediction.mechanism == mechanism
-
-
-def test_systemd_does_not_see_a_frozen_patroni(engine: Engine, driver: ScriptedDriver) -> None:
-    driver.nodes.answers["pg-1"] = "always"
-    assert engine.inject("patroni-frozen").prediction.mechanism == "two-leaders"
-
-
-@pytest.mark.parametrize("kind", ["primary-frozen", "primary-power-cut", "primary-shutdown"])
-def test_without_a_replica_to_take_over_nobody_can_write(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
-    engine.inject("replica-frozen", ["pg-3"])
-    assert predicted(engine, kind).leaders == ("pg-2",)
-    driver.containers["pg-2"] = "stopped"
-    assert predicted(engine, kind).mechanism == "until-healed"
-
-
-def test_a_replica_that_crashed_takes_nothing_over(engine: Engine, driver: ScriptedDriver) -> None:
-    leader, *replicas = HEALTHY.members
-    driver.cluster.seen = Cluster("17-main", (leader, *(replace(one, state="crashed") for one in replicas)))
-    assert predicted(engine, "primary-frozen").mechanism == "until-healed"
-
-
-def test_paused_patroni_replaces_nobody(engine: Engine, driver: ScriptedDriver) -> None:
-    driver.cluster.seen = replace(HEALTHY, paused=True)
-    for kind in ("primary-frozen", "postgres-crash"):
-        assert predicted(engine, kind).mechanism == "until-healed"
-    assert predicted(engine, "dcs-lost").mechanism == "none"
-
-
-@pytest.mark.parametrize("lost", ["patroni-frozen", "patroni-crash"])
-def test_with_failsafe_mode_a_patroni_that_is_already_lost_stops_the_writes(
-    lost: str, engine: Engine, driver: ScriptedDriver
-) -> None:
-    driver.cluster.set_to = Settings(failsafe=True)
-    assert predicted(engine, "dcs-lost").mechanism == "none"
-    engine.inject(lost, ["pg-3"])
-    assert predicted(engine, "dcs-lost").mechanism == "read-only"
-
-
-def test_with_failsafe_mode_a_patroni_that_systemd_has_started_again_stops_nothing(
-    engine: Engine, driver: ScriptedDriver
-) -> None:
-    driver.cluster.set_to, driver.nodes.answers["pg-3"] = Settings(failsafe=True), "always"
-    engine.inject("patroni-crash", ["pg-3"])
-    assert predicted(engine, "dcs-lost").mechanism == "none"
-
-
-@pytest.mark.parametrize("kind", ["replica-frozen", "replica-power-cut", "primary-cut-from-replicas"])
-def test_commits_wait_for_a_synchronous_standby_that_falls_silent(
-    kind: str, engine: Engine, driver: ScriptedDriver
-) -> None:
-    assert predicted(engine, kind).mechanism == "none"
-    members = tuple(replace(one, role="sync_standby") if one.name == "pg-3" else one for one in HEALTHY.members)
-    driver.cluster.seen, driver.cluster.set_to = Cluster("17-main", members), Settings(synchronous="on")
-    assert predicted(engine, kind).mechanism.startswith("standby")
-    assert predicted(engine, "replica-lag").mechanism == "none"
-
-
-def test_what_was_foreseen_is_in_the_journal(engine: Engine) -> None:
-    entry = engine.inject("primary-frozen")
-    assert entry.prediction is not None and entry.prediction.leaders == ("pg-2", "pg-3")
-    assert engine.active()[0].prediction == entry.prediction
 
 
 def test_dead_lab_says_how_to_start_it(engine: Engine, driver: ScriptedDriver) -> None:

@@ -10,8 +10,7 @@ import sys
 import time
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any, get_args
+from typing import get_args
 
 import pytest
 
@@ -30,12 +29,12 @@ def journal(tmp_path: Path) -> Journal:
 
 
 def entry_for(*nodes: str, minutes: float = 5, owner: Owner | None = None) -> Incident:
-    acts: list[Act] = [Freeze(nodes), Partition((("pg-1",), ("e1", "e2"))), SlowLink("pg-3", 256)]
-    return new_incident("primary-frozen", [nodes], acts, minutes=minutes, owner=owner)
+    return new_incident("primary-frozen", [nodes], Freeze(nodes), minutes=minutes, owner=owner)
 
 
-def test_entry_comes_back_from_the_disk_the_same(journal: Journal) -> None:
-    entry = entry_for("pg-1", owner=Owner.of())
+@pytest.mark.parametrize("act", [Freeze(("pg-1",)), Partition((("pg-1",), ("e1", "e2"))), SlowLink("pg-3", 256)])
+def test_entry_comes_back_from_the_disk_the_same(journal: Journal, act: Act) -> None:
+    entry = replace(entry_for("pg-1", owner=Owner.of()), act=act, fault=act.fault)
     journal.write(entry)
     assert Journal(journal.directory).entries() == [entry]
 
@@ -48,26 +47,6 @@ def test_entry_that_an_earlier_version_wrote_is_read(journal: Journal) -> None:
     del data["acted_monotonic"]
     path.write_text(json.dumps(data))
     assert journal.entries() == [entry]
-
-
-def test_partition_of_version_0_1_is_read_and_can_be_undone(journal: Journal) -> None:
-    entry = entry_for("pg-1")
-    journal.write(entry)
-    path = journal.directory / f"{entry.id}.json"
-    data = json.loads(path.read_text())
-    del data["sides"]
-    data["prediction"] = None
-    data["acts"] = [
-        {"do": "cut-off", "node": "pg-1", "others": ["e1", "e2"]},
-        {"do": "cut-client", "node": "pg-1"},
-    ]
-    path.write_text(json.dumps(data))
-    [found] = journal.entries()
-    joined: list[str] = []
-    driver: Any = SimpleNamespace(network=SimpleNamespace(join=joined.append))
-    for act in found.acts:
-        act.undo(driver, found.id)
-    assert joined == [entry.id, entry.id]
 
 
 def test_removed_entry_is_gone_and_removing_it_again_changes_nothing(journal: Journal) -> None:

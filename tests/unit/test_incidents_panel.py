@@ -19,18 +19,18 @@ from labhelpers.observe.outage import measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Mark
 from labhelpers.observe.session import Session
-from labhelpers.prediction import predict
-from labhelpers.prediction.outcome import DYNAMIC_CONFIGURATION
+from labhelpers.prediction import foresee
 from labhelpers.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
 from labhelpers.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, told
 from labhelpers.widgets.panel_result import LatestOutage
 from labhelpers.widgets.panel_view import PanelView
 from tests.support import scenes
+from tests.support.scenes import predict
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
 pytestmark = pytest.mark.usefixtures("english")
 
-FORESEEN = "Predicted: pg-2 or pg-3 leads after 20–43 s. The last commits may be lost."
+FORESEEN = "Predicted: pg-2 or pg-3 leads after 22–34 s. The last commits may be lost."
 
 
 def state_of(engine: Engine, busy: str = "") -> PanelState:
@@ -62,14 +62,16 @@ def test_unknown_role_is_said_to_be_unknown(engine: Engine, driver: ScriptedDriv
 
 def test_card_names_the_target_of_now_and_the_prediction(engine: Engine) -> None:
     [card] = [card for card in state_of(engine).cards if card.key == "primary-frozen"]
-    assert card.button == "Freeze pg-1" and "20–43 s" in card.note
+    assert card.button == "Freeze pg-1" and "pg-2 or pg-3 leads after 22–34 s" in card.note
 
 
 def test_card_promises_no_new_leader_where_no_replica_is_left(engine: Engine, driver: ScriptedDriver) -> None:
     for node in ("pg-2", "pg-3"):
         driver.containers[node] = "frozen"
     [card] = [card for card in state_of(engine).cards if card.key == "primary-frozen"]
-    assert card.note == "Predicted: Nobody can write until it is healed."
+    assert card.note == "Simulating …"
+    foresee(card.question)
+    assert state_of(engine).cards[0].note == "Predicted: Nobody can write until it is healed."
 
 
 def test_running_card_undoes_and_tells_its_end(engine: Engine) -> None:
@@ -103,7 +105,7 @@ def test_node_frozen_by_hand_gets_a_card(engine: Engine, driver: ScriptedDriver)
 def test_clock_counts_until_another_leads(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
     running = clock(engine.situation(), [(entry.since_monotonic - 50, "pg-1")])
-    assert running is not None and running.new_leader is None and running.band == (20, 43)
+    assert running is not None and running.new_leader is None and running.band == (22, 34)
     leaders = [(entry.since_monotonic - 50, "pg-1"), (entry.since_monotonic + 31, "pg-2")]
     done = clock(engine.situation(), leaders)
     assert done is not None and done.new_leader_after_seconds == pytest.approx(31, abs=1)
@@ -137,7 +139,7 @@ def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
     lab = SimpleNamespace(name="test-scene", paths=SimpleNamespace(log=tmp_path / "log"))
     entry = engine.inject("primary-frozen")
     records = [replace(r, id=entry.id) if isinstance(r, Mark) else r for r in scenes.frozen_primary()]
-    session = SimpleNamespace(lab=lab, recording=Recording(records), prediction=lambda _: predict("lease"))
+    session = SimpleNamespace(lab=lab, recording=Recording(records), prediction=lambda _: predict("failover"))
     latest_recording.register(cast(Session, session))
     result = LatestOutage(cast(Lab, lab))
     running = result.update(engine.situation(), [])
@@ -154,9 +156,9 @@ def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
 
 def test_clock_promises_nothing_that_the_card_did_not(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = replace(HEALTHY, paused=True)
-    entry = engine.inject("primary-frozen")
+    told = engine.inject("primary-frozen").prediction
     running = clock(engine.situation(), [])
-    assert running is not None and running.prediction == entry.prediction
+    assert running is not None and running.prediction == told
     assert running.band is None and clock_sentence(running).endswith("Nobody can write until it is healed.")
 
 
@@ -177,7 +179,7 @@ def test_each_of_two_frozen_replicas_can_be_undone(engine: Engine) -> None:
 
 def test_card_links_to_the_source_of_its_prediction(engine: Engine) -> None:
     [card] = [card for card in state_of(engine).cards if card.key == "primary-frozen"]
-    assert f'href="{DYNAMIC_CONFIGURATION}"' in card_html(card)
+    assert 'href="https://github.com/patroni/patroni/blob/v4.0.7/patroni/ha.py#L1718"' in card_html(card)
 
 
 def test_pressed_button_keeps_the_focus_and_others_do_not_act(engine: Engine, driver: ScriptedDriver) -> None:

@@ -15,9 +15,10 @@ from labhelpers.observe.findings import note_outage, outage_finding, title_of_fa
 from labhelpers.observe.outage import find_fault, measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Mark, Record
-from labhelpers.prediction import Prediction, predict
+from labhelpers.prediction import Prediction
 from labhelpers.support.paths import LabPaths
 from tests.support import scenes
+from tests.support.scenes import predict
 
 
 def session(records: list[Record], *, prediction: Prediction | None = None, accounts: Sequence[Any] = ()) -> Any:
@@ -28,7 +29,7 @@ def session(records: list[Record], *, prediction: Prediction | None = None, acco
 
 
 def test_an_outage_is_told_in_figures_that_survive_a_notebooks_file() -> None:
-    found = outage_finding(session(scenes.frozen_primary(), prediction=predict("lease")))
+    found = outage_finding(session(scenes.frozen_primary(), prediction=predict("failover")))
     assert found is not None
     outage = measure_outage(Recording(scenes.frozen_primary()))
     assert outage is not None

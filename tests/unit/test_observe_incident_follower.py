@@ -7,9 +7,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.incidents.usual import in_health
 from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.incident_follower import IncidentFollower, labels_of, prediction_in_health
-from labhelpers.prediction import Settings
+from labhelpers.observe.incident_follower import IncidentFollower, labels_of, question_by_hand
+from labhelpers.observe.records import Mark
+from labhelpers.prediction import foresee
 
 
 @dataclass(frozen=True)
@@ -78,11 +80,10 @@ def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) ->
 
 
 def test_what_a_hand_did_is_predicted_from_a_healthy_cluster() -> None:
-    topology = load_topology("test-unit")
-    prediction = prediction_in_health("primary-frozen", ("pg-2",), topology, Settings(), "pg-2")
-    assert prediction is not None
-    assert (prediction.interval, prediction.leaders) == ("20–43 s", ("pg-1", "pg-3"))
-    assert prediction_in_health("something of the trainee's", ("pg-2",), topology, Settings(), "pg-2") is None
+    before = in_health(load_topology("test-unit"), {})
+    prediction = foresee(question_by_hand(Mark(0, "m", "primary-frozen", ("pg-2",)), before, "pg-2"))
+    assert (prediction.interval, prediction.leaders) == ("22–34 s", ("pg-1", "pg-3"))
+    assert question_by_hand(Mark(0, "m", "something of the trainee's", ("pg-2",)), before, "pg-2") is None
 
 
 def test_label_is_the_catalogues_title_in_both_languages() -> None:

@@ -7,8 +7,8 @@ import pytest
 from labhelpers.observe.outage import measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, NodeEvent, Record
-from labhelpers.prediction import predict
 from tests.support import scenes
+from tests.support.scenes import predict
 
 Z = scenes.ZERO
 
@@ -25,7 +25,7 @@ def scene(*records: Record) -> Recording:
 
 
 def test_frozen_primary_is_split_into_four_layers_that_add_up() -> None:
-    outage = measure_outage(Recording(scenes.frozen_primary()), prediction=predict("lease"))
+    outage = measure_outage(Recording(scenes.frozen_primary()), prediction=predict("failover"))
     assert outage is not None
     assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
     assert [round(layer.seconds, 1) for layer in outage.layers[:3]] == [28.5, 2.2, 1.1]
@@ -38,7 +38,7 @@ def test_frozen_primary_is_split_into_four_layers_that_add_up() -> None:
 
 def test_sentence_says_who_took_over_and_how_long_clients_waited(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
-    outage = measure_outage(Recording(scenes.frozen_primary()), prediction=predict("lease"))
+    outage = measure_outage(Recording(scenes.frozen_primary()), prediction=predict("failover"))
     assert outage is not None
     assert "pg-2 (timeline 4) a remplacé pg-1 ; les clients ont attendu 32,2 s" in outage.sentence()
 
@@ -181,7 +181,7 @@ def test_clean_shutdown_counts_from_the_act_not_from_the_containers_end() -> Non
         *steady(8, 20, "pg-2", 4, first=900),
         NodeChange(Z + 9.5, "pg-1", "stopped"),
     )  # fmt: skip
-    outage = measure_outage(recording, prediction=predict("release"))
+    outage = measure_outage(recording)
     assert outage is not None
     assert (outage.fault_at, outage.fault_source) == (Z + 5.4, "mark")
     assert outage.client_seconds == pytest.approx(2.5, abs=0.1)
@@ -209,7 +209,7 @@ def test_power_cut_counts_from_the_link_not_from_the_containers_end() -> None:
         KeyEvent(Z + 30, "absent", None, 5), KeyEvent(Z + 30.6, "held", "pg-2", 6),
         *steady(32, 40, "pg-2", 4, first=900),
     )  # fmt: skip
-    outage = measure_outage(recording, prediction=predict("lease"))
+    outage = measure_outage(recording, prediction=predict("failover"))
     assert outage is not None
     assert outage.fault_source == "client"
     assert outage.fault_at == pytest.approx(Z + 4.95, abs=0.06)
@@ -226,16 +226,15 @@ def test_pause_long_after_the_incidents_end_is_not_its_doing() -> None:
     assert outage.client_seconds == pytest.approx(2.0, abs=0.1)
 
 
-def test_switchover_is_compared_from_the_last_commit_not_from_the_order() -> None:
+def test_switchover_is_counted_from_the_last_commit_not_from_the_order() -> None:
     recording = scene(
         Mark(Z + 5, "m", "switchover", ("pg-1",)), *steady(0, 7, "pg-1", 3),
         KeyEvent(Z + 7.5, "absent", None, 5), KeyEvent(Z + 7.6, "held", "pg-2", 6),
         *steady(9, 12, "pg-2", 4, first=900),
     )  # fmt: skip
-    outage = measure_outage(recording, prediction=predict("release"))
+    outage = measure_outage(recording)
     assert outage is not None
-    assert outage.measured_seconds == pytest.approx(2.05, abs=0.02)
-    assert outage.within_prediction
+    assert outage.client_seconds == pytest.approx(2.05, abs=0.02)
 
 
 def test_nothing_happened_is_no_outage() -> None:
@@ -249,7 +248,7 @@ def test_outage_that_began_before_the_recording_is_not_measured(pause: int) -> N
         Mark(Z - 20, "m", "primary-frozen", ("pg-1",)),
         *steady(12, 20, "pg-2", 4), *steady(20 + pause, 30, "pg-2", 4, first=900),
     )  # fmt: skip
-    for prediction in (predict("none"), predict("lease"), predict("two-leaders")):
+    for prediction in (predict("none"), predict("failover"), predict("two-leaders")):
         outage = measure_outage(recording, prediction=prediction)
         assert outage is not None and not outage.undisturbed
         assert (outage.waited_seconds, outage.measured_seconds, outage.layers) == (None, None, ())

@@ -28,8 +28,8 @@ from labhelpers.observe.records import (
     Record,
 )
 from labhelpers.observe.standstills import BEAT_SECONDS, SAMPLER, Heartbeat, Standstill, Standstills, parts_outside
-from labhelpers.prediction import predict
 from tests.support import scenes
+from tests.support.scenes import predict
 
 Z = scenes.ZERO
 CLIENT = "app"
@@ -70,7 +70,7 @@ def failover(gone: float, taken: float) -> list[Record]:
 
 
 def measured(recording: Recording) -> Outage:
-    outage = measure_outage(recording, prediction=predict("lease"))
+    outage = measure_outage(recording, prediction=predict("failover"))
     assert outage is not None
     return outage
 

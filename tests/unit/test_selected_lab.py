@@ -15,6 +15,7 @@ import labhelpers
 from labhelpers.cli import COMMANDS, _not_permitted, main
 from labhelpers.cli.lab import _print_tables
 from labhelpers.cli.options import lab_option
+from labhelpers.incidents.acts import Freeze
 from labhelpers.incidents.errors import JournalBusy
 from labhelpers.incidents.journal import new_incident
 from labhelpers.nodes.topology import load_topology
@@ -110,7 +111,7 @@ def test_the_shell_that_started_jupyterlab_is_spoken_to_whatever_the_servers_env
 
 
 def test_status_names_the_lab_of_an_incident(capsys: pytest.CaptureFixture[str]) -> None:
-    incident = new_incident("primary-frozen", [("pg-1",)], (), minutes=1, owner=None)
+    incident = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=1, owner=None)
     _print_tables(LabStatus("scratch", "10.64.0.0/24", (), None, (incident,)), causes=True)
     assert "or at once by: ./workshop heal --lab scratch\n" in capsys.readouterr().out
 

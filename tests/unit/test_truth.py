@@ -1,4 +1,4 @@
-"""The table of all cuts without a lab: what is on it, what the model says of it, and how a night is continued."""
+"""The table of all cuts without a lab: what is on it, and how a night is continued."""
 
 from __future__ import annotations
 
@@ -8,33 +8,19 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.truth import Case, Cut, Line, cases, certain_after_seconds, is_taken_over, main, read, table
-from labhelpers.incidents.catalogue import kind_of
-from labhelpers.incidents.situation import healthy
-from labhelpers.prediction import Prediction, Settings, Timing, predict
+from benchmarks.truth import Cut, Line, cases, certain_after_seconds, is_taken_over, main, read, table
+from labhelpers.prediction import Prediction, Timing, healthy
 from labhelpers.widgets.partition import sides_of
 from tests.support.scripted_lab import topology
 
 TOPOLOGY = topology()
 CASES = cases(TOPOLOGY.etcd)
-STANDBYS = {"on": "sync_standby", "strict": "sync_standby", "quorum": "quorum_standby"}
-LINE = Line(1, str(CASES[0]), "lease", "pg-2 or pg-3 leads.", "pg-2 writes, 21.0 s", True, True, 21.4, 0, 0.0)
+LINE = Line(1, str(CASES[0]), "failover", "pg-2 or pg-3 leads.", "pg-2 writes, 21.0 s", True, True, 21.4, 0, 0.0)
 
 
 @pytest.fixture(autouse=True)
 def quick_machine(english: None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("WORKSHOP_SLOWNESS", raising=False)
-
-
-def foreseen(case: Case) -> Prediction:
-    """What the model says of it on a healthy cluster where pg-1 is the leader and pg-2 a synchronous standby."""
-    before = healthy(TOPOLOGY, Settings.from_config(case.settings), "pg-1")
-    role = STANDBYS.get(case.synchronous, "replica")
-    named = ("pg-2", "pg-3") if case.synchronous == "quorum" else ("pg-2",)
-    members = [replace(each, role=role) if each.node in named else each for each in before.cluster.members]
-    cluster = replace(before.cluster, members=tuple(members))
-    groups = (("pg-1",),) if "clients" in case.cut.sides else sides_of(TOPOLOGY, cluster, *case.cut.sides)
-    return kind_of(case.cut.kind).prediction(replace(before, cluster=cluster), TOPOLOGY, *groups)
 
 
 def test_each_cut_is_there_once_with_every_setting() -> None:
@@ -47,9 +33,9 @@ def test_each_cut_is_there_once_with_every_setting() -> None:
 
 def test_every_way_to_divide_the_cluster_is_there() -> None:
     """With a named standby there are 4 × 4 of them, less the one without a second side."""
-    members = healthy(TOPOLOGY, Settings(), "pg-1").cluster.members
+    members = healthy(TOPOLOGY.postgres, TOPOLOGY.etcd).cluster.members
     named = [replace(each, role="sync_standby") if each.node == "pg-2" else each for each in members]
-    cluster = replace(healthy(TOPOLOGY, Settings(), "pg-1").cluster, members=tuple(named))
+    cluster = replace(healthy(TOPOLOGY.postgres, TOPOLOGY.etcd).cluster, members=tuple(named))
     divided = set()
     for case in CASES:
         if case.synchronous != "on" or "clients" in case.cut.sides or case.cut.kind != "partition":
@@ -60,14 +46,10 @@ def test_every_way_to_divide_the_cluster_is_there() -> None:
     assert len(divided) == 15
 
 
-def test_the_model_foresees_each() -> None:
-    assert [str(case) for case in CASES if foreseen(case).mechanism == "unknown"] == []
-
-
 def test_a_cut_lasts_until_nobody_can_take_over_any_more() -> None:
     timing = Timing(20, 5, 5)
-    assert certain_after_seconds(predict("read-only", timing), timing) == 31
-    assert certain_after_seconds(predict("standby-cut", timing), timing) == 71
+    assert certain_after_seconds(Prediction("read-only", 5, 15), timing) == 31
+    assert certain_after_seconds(Prediction("standby", 55, 68), timing) == 71
 
 
 @pytest.mark.parametrize(
@@ -103,5 +85,5 @@ def test_a_finished_table_is_printed_without_a_lab(tmp_path: Path, capsys: pytes
     lines = [replace(LINE, number=number, trial=str(case)) for number, case in enumerate(CASES, 1)]
     results.write_text("".join(json.dumps(asdict(line)) + "\n" for line in lines), encoding="utf-8")
     assert list(read(results).values()) == lines
-    assert main(["--results", str(results)]) == 0
-    assert f"All {len(CASES)} cuts. The model was right in {len(CASES)}" in capsys.readouterr().out
+    assert main(["--live", "--results", str(results)]) == 0
+    assert f"All {len(CASES)} cuts. The prediction was right in {len(CASES)}" in capsys.readouterr().out

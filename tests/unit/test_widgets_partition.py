@@ -14,8 +14,9 @@ from labhelpers.observe.outage import measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
 from labhelpers.observe.session import Session
-from labhelpers.prediction import Prediction, Timing, predict
+from labhelpers.prediction import Prediction, Timing
 from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.support.waiting import wait_until
 from labhelpers.widgets.partition import (
     Cut,
     Effect,
@@ -29,6 +30,7 @@ from labhelpers.widgets.partition import (
     watch_seconds,
 )
 from tests.support import scenes
+from tests.support.scenes import predict
 from tests.support.scripted_lab import topology
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -82,9 +84,9 @@ def test_a_cut_is_described_by_roles() -> None:
 @pytest.mark.parametrize(
     ("prediction", "effect"),
     [
-        (predict("lease", leaders=("pg-2", "pg-3")), Effect("another", True)),
+        (predict("failover", leaders=("pg-2", "pg-3")), Effect("another", True)),
         (predict("none", leaders=("pg-1",)), Effect("same", True)),
-        (predict("read-only", leaders=("pg-1",)), Effect("nobody", False)),
+        (predict("read-only"), Effect("nobody", False)),
         (Prediction("until-healed", leaders=("pg-1",)), Effect("same", False)),
         (Prediction("unknown"), None),
     ],
@@ -98,11 +100,11 @@ def test_a_prediction_says_who_is_leader_and_whether_clients_can_write(
 @pytest.mark.parametrize(
     ("prediction", "seconds"),
     [
-        (predict("lease", SHORT, leaders=("pg-2",)), 29),
-        (predict("read-only", SHORT, leaders=("pg-1",)), 29),  # only then is it certain that nobody takes over
-        (predict("none", SHORT, leaders=("pg-1",)), 18),
-        (Prediction("until-healed", leaders=("pg-1",)), 18),
-        (predict("standby-cut", SHORT, leaders=("pg-1",)), 69),
+        (Prediction("failover", 15, 24, ("pg-2",), old_leader="pg-1"), 29),
+        (Prediction("read-only", 6, 18, old_leader="pg-1"), 29),  # only then is it certain that nobody takes over
+        (predict("none", leaders=("pg-1",)), 18),
+        (Prediction("until-healed", leaders=("pg-1",), old_leader="pg-1"), 18),
+        (Prediction("standby", 59, 66, ("pg-1",), old_leader="pg-1"), 69),
     ],
 )
 def test_a_cut_lasts_until_its_effect_is_certain(prediction: Prediction, seconds: float) -> None:
@@ -154,7 +156,7 @@ def test_client_that_writes_proves_that_the_leader_is_the_same() -> None:
 
 def test_the_picture_reads_without_a_kernel_and_marks_sides_by_letters() -> None:
     groups = (("pg-2",), ("e1", "e2", "e3"))
-    html, plain = _picture(SITUATION, groups, predict("lease", leaders=("pg-1", "pg-3")))
+    html, plain = _picture(SITUATION, groups, predict("failover", leaders=("pg-1", "pg-3")))
     assert "pg-2 A" in plain and "e3 B" in plain and "pg-1," in plain
     assert "pg-1 or pg-3 leads" in plain and "pg-1 or pg-3 leads" in html
     assert "<style" not in html and "var(" not in html.replace("var(--jp-code-font-family,monospace)", "")
@@ -163,8 +165,11 @@ def test_the_picture_reads_without_a_kernel_and_marks_sides_by_letters() -> None
 class ScriptedExplorer:
     leader = "pg-2"
 
+    def __init__(self) -> None:
+        self.asked: list[object] = []
+
     def foresee(self, *sides: str, one_way: bool) -> Prediction:
-        self.asked = sides, one_way
+        self.asked.append((sides, one_way))
         return predict("none", leaders=("pg-1",))
 
 
@@ -174,7 +179,8 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
     for node, clicks in (("pg-1", 1), ("e1", 2), ("e2", 2), ("e3", 4)):
         for _ in range(clicks):
             shown._buttons[node].click()
-    assert shown.sides == ["pg-1", "e1,e2"] and explorer.asked == (("pg-1", "e1,e2"), False)
+    wait_until(lambda: "Writes go on." in shown._said.value, what="the prediction", within=10)
+    assert shown.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
     assert shown._buttons["e1"].description == "e1 · B" and not shown._cut.disabled
     assert "Writes go on." in shown._said.value and "Leader: pg-2" in shown._leader.value
 

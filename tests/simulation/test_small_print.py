@@ -41,7 +41,7 @@ def test_without_standbys_strict_mode_waits_and_then_nobody_follows_the_leader(
     engine.inject("replica-power-cut", ["pg-3"])
     power_of_other = engine.inject("replica-power-cut", ["pg-2"])
     both = power_of_other.prediction
-    assert both is not None and (both.mechanism, both.rules) == ("until-healed", ("strict",))
+    assert both is not None and (both.mechanism, both.leaders) == ("until-healed", ("pg-1",))
 
     driver.cluster.seen, driver.cluster.set_to = ALONE, Settings(synchronous="on")
     leader_too = engine.inject("primary-frozen").prediction

@@ -1,0 +1,82 @@
+"""Where predictions come from: the table, a process of their own, the background. All say the same."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+from patroni.version import __version__
+
+from labhelpers.incidents import usual
+from labhelpers.incidents.engine import Engine
+from labhelpers.prediction import Foresight, Prediction, Question, Settings, foresee, healthy, known
+from labhelpers.prediction.answers import TABLE, simulated
+from labhelpers.prediction.runs import answer
+from labhelpers.prediction.state import DEBIANS
+from labhelpers.rehearsal.description import Wishes, describe
+from labhelpers.rehearsal.faults import trouble_named
+from labhelpers.rehearsal.pool import Rehearsal
+from labhelpers.rehearsal.words import span_text
+from labhelpers.simulation import Fault
+from labhelpers.simulation.model import RUNS
+from labhelpers.support.state_files import decode
+from labhelpers.support.waiting import wait_until
+from labhelpers.widgets.panel_model import panel_state
+
+MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
+FROZEN = Fault("freeze", ("pg-1",))
+AGAIN = "make the table again: python -m labhelpers.incidents.usual"
+
+
+@pytest.mark.parametrize("every", [25, pytest.param(1, marks=pytest.mark.long)])
+def test_the_table_says_what_the_simulation_says(every: int) -> None:
+    table, asked = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), usual.questions()
+    if table is None:
+        pytest.skip("the table is that of the lock's Patroni, and no other uses it")
+    assert table.keys() == asked.keys(), AGAIN
+    for key in list(asked)[::every]:
+        assert decode(json.dumps(table[key]), Prediction) == answer(asked[key].text, RUNS), AGAIN
+
+
+def test_one_answer_serves_whoever_leads() -> None:
+    first = healthy(MEMBERS, ARBITERS).ask(FROZEN)
+    last = healthy(MEMBERS[::-1], ARBITERS).ask(Fault("freeze", ("pg-3",)))
+    assert first and last and first.text == last.text
+    assert (set(foresee(first).leaders), set(foresee(last).leaders)) == ({"pg-2", "pg-3"}, {"pg-1", "pg-2"})
+
+
+def test_no_password_is_in_a_question() -> None:
+    written = {"postgresql": {"parameters": {"archive_command": "sesame"}, "pg_hba": ["ldapbindpasswd=sesame"]}}
+    question = healthy(MEMBERS, ARBITERS, Settings.from_config(written)).ask(FROZEN)
+    assert question and "sesame" not in question.text
+
+
+def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
+    sound = healthy(MEMBERS, ARBITERS).ask(FROZEN)
+    assert sound is not None
+    failed, after = (decode(each, Prediction) for each in simulated([(Question("[", ()), 1), (sound, 1)]))
+    assert failed.mechanism == "unknown" and "JSONDecodeError" in failed.sentence()
+    assert after.mechanism == "failover"
+
+
+def test_in_the_background_an_estimate_comes_first() -> None:
+    question = healthy(MEMBERS, ARBITERS, Settings.from_config({"ttl": 47})).ask(FROZEN)
+    foresight = Foresight()
+    assert foresight.so_far(question) is None
+    foresight.want([question])
+    assert wait_until(lambda: foresight.so_far(question), what="an estimate", within=300, every=0.01).all_runs == 1
+    assert wait_until(lambda: known(question), what="all runs", within=300).all_runs == RUNS
+
+
+@pytest.mark.parametrize("name", ["primary-frozen", "postgres-hung", "dcs-lost"])
+def test_panel_break_and_rehearse_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
+    [card] = [card for card in panel_state(engine.situation()).cards if card.key == name]
+    broken = engine.inject(name).prediction
+    file = tmp_path / "settings.yml"
+    file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")
+    described = describe([str(file)], Wishes(etcd_has_two_names=True))
+    [effect] = Rehearsal(described, trouble_named(described, name), RUNS).run().effects
+    span = effect.outage or effect.stops_after
+    assert foresee(card.question) == broken
+    assert span and (span_text(span), set(effect.writers)) == (broken.interval, set(broken.leaders))

@@ -1,0 +1,129 @@
+"""What is predicted for an incident follows from the lab's settings, tags, roles, lag and present faults."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from labhelpers.cluster.model import Cluster
+from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.incidents.engine import Engine
+from labhelpers.prediction import Prediction, Settings, foresee
+from tests.support.scripted_driver import HEALTHY, ScriptedDriver
+
+
+def predicted(engine: Engine, name: str) -> Prediction:
+    situation = engine.situation()
+    kind = CATALOGUE[name]
+    return foresee(kind.question(situation, *engine.targets(kind, (), situation)))
+
+
+@pytest.mark.parametrize(("restart", "mechanism"), [("no", "two-leaders"), ("always", "none"), ("on-failure", "none")])
+def test_a_killed_patroni_that_systemd_starts_again_is_no_loss(
+    restart: str, mechanism: str, engine: Engine, driver: ScriptedDriver
+) -> None:
+    driver.nodes.answers["pg-1"] = restart
+    assert engine.inject("patroni-crash").prediction.mechanism == mechanism
+
+
+def test_systemd_does_not_see_a_frozen_patroni(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.nodes.answers["pg-1"] = "always"
+    assert engine.inject("patroni-frozen").prediction.mechanism == "two-leaders"
+
+
+@pytest.mark.parametrize("kind", ["primary-frozen", "primary-power-cut", "primary-shutdown"])
+def test_without_a_replica_to_take_over_nobody_can_write(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
+    engine.inject("replica-frozen", ["pg-3"])
+    assert predicted(engine, kind).leaders == ("pg-2",)
+    driver.containers["pg-2"] = "stopped"
+    assert predicted(engine, kind).mechanism == "until-healed"
+
+
+def test_a_replica_that_crashed_takes_nothing_over(engine: Engine, driver: ScriptedDriver) -> None:
+    leader, *replicas = HEALTHY.members
+    driver.cluster.seen = Cluster("17-main", (leader, *(replace(one, state="crashed") for one in replicas)))
+    assert predicted(engine, "primary-frozen").mechanism == "until-healed"
+
+
+def test_paused_patroni_replaces_nobody(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.seen = replace(HEALTHY, paused=True)
+    for kind in ("primary-frozen", "postgres-crash"):
+        assert predicted(engine, kind).mechanism == "until-healed"
+    assert predicted(engine, "dcs-lost").mechanism == "none"
+
+
+@pytest.mark.parametrize("lost", ["patroni-frozen", "patroni-crash"])
+def test_with_failsafe_mode_a_patroni_that_is_already_lost_stops_the_writes(
+    lost: str, engine: Engine, driver: ScriptedDriver
+) -> None:
+    driver.cluster.set_to = Settings(failsafe=True)
+    assert predicted(engine, "dcs-lost").mechanism == "none"
+    engine.inject(lost, ["pg-3"])
+    assert predicted(engine, "dcs-lost").mechanism == "read-only"
+
+
+def test_with_failsafe_mode_a_patroni_that_systemd_has_started_again_stops_nothing(
+    engine: Engine, driver: ScriptedDriver
+) -> None:
+    driver.cluster.set_to, driver.nodes.answers["pg-3"] = Settings(failsafe=True), "always"
+    engine.inject("patroni-crash", ["pg-3"])
+    assert predicted(engine, "dcs-lost").mechanism == "none"
+
+
+@pytest.mark.parametrize("kind", ["replica-frozen", "replica-power-cut", "primary-cut-from-replicas"])
+def test_commits_wait_for_a_synchronous_standby_that_falls_silent(
+    kind: str, engine: Engine, driver: ScriptedDriver
+) -> None:
+    assert predicted(engine, kind).mechanism == "none"
+    members = tuple(replace(one, role="sync_standby") if one.name == "pg-3" else one for one in HEALTHY.members)
+    driver.cluster.seen, driver.cluster.set_to = Cluster("17-main", members), Settings(synchronous="on")
+    assert predicted(engine, kind).mechanism == "standby"
+    assert predicted(engine, "replica-lag").mechanism == "none"
+
+
+def test_what_was_foreseen_is_in_the_journal(engine: Engine) -> None:
+    entry = engine.inject("primary-frozen")
+    assert entry.prediction is not None and entry.prediction.leaders == ("pg-2", "pg-3")
+    assert engine.active()[0].prediction == entry.prediction
+
+
+@pytest.mark.parametrize(
+    "flaw",
+    [
+        {"tags": {"nofailover": True}}, {"tags": {"failover_priority": "0"}}, {"lag_bytes": 2_000_000},
+        {"timeline": 2, "state": "running"}, {"state": "creating replica"},
+    ],
+    ids=str,
+)  # fmt: skip
+def test_a_replica_with_a_flaw_is_not_promoted(flaw: dict[str, Any], engine: Engine, driver: ScriptedDriver) -> None:
+    leader, second, third = HEALTHY.members
+    driver.cluster.seen = replace(HEALTHY, members=(leader, replace(second, **flaw), third))
+    assert predicted(engine, "primary-frozen").leaders == ("pg-3",)
+
+
+def test_who_needs_a_watchdog_and_has_none_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.watchdog_of["pg-3"] = {"mode": "required"}
+    assert engine.inject("primary-frozen").prediction.leaders == ("pg-2",)
+
+
+def test_a_quoted_ttl_counts(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.set_to = Settings.from_config({"ttl": "60"})
+    told = predicted(engine, "primary-frozen")
+    assert told.contains(57.8) and not told.contains(43)
+
+
+def test_without_the_dcs_the_roles_are_those_before_its_loss(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.set_to = Settings(failsafe=True)
+    engine.inject("dcs-lost")
+    driver.cluster.seen = None
+    assert engine.inject("patroni-frozen", ["pg-3"]).prediction.mechanism == "read-only"
+
+
+def test_after_a_failover_the_old_leader_is_still_frozen(engine: Engine, driver: ScriptedDriver) -> None:
+    first = engine.inject("primary-frozen")
+    engine.journal.write(replace(first, since_monotonic=first.since_monotonic - 60))
+    _, second, third = HEALTHY.members
+    driver.cluster.seen = replace(HEALTHY, members=(second, replace(third, role="leader", state="running")))
+    assert predicted(engine, "primary-power-cut").leaders == ("pg-2",)
