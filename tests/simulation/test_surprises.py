@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from benchmarks.surprises import OURS, broken, drawn, reduced
 from labhelpers.simulation import Cluster, Fault, Situation, forecast, simulate
 
 MEMBERS: dict[str, dict[str, Any]] = {"pg-1": {}, "pg-2": {}, "pg-3": {}}
@@ -45,3 +46,19 @@ def test_somebody_leads_if_the_lost_replica_has_been_given_up() -> None:
     faults = [Fault("power-cut", (OTHER,), at=-60), Fault("freeze", (LEADER,))]
     cluster = Cluster(MEMBERS, ARBITERS, QUICK | {"synchronous_mode": "quorum"})
     assert forecast(cluster, faults, Situation(LEADER), runs=6).shares == {"another": 1.0}
+
+
+def test_a_patroni_that_starts_while_etcd_has_no_quorum_ends_and_stays_away() -> None:
+    faults = [Fault("freeze", ARBITERS[1:], until=90), Fault("power-cut", (OTHER,), at=5, until=10)]
+    story = simulate(Cluster(MEMBERS, ARBITERS), faults, Situation(LEADER), watch_seconds=150)
+    assert "EtcdConnectionFailed" in [line.text for line in story.lines if line.member == OTHER][-1]
+    assert story.outcome.writers and OTHER not in story.could_lead
+
+
+def test_drawn_stories_never_fail_for_a_reason_of_ours() -> None:
+    assert [seed for seed in range(100) if OURS in broken(drawn(seed))] == []
+
+
+def test_a_finding_is_reduced_to_what_it_needs() -> None:
+    assert len(drawn(2).faults) > 1
+    assert reduced(2, "one-writer").kind == "crash-patroni"
