@@ -34,6 +34,12 @@ def book(sources: tuple[Path, ...], output: Path | None) -> None:
         made = build_book(
             sources or (own_folder() / "runs",),
             output or own_folder() / "book",
+            with_simulator=True,
+        )
+    if not made.has_pyodide:
+        click.echo(
+            tr("The simulator has only the chapters' settings: for others, make the book with npm and a network."),
+            err=True,
         )
     for path in made.unreadable:
         click.echo(tr("{path} is not a notebook and was skipped.", path=path), err=True)

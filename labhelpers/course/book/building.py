@@ -2,6 +2,7 @@
 
 book/index.html            asks for the language
 book/en/05_switchover.html
+book/en/simulator.html     the cluster in a browser
 book/assets/               styles, scripts, plotly.js, and one index to search a language
 book/book.json             what each page was made from
 """
@@ -15,10 +16,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from labhelpers.course.book import pyodide, simulator
 from labhelpers.course.book.chapter import render_chapter, terms_of
 from labhelpers.course.book.errors import BookNotWritable, NotABook, NothingExecuted
 from labhelpers.course.book.executed import Edition, editions, read_notebook
-from labhelpers.course.book.pages import chapter_page, contents_page, first_page, search_index
+from labhelpers.course.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
 from labhelpers.course.book.words import TITLE
 from labhelpers.course.chapters import notebooks_directory, read_course
 from labhelpers.course.report_charts import plotly_js
@@ -26,6 +28,7 @@ from labhelpers.support.i18n import LANGUAGES
 from labhelpers.support.state_files import StateFileDamaged, read, write
 
 ASSETS = Path(__file__).parent / "assets"
+PYODIDE = "assets/pyodide"
 MARK = "book.json"
 KIND = f"{TITLE}: reading edition"
 
@@ -39,12 +42,18 @@ class Book:
     unreadable: tuple[Path, ...]
     """Notebooks that were skipped because they can't be read."""
 
+    @property
+    def has_pyodide(self) -> bool:
+        """Whether its simulator answers for any settings."""
+        return (self.directory / PYODIDE).exists()
+
 
 def build_book(
     sources: Sequence[Path],
     output: Path,
     *,
     notebooks: Path | None = None,
+    with_simulator: bool = False,
     on_page: Callable[[Edition, int, int], None] = lambda edition, position, total: None,
 ) -> Book:
     """Makes the book in ``output`` from the executed notebooks below ``sources``.
@@ -67,7 +76,9 @@ def build_book(
     try:
         making.mkdir(parents=True)
         try:
-            _write(making, found, on_page)
+            _write(making, found, on_page, with_simulator)
+            if with_simulator:
+                _add_simulator(making, found)
             _put(making, output)
         finally:
             shutil.rmtree(making, ignore_errors=True)
@@ -100,7 +111,9 @@ def _is_book(output: Path) -> bool:
         return False
 
 
-def _write(directory: Path, found: Sequence[Edition], on_page: Callable[[Edition, int, int], None]) -> None:
+def _write(
+    directory: Path, found: Sequence[Edition], on_page: Callable[[Edition, int, int], None], has_simulator: bool
+) -> None:
     assets = directory / "assets"
     shutil.copytree(ASSETS, assets)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
@@ -118,12 +131,22 @@ def _write(directory: Path, found: Sequence[Edition], on_page: Callable[[Edition
             on_page(edition, position, len(found))
             notebook = read_notebook(edition.notebook)
             chapter = render_chapter(notebook, language, edition.page, terms, glossary.page)
-            (pages / edition.page).write_text(chapter_page(edition, chapter, mine), encoding="utf-8")
+            (pages / edition.page).write_text(
+                chapter_page(edition, chapter, mine, has_simulator=has_simulator), encoding="utf-8"
+            )
             chapters.append((edition, chapter))
-        (pages / "index.html").write_text(contents_page(mine), encoding="utf-8")
+        (pages / "index.html").write_text(contents_page(mine, has_simulator=has_simulator), encoding="utf-8")
         (assets / f"index-{language}.js").write_text(search_index(chapters), encoding="utf-8")
     (directory / "index.html").write_text(first_page(), encoding="utf-8")
     write(directory / MARK, _mark(found))
+
+
+def _add_simulator(directory: Path, found: Sequence[Edition]) -> None:
+    simulator.write_tables(directory / "assets")
+    has_pyodide = pyodide.put_into(directory / PYODIDE)
+    for language in LANGUAGES:
+        page = simulator_page([each for each in found if each.language == language], has_pyodide=has_pyodide)
+        (directory / language / simulator.PAGE).write_text(page, encoding="utf-8")
 
 
 def _mark(found: Sequence[Edition]) -> dict[str, object]:

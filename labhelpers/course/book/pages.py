@@ -9,9 +9,11 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.charts.palette import BOTH, DARK, LIGHT
+from labhelpers.cluster.settings import TIMES
+from labhelpers.course.book import simulator
 from labhelpers.course.book.chapter import TEMPLATES, ChapterHtml
 from labhelpers.course.book.executed import Edition
-from labhelpers.course.book.words import TITLE, WORDS
+from labhelpers.course.book.words import SIMULATOR_WORDS, TITLE, WORDS
 from labhelpers.course.generate import other
 from labhelpers.support.i18n import Language
 
@@ -23,7 +25,7 @@ SHOWN_WORDS = ("copy", "copied", "all", "less", "none", "found")
 FOLLOWS_THEME = ("text", "faint", "grid", "shade", "hatch", "sand", "sand_text")
 
 
-def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edition]) -> str:
+def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edition], *, has_simulator: bool) -> str:
     """The page of a chapter; ``editions`` are all of its language, in order."""
     here = editions.index(edition)
     return _page(
@@ -37,13 +39,31 @@ def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edit
         sections=chapter.sections,
         has_charts=chapter.has_charts,
         html=chapter.html,
+        has_simulator=has_simulator,
+        experiment=simulator.link_of(edition.chapter.number),
         colours=chart_colours(),
     )
 
 
-def contents_page(editions: Sequence[Edition]) -> str:
+def contents_page(editions: Sequence[Edition], *, has_simulator: bool) -> str:
     """The first page of a language."""
-    return _page("contents.html.j2", editions[0].language, page="index.html", editions=editions, sections=())
+    return _page(
+        "contents.html.j2",
+        editions[0].language,
+        page="index.html",
+        editions=editions,
+        sections=(),
+        has_simulator=has_simulator,
+    )
+
+
+def simulator_page(editions: Sequence[Edition], *, has_pyodide: bool) -> str:
+    """The simulator, in the language of these chapters."""
+    language = editions[0].language
+    return _page(
+        "simulator.html.j2", language, page=simulator.PAGE, editions=editions, has_simulator=True, times=TIMES,
+        has_pyodide=has_pyodide, controls=simulator.controls(language), own=SIMULATOR_WORDS[language],
+    )  # fmt: skip
 
 
 def first_page() -> str:

@@ -36,7 +36,37 @@ _WORDS: dict[str, Message] = {
     "stopped": Message("The run that this chapter comes from did not finish; some cells have no outputs."),
     "unexecuted_short": Message("without outputs"),
     "stopped_short": Message("in part"),
+    "simulator": Message("Simulator"),
+    "simulate": Message("Try this chapter's experiment in the simulator, with other settings too."),
 }
+SIMULATOR_WORDS = in_each_language({
+    "about": Message(
+        "Three databases, three arbiters, and pg-1 is the leader. Patroni's own code runs on virtual time, so this is "
+        "a prediction and not a measurement. Nothing is installed, and nothing is sent."
+    ),
+    "settings": Message("Settings"),
+    "tags": Message("Tags"),
+    "incidents": Message("Incidents"),
+    "choose": Message("Click an incident."),
+    "typical": Message("A typical run"),
+    "log": Message("What Patroni's members say"),
+    "key": Message("leader key"),
+    "nobody": Message("nobody"),
+    "primary": Message("primary"),
+    "replica": Message("replica"),
+    "silent": Message("no answer"),
+    "lag": Message("lag"),
+    "commits": Message("commits"),
+    "runs": Message("all runs"),
+    "simulating": Message("Simulating …"),
+    "from_folder": Message(
+        "These settings need a web server: type “python3 -m http.server -b localhost” in the book's folder, and open "
+        "http://localhost:8000."
+    ),
+    "old_browser": Message("This browser shows only the chapters' settings. For others, use a recent Chrome or Edge."),
+    "without_pyodide": Message("This book has only the chapters' settings. For others, install npm and make it again."),
+    "not_loaded": Message("The simulation could not be loaded. Reload the page."),
+})  # fmt: skip
 
 WORDS: dict[Language, dict[str, str]] = {
     of: {"name": KERNELS[of].display_name, **words} for of, words in in_each_language(_WORDS).items()

@@ -1,0 +1,13 @@
+"""Lets the real Patroni be imported, which reads the settings: it gets stand-ins for the modules that Pyodide lacks."""
+
+from __future__ import annotations
+
+import multiprocessing
+import sys
+from types import ModuleType
+
+from labhelpers.simulation.outside import MODULES
+
+sys.modules |= {name: MODULES[name] for name in MODULES if name.startswith(("psutil", "psycopg"))}
+sys.modules["multiprocessing.connection"] = MODULES["multiprocessing.connection"]
+sys.modules["multiprocessing.resource_tracker"] = vars(multiprocessing)["resource_tracker"] = ModuleType("nothing")
