@@ -11,15 +11,15 @@ from collections.abc import Callable, Container, Iterator, Mapping, Sequence, Se
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Literal, TypeAlias, get_args
 
-import yaml
-
+from labhelpers.cluster.access import yaml_document
 from labhelpers.diagnosis import listed
 from labhelpers.incidents.acts import (
     SMALL_DISK,
     WAL_WRITER,
+    Act,
     PauseReplay,
+    SlowLink,
     SmallDisk,
     WriteWal,
     run_on,
@@ -32,7 +32,7 @@ from labhelpers.incidents.errors import HealIncomplete
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.recovery import wait_for_health
 from labhelpers.support.errors import WaitTimeout
-from labhelpers.support.i18n import in_seconds, tr
+from labhelpers.support.i18n import Message, in_seconds, tr
 from labhelpers.support.waiting import slowness, wait_until
 
 HEALTHY_WITHIN_SECONDS = 120.0
@@ -47,43 +47,78 @@ ROUNDS = 3
 UNDOINGS = 2
 """How often undoing the journal is tried if something fails."""
 
-ResidueKind: TypeAlias = Literal[
-    "journal", "rules", "namespace", "frozen", "stopped", "link-down", "slow-link", "unreachable", "suspended",
-    "service-down", "service-starting", "replay-paused", "small-disk", "wal-writer", "etcd-removed",
-    "etcd-full",
-]  # fmt: skip
-
 
 @dataclass(frozen=True, slots=True)
 class Residue:
     """One difference from a healed lab."""
 
-    kind: ResidueKind
+    kind: str
+    """A key of :data:`KINDS`."""
     node: str | None
     detail: str = ""
     pid: int | None = None
     """The id of a suspended process on its node."""
 
+    @property
+    def place(self) -> str:
+        """The node, for a kind that has one."""
+        assert self.node is not None
+        return self.node
+
     def __str__(self) -> str:
-        what = {
-            "journal": tr("incident in the journal"),
-            "rules": tr("nftables rules"),
-            "namespace": tr("network namespace that nobody uses"),
-            "frozen": tr("frozen"),
-            "stopped": tr("stopped"),
-            "link-down": tr("network link down"),
-            "slow-link": tr("network link slowed"),
-            "unreachable": tr("does not answer"),
-            "suspended": tr("process suspended"),
-            "service-down": tr("service stopped"),
-            "service-starting": tr("service that does not come up"),
-            "replay-paused": tr("replay paused"),
-            "small-disk": tr("small disk for the WAL"),
-            "wal-writer": tr("job that writes WAL without end"),
-            "etcd-removed": tr("etcd outside the cluster of the others"),
-            "etcd-full": tr("etcd without room, so that nothing can be written"),
-        }[self.kind]
+        what = str(KINDS[self.kind].words)
         return " ".join(part for part in (self.node, what, f"({self.detail})" if self.detail else "") if part)
+
+
+@dataclass(frozen=True, slots=True)
+class Kind:
+    """One kind of residue. ``look``: a shell's test that succeeds on a node that has it, if one is enough.
+    ``cure`` None: it goes when its node is brought back, or by itself."""
+
+    words: Message
+    cure: Callable[[LabDriver, Residue], None] | None = None
+    look: str = ""
+
+
+def _undoing(act: Callable[[str], Act]) -> Callable[[LabDriver, Residue], None]:
+    return lambda driver, one: act(one.place).undo(driver, "")
+
+
+def _running(script: str) -> Callable[[LabDriver, Residue], None]:
+    return lambda driver, one: run_on(driver.nodes, one.place, script.format(pid=one.pid, unit=one.detail))
+
+
+_IS_PAUSED = (
+    "command -v psql >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
+    "'select 1 where pg_is_in_recovery() and pg_is_wal_replay_paused()' 2>/dev/null </dev/null | grep -q 1"
+)
+KINDS: Mapping[str, Kind] = {
+    "journal": Kind(Message("incident in the journal")),
+    "rules": Kind(Message("nftables rules"), lambda driver, _: driver.network.drop_table()),
+    "namespace": Kind(Message("network namespace that nobody uses"), lambda driver, _: driver.client_network.remove()),
+    "frozen": Kind(Message("frozen")),
+    "stopped": Kind(Message("stopped")),
+    "link-down": Kind(Message("network link down")),
+    "slow-link": Kind(Message("network link slowed"), _undoing(SlowLink)),
+    "unreachable": Kind(Message("does not answer")),
+    "suspended": Kind(Message("process suspended"), _running("kill -CONT {pid}")),
+    "service-down": Kind(Message("service stopped"), _running("systemctl restart --no-block {unit}")),
+    "service-starting": Kind(Message("service that does not come up")),
+    "small-disk": Kind(
+        Message("small disk for the WAL"), _undoing(SmallDisk), f'grep -q "^{SMALL_DISK} " /proc/mounts'
+    ),
+    "wal-writer": Kind(
+        Message("job that writes WAL without end"), _undoing(WriteWal), f"systemctl is-active -q {WAL_WRITER}"
+    ),
+    "replay-paused": Kind(Message("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
+    "etcd-removed": Kind(
+        Message("etcd outside the cluster of the others"), lambda driver, one: driver.repair.rejoin_etcd(one.place)
+    ),
+    "etcd-full": Kind(
+        Message("etcd without room, so that nothing can be written"),
+        lambda driver, _: driver.repair.make_room_in_etcd(),
+    ),
+}
 
 
 @dataclass(slots=True, repr=False)
@@ -140,18 +175,13 @@ done
 ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
   case $stat in T*) case $comm in patroni*|postgres|etcd|systemd) echo "suspended $pid $comm" ;; esac ;; esac
 done
-! grep -q "^{small_disk} " /proc/mounts || echo small-disk
-! systemctl is-active -q {wal_writer} || echo wal-writer
-if command -v psql >/dev/null; then
-  paused="select 'paused' from (select 1) x where pg_is_in_recovery() and pg_is_wal_replay_paused()"
-  timeout 3 sudo -u postgres psql -XAtqc "$paused" 2>/dev/null </dev/null
-fi
+{looks}
 exit 0
 """
 _CONFIG = "config: "
-_NEEDS_CLUSTER: tuple[ResidueKind, ...] = ("service-down", "service-starting")
-_ASLEEP: tuple[ResidueKind, ...] = ("frozen", "stopped", "link-down")
-_AT_ONCE: tuple[ResidueKind, ...] = (*_ASLEEP, "etcd-full")
+_NEEDS_CLUSTER = ("service-down", "service-starting")
+_ASLEEP = ("frozen", "stopped", "link-down")
+_AT_ONCE = (*_ASLEEP, "etcd-full")
 """Residues whose repair succeeds at once or not at all."""
 
 
@@ -204,10 +234,8 @@ def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
     found: list[Residue] = []
     members: list[str] = []
     patroni = driver.topology.patroni_unit
-    probe = _PROBE.format(
-        units=f"etcd {patroni}", config=driver.topology.patroni_config, mark=_CONFIG, small_disk=SMALL_DISK,
-        wal_writer=WAL_WRITER,
-    )  # fmt: skip
+    looks = "\n".join(f"{kind.look} && echo {name}" for name, kind in KINDS.items() if kind.look)
+    probe = _PROBE.format(units=f"etcd {patroni}", config=driver.topology.patroni_config, mark=_CONFIG, looks=looks)
     for answer in driver.nodes.try_run(running, probe, timeout=PROBE_SECONDS):
         words = [line.split() for line in answer.stdout.splitlines() if line.strip()]
         if ["answers"] not in words:
@@ -218,16 +246,11 @@ def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
                 if _scope(answer.stdout) in (None, driver.topology.scope):  # a chapter may run another cluster there
                     members.append(answer.node)
             elif word in ("down", "starting"):
-                kind: ResidueKind = "service-down" if word == "down" else "service-starting"
-                found.append(Residue(kind, answer.node, rest[0]))
+                found.append(Residue(f"service-{word}", answer.node, rest[0]))
             elif word == "suspended":
                 found.append(Residue("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
-            elif word == "paused":
-                found.append(Residue("replay-paused", answer.node))
-            elif word == "small-disk":
-                found.append(Residue("small-disk", answer.node))
-            elif word == "wal-writer":
-                found.append(Residue("wal-writer", answer.node))
+            elif word in KINDS:
+                found.append(Residue(word, answer.node))
     if not members:  # while the course still builds the cluster, a service that is down is a step of a chapter
         found = [one for one in found if one.kind not in _NEEDS_CLUSTER]
     return Survey(tuple(found), tuple(members))
@@ -236,11 +259,8 @@ def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
 def _scope(probed: str) -> str | None:
     """The scope in the node's Patroni configuration; None if it can't be read."""
     lines = (line.removeprefix(_CONFIG) for line in probed.splitlines() if line.startswith(_CONFIG))
-    try:
-        document = yaml.safe_load("\n".join(lines))
-    except yaml.YAMLError:
-        return None
-    return str(document["scope"]) if isinstance(document, Mapping) and "scope" in document else None
+    document = yaml_document("\n".join(lines))
+    return str(document["scope"]) if "scope" in document else None
 
 
 def heal(
@@ -322,9 +342,8 @@ def _repair_round(driver: LabDriver, residues: Sequence[Residue], unrepaired: di
         if group:
             _tried(unrepaired, group[0], partial(_bring_back, driver, _nodes_of(group), bring_back))
     for residue in residues:
-        if residue.kind == "service-starting":
-            continue  # it now gets time to start; if it does not, the end of the healing reports it
-        if residue in asleep or residue in silent or _tried(unrepaired, residue, partial(_repair, driver, residue)):
+        cure = KINDS[residue.kind].cure
+        if residue in (*asleep, *silent) or (cure and _tried(unrepaired, residue, partial(cure, driver, residue))):
             yield residue
 
 
@@ -370,30 +389,6 @@ def _bring_back(driver: LabDriver, nodes: Sequence[str], how: Callable[[LabDrive
     wait_until_reachable(driver.nodes, *nodes)
 
 
-def _repair(driver: LabDriver, residue: Residue) -> None:
-    node = residue.node or ""
-    if residue.kind == "rules":
-        driver.network.drop_table()
-    elif residue.kind == "namespace":
-        driver.client_network.remove()
-    elif residue.kind == "slow-link":
-        driver.network.unslow(node)
-    elif residue.kind == "suspended":
-        run_on(driver.nodes, node, f"kill -CONT {residue.pid}")
-    elif residue.kind == "service-down":
-        run_on(driver.nodes, node, f"systemctl restart --no-block {residue.detail}")
-    elif residue.kind == "replay-paused":
-        PauseReplay(node).undo(driver, "")
-    elif residue.kind == "small-disk":
-        SmallDisk(node).undo(driver, "")
-    elif residue.kind == "wal-writer":
-        WriteWal(node).undo(driver, "")
-    elif residue.kind == "etcd-removed":
-        driver.repair.rejoin_etcd(node)
-    elif residue.kind == "etcd-full":
-        driver.repair.make_room_in_etcd()
-
-
 def _wait_until_healthy(
     engine: Engine,
     report: HealReport,
@@ -425,7 +420,7 @@ def _wait_until_healthy(
     told = listed(
         trouble
         for trouble in outcome.troubles
-        if trouble.node not in outcome.remade and not (report.unresolved and trouble.kind in get_args(ResidueKind))
+        if trouble.node not in outcome.remade and not (report.unresolved and trouble.kind in KINDS)
     )
     if report.healthy is False:
         report.unresolved += told

@@ -174,7 +174,7 @@ def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
     """The positive control: each kind of residue, seen."""
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
-    driver.nodes.answers["pg-3"] += "paused\nsmall-disk\nwal-writer\n"
+    driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
     driver.network.slow("e1", 256)
     driver.network.cut("forgotten", [("pg-1", "e1")])
     driver.client_network.left = True
@@ -186,7 +186,7 @@ def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
 def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: ScriptedDriver) -> None:
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
-    driver.nodes.answers["pg-3"] += "paused\nsmall-disk\nwal-writer\n"
+    driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
     progressed: list[str] = []
 
     def repaired(sentence: str) -> None:
