@@ -11,15 +11,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.declaration import Challenge, carry_out
-from labhelpers.challenges.errors import (
-    ChallengeAwaitedElsewhere,
-    ChallengeInProgress,
-    ChallengeInterrupted,
-    ChallengeNotPossible,
-    ChallengeWithoutEffect,
-    NoChallenge,
-    UnknownChallenge,
-)
+from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
 from labhelpers.challenges.meter import Meter, metered
 from labhelpers.challenges.under_way import UnderWay, current, forget, mark, note, read_under_way, unmark
 from labhelpers.checks import CheckResult, run_check
@@ -28,7 +20,7 @@ from labhelpers.lab import ledger
 from labhelpers.lab.provision import Report, silent
 from labhelpers.snapshots import saves
 from labhelpers.snapshots.arrival import Arrival
-from labhelpers.support.errors import LabError, WaitTimeout
+from labhelpers.support.errors import Busy, LabError, UsageProblem, WaitTimeout, did_you_mean
 from labhelpers.support.i18n import tr
 from labhelpers.support.locks import take
 from labhelpers.support.selected_lab import command
@@ -49,9 +41,13 @@ PROVE_AGAIN_SECONDS = 60.0
 
 
 def find(name: str) -> Challenge:
-    """The challenge of that name. Raises :class:`UnknownChallenge`."""
+    """The challenge of that name. Raises :class:`UsageProblem`."""
     if name not in CHALLENGES:
-        raise UnknownChallenge(name, CHALLENGES)
+        listing = command("challenge")
+        raise UsageProblem(
+            tr("There is no challenge {name!r}. List them: {listing}.", name=name, listing=listing)
+            + did_you_mean(name, CHALLENGES)
+        )
     return CHALLENGES[name]
 
 
@@ -70,7 +66,7 @@ def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
 def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = silent) -> UnderWay:
     """Save the lab's state, then put the fault into the lab. After any failure, the lab is restored.
 
-    Raises :class:`UnknownChallenge`, :class:`ChallengeInProgress`, :class:`ChallengeNotPossible`, and what a save
+    Raises :class:`UsageProblem`, :class:`ChallengeInProgress`, :class:`LabError`, and what a save
     raises.
     """
     challenge, before = find(name), current(lab)
@@ -78,7 +74,18 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = si
         raise ChallengeInProgress(before.name, lab.name)
     wrong = _wrong_for_long(lab, challenge)
     if wrong is not None:
-        raise ChallengeNotPossible(challenge.chapter, wrong, lab.name)
+        finding, run = wrong.findings[0], command(f"run {challenge.chapter}", lab.name)
+        raise LabError(
+            tr(
+                "This challenge needs a healthy lab after chapter {chapter}, but {check} does not pass: {node}: "
+                "{found}. Do the chapter, or let the workshop execute it: {run}",
+                chapter=challenge.chapter,
+                check=wrong.check.name,
+                node=finding.node,
+                found=finding.found,
+                run=run,
+            )
+        )
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
     back = saves.keep_to_return(lab, progress=progress)
@@ -119,7 +126,12 @@ def _await_its_effect(lab: Lab, challenge: Challenge) -> None:
     try:
         wait_until(lambda: first_wrong(lab, challenge), what=challenge.name, within=SHOWS_SECONDS, every=1.0)
     except WaitTimeout:
-        raise ChallengeWithoutEffect(challenge.name) from None
+        raise LabError(
+            tr(
+                "The challenge {name!r} did not take effect; the lab was restored. Try another one.",
+                name=challenge.name,
+            )
+        ) from None
 
 
 # --- while it lasts ---------------------------------------------------------------------------------------------------
@@ -130,12 +142,19 @@ def _required(lab: Lab) -> UnderWay:
     if this is None:
         raise NoChallenge(lab.name)
     if this.began_at is None:
-        raise ChallengeInterrupted(this.name, lab.name)
+        back = command("challenge --give-up", lab.name)
+        raise LabError(
+            tr(
+                "The challenge {name!r} was interrupted before it could begin. Restore the lab: {back}",
+                name=this.name,
+                back=back,
+            )
+        )
     return this
 
 
 def status(lab: Lab) -> str:
-    """The present challenge, in words. Raises :class:`NoChallenge` and :class:`ChallengeInterrupted`."""
+    """The present challenge, in words. Raises :class:`NoChallenge` and :class:`LabError`."""
     this = _required(lab)
     return f"{this.name} ({this.told(time.time())})\n{find(this.name).symptom(this.values)}"
 
@@ -143,7 +162,7 @@ def status(lab: Lab) -> str:
 def hint(lab: Lab) -> str:
     """The next hint for what is wrong now: where to look, then what to do, then what to type.
 
-    Raises :class:`NoChallenge` and :class:`ChallengeInterrupted`.
+    Raises :class:`NoChallenge` and :class:`LabError`.
     """
     this = _required(lab)
     result = first_wrong(lab, find(this.name))
@@ -231,11 +250,18 @@ def await_solution(lab: Lab, this: UnderWay, say: Say) -> Solved | None:
     in the lab.
 
     The cost is recorded even after an interruption, so that it counts when the trainee continues. Raises
-    :class:`ChallengeAwaitedElsewhere`.
+    :class:`Busy`.
     """
     lock = take(lab.paths.root / "challenge.lock", "challenge")
     if lock is None:
-        raise ChallengeAwaitedElsewhere(this.name, lab.name)
+        hint = command("challenge --hint", lab.name)
+        raise Busy(
+            tr(
+                "Another terminal or notebook is already waiting for {name!r} to end. For a hint: {hint}",
+                name=this.name,
+                hint=hint,
+            )
+        )
     with lock:
         say(_introduction(this, lab.name))
         with metered(lab, this.application, say) as meter:

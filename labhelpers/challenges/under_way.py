@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from labhelpers.challenges.errors import ChallengeForbids
+from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import duration, plural, tr
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.selected_lab import command
@@ -127,11 +127,21 @@ def current(lab: Lab) -> UnderWay | None:
 
 
 def require_no_challenge(lab: Lab) -> None:
-    """Called by commands that reveal or repair the cause. Raises :class:`ChallengeForbids` if a challenge is in the
+    """Called by commands that reveal or repair the cause. Raises :class:`LabError` if a challenge is in the
     lab."""
     noted = current(lab)
     if noted is not None:
-        raise ChallengeForbids(noted.name, lab.name)
+        on, hint, end = (command(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up"))
+        raise LabError(
+            tr(
+                "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
+                "{hint}. Give it up: {end}",
+                name=noted.name,
+                on=on,
+                hint=hint,
+                end=end,
+            )
+        )
 
 
 def reminder(lab: Lab) -> str | None:

@@ -98,7 +98,7 @@ def play(
 ) -> dict[str, Answer]:
     """Run a playbook of ``playbooks/`` on the seats named in ``only``, or on all; returns each seat's answer by name.
 
-    Raises :class:`UnknownSeat`, and :class:`HostProblem` if Ansible itself fails.
+    Raises :class:`UsageProblem`, and :class:`HostProblem` if Ansible itself fails.
     """
     seats = {seat.name: seat for seat in classroom.chosen(only)}
     answers: dict[str, Answer] = {}

@@ -18,8 +18,8 @@ from typing import Any
 import msgspec
 
 from labhelpers.classroom.ansible import Answer, Report, play, silent
-from labhelpers.classroom.errors import NoBatch
 from labhelpers.classroom.inventory import Classroom, Seat
+from labhelpers.classroom.selection import class_command
 from labhelpers.classroom.status import Lookout, without_answer
 from labhelpers.course.errors import NothingToResume
 from labhelpers.course.records import RunRecord
@@ -27,6 +27,7 @@ from labhelpers.course.repeated_runs import MachineOutages, Summary, outage_stat
 from labhelpers.course.report import report_html, summary_html
 from labhelpers.course.run_request import RunRequest, read_record
 from labhelpers.support import state_files
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import Language, megabytes, tr
 
 UNREADABLE = (NothingToResume, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
@@ -121,11 +122,17 @@ def new_batch(
 
 
 def last_batch(classroom: Classroom) -> Batch:
-    """The one that was begun last. Raises :class:`NoBatch`."""
+    """The one that was begun last. Raises :class:`UsageProblem`."""
     runs = classroom.directory / RUNS
     begun = sorted(runs.glob(f"*/{BATCH}"))
     if not begun:
-        raise NoBatch(runs)
+        raise UsageProblem(
+            tr(
+                "This class has run no batch yet ({directory} has none). Begin one: {run}",
+                directory=runs,
+                run=class_command("run"),
+            )
+        )
     return state_files.read(begun[-1], Batch)
 
 

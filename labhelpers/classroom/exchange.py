@@ -15,8 +15,8 @@ import msgspec
 
 from labhelpers.classroom import ansible
 from labhelpers.classroom.ansible import Answer
-from labhelpers.classroom.errors import NotFetched
 from labhelpers.classroom.inventory import Classroom
+from labhelpers.classroom.selection import class_command
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.provision import Report, silent
 from labhelpers.snapshots import archive, saves
@@ -24,6 +24,8 @@ from labhelpers.snapshots.arrival import Arrival
 from labhelpers.snapshots.compatibility import present_layers
 from labhelpers.snapshots.records import read_saves
 from labhelpers.support import state_files
+from labhelpers.support.errors import UsageProblem
+from labhelpers.support.i18n import tr
 
 OWN = "before-helping"
 """The save of the trainer's own state, unless it is that of another save."""
@@ -90,10 +92,20 @@ def guest(classroom: Classroom, lab: Lab) -> Guest | None:
 
 
 def require_guest(classroom: Classroom, lab: Lab, seat: str) -> Guest:
-    """That seat's trainee, whose lab stands here. Raises :class:`NotFetched` if it is another lab."""
+    """That seat's trainee, whose lab stands here. Raises :class:`UsageProblem` if it is another lab."""
     here = guest(classroom, lab)
     if here is None or here.seat != seat:
-        raise NotFetched(seat, here.seat if here else None)
+        fetch = class_command(f"fetch {seat}")
+        raise UsageProblem(
+            tr(
+                "The lab that stands here is that of {guest}, not of {seat}. Fetch it: {fetch}",
+                guest=here.seat,
+                seat=seat,
+                fetch=fetch,
+            )
+            if here
+            else tr("The lab of {seat} is not here. Fetch it: {fetch}", seat=seat, fetch=fetch)
+        )
     return here
 
 
@@ -105,7 +117,7 @@ def saves_there(classroom: Classroom, seat: str) -> Answer:
 def pack(classroom: Classroom, lab: Lab, seat: str, there: Answer, report: Report = silent) -> Path:
     """Save the lab into a file, for :func:`give_back`, without what the saves there have: most of a lab is in them.
 
-    Raises :class:`NotFetched`.
+    Raises :class:`UsageProblem`.
     """
     whose = require_guest(classroom, lab, seat)
     try:

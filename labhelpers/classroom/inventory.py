@@ -18,8 +18,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labhelpers.classroom.errors import ClassFileProblem, UnknownSeat
+from labhelpers.classroom.errors import ClassFileProblem
 from labhelpers.lab.provision import ansible_playbook
+from labhelpers.support.errors import UsageProblem, did_you_mean
 from labhelpers.support.i18n import LANGUAGES, Language, language, tr
 
 SSH_PORT = 22
@@ -72,12 +73,20 @@ class Classroom:
     def chosen(self, names: Collection[str] = ()) -> tuple[Seat, ...]:
         """The seats with these names, in the order of the inventory; all, if there is no name.
 
-        Raises :class:`UnknownSeat`.
+        Raises :class:`UsageProblem`.
         """
         known = [seat.name for seat in self.seats]
         for name in names:
             if name not in known:
-                raise UnknownSeat(name, known)
+                listed = ", ".join(known)
+                raise UsageProblem(
+                    tr(
+                        "There is no machine {name!r} in this class. The machines are: {listed}.",
+                        name=name,
+                        listed=listed,
+                    )
+                    + did_you_mean(name, known)
+                )
         return tuple(seat for seat in self.seats if not names or seat.name in names)
 
 

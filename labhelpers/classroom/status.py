@@ -115,7 +115,7 @@ class Lookout:
 
 @contextmanager
 def lookout(classroom: Classroom, *, only: Collection[str] = ()) -> Iterator[Lookout]:
-    """Look at the seats named in ``only``, or at all, again and again. Raises :class:`UnknownSeat`."""
+    """Look at the seats named in ``only``, or at all, again and again. Raises :class:`UsageProblem`."""
     opened = Lookout(classroom.chosen(only))
     try:
         yield opened

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import click
 
+from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import tr
+from labhelpers.support.selected_lab import program
 
 
 @click.command()
@@ -15,7 +17,6 @@ from labhelpers.support.i18n import tr
 )
 def notebooks(check: bool) -> None:
     from labhelpers.course.chapters import clone_root, notebooks_directory, read_course
-    from labhelpers.course.errors import NotebooksDiffer
     from labhelpers.course.generate import differences, generate
 
     directory = notebooks_directory()
@@ -24,7 +25,17 @@ def notebooks(check: bool) -> None:
     if check:
         differing = differences(course, directory)
         if differing:
-            raise NotebooksDiffer(path.relative_to(root) for path in differing)
+            listed, again = (
+                ", ".join(str(path.relative_to(root)) for path in differing),
+                f"{program()} notebooks",
+            )
+            raise LabError(
+                tr(
+                    "These notebooks differ from their source: {listed}. Generate them: {generate}",
+                    listed=listed,
+                    generate=again,
+                )
+            )
         click.echo(tr("The notebooks of {course} chapters agree with their sources.", course=len(course)))
         return
     changed = generate(course, directory)

@@ -107,7 +107,7 @@ def run_batch(
     Ctrl-C (or SIGTERM) stops the running chapter cleanly; the rest is recorded as not run.
 
     Raises:
-        UnknownParameter: no chosen chapter has a parameter of that name; nothing was run.
+        UsageProblem: no chosen chapter has a parameter of that name; nothing was run.
         NotebooksMissing: a chapter's notebook was not generated; nothing was run.
     """
     given = dict(parameters or {})

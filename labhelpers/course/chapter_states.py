@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers.course.chapters import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.dependencies import ChapterCode, all_chapter_code, digest, left_out, required_chapters
-from labhelpers.course.errors import NotebooksMissing, StateFailed, UnknownChapter, UnknownTarget
+from labhelpers.course.errors import NotebooksMissing, UnknownChapter, UnknownTarget
 from labhelpers.lab.lab_lock import locked, say_waiting
 from labhelpers.lab.provision import Report, silent
 from labhelpers.observe.interactive import in_batch
@@ -47,7 +47,7 @@ def goto(
 ) -> Arrival:
     """Put the lab into the state that a chapter starts from, or into a save's.
 
-    Raises :class:`UnknownTarget`, :class:`StateFailed`, and what :func:`labhelpers.snapshots.saves.goto` raises.
+    Raises :class:`UnknownTarget`, :class:`LabError`, and what :func:`labhelpers.snapshots.saves.goto` raises.
     """
     number = chapter_number(target)
     if number is not None:
@@ -264,7 +264,7 @@ class _Haste:
 def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Report) -> None:
     """Execute the cells that build the state for the chapter ``wanted``, then open it, which checks the state.
 
-    Raises :class:`StateFailed`.
+    Raises :class:`LabError`.
     """
     import nbformat
 
@@ -294,5 +294,14 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Rep
         if done.outcome == "interrupted":
             raise KeyboardInterrupt
         failed = sum(cell.outcome == "passed" for cell in done.cells)
-        raise StateFailed(wanted, cells[failed][0], done.reason or done.outcome, path)
+        raise LabError(
+            tr(
+                "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
+                " notebook: {notebook}",
+                chapter=wanted,
+                of=cells[failed][0],
+                reason=done.reason or done.outcome,
+                notebook=path,
+            )
+        )
     haste.end()

@@ -77,17 +77,6 @@ WAYS = (
 06, its ``switchover``, and its ``hard_kill`` beside the freeze, because in both the lease has to run out."""
 
 
-class NoWay(LabError):
-    """One of the ways does not lead to a database."""
-
-    def __init__(self, way: Way, error: Exception) -> None:
-        self.way = way
-        reason = " ".join(str(error).split())
-        super().__init__(
-            tr("{way}: no connection ({reason}). Find out why: %check 17.haproxy", way=way.title, reason=reason)
-        )
-
-
 class Trial:
     """One recording with a client on each way, and one idle connection on each. Create it with :func:`start`."""
 
@@ -161,7 +150,8 @@ class Trial:
 def start(lab: Lab, name: str) -> Trial:
     """Open an idle connection on each way, then start a recording with a client on each.
 
-    Raises :class:`NoWay`, ``WaitTimeout`` while HAProxy does not know the leader, and what ``experiment.start`` raises.
+    Raises :class:`LabError` without a connection, ``WaitTimeout`` while HAProxy does not know the leader,
+    and what ``experiment.start`` raises.
     """
     _wait_for_haproxy(lab)
     proxy = lab.topology.backup[0]
@@ -178,7 +168,10 @@ def start(lab: Lab, name: str) -> Trial:
             try:
                 idle[way.name].connect()
             except psycopg.Error as error:
-                raise NoWay(way, error) from error
+                reason = " ".join(str(error).split())
+                raise LabError(
+                    tr("{way}: no connection ({reason}). Find out why: %check 17.haproxy", way=way.title, reason=reason)
+                ) from error
         session = experiment.start(lab, name, others=specs)
         on_failure.pop_all()
     return Trial(lab, session, idle)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from labhelpers.support.errors import LabError, UsageProblem, did_you_mean
 from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command, program
+from labhelpers.support.selected_lab import command
 
 
 class SourceError(LabError):
@@ -38,48 +38,6 @@ class UnknownChapter(UsageProblem):
         )
 
 
-class UnknownParameter(UsageProblem):
-    def __init__(self, name: str, known: Iterable[str]) -> None:
-        self.name, self.known = name, tuple(known)
-        listed = ", ".join(self.known) or "-"
-        super().__init__(
-            tr("No chosen chapter has a parameter {name!r}. The parameters are: {listed}.", name=name, listed=listed)
-        )
-
-
-class ParameterTooLarge(UsageProblem):
-    """The lease is longer than the chapters' waits allow; ``value`` and ``most`` are in seconds."""
-
-    def __init__(self, name: str, value: float, most: float) -> None:
-        self.name, self.value, self.most = name, value, most
-        super().__init__(
-            tr(
-                "{name} is {value:g}, but the chapters wait for {most:g} s at most. Choose a smaller value: -p "
-                "{name} {most:g}",
-                name=name,
-                value=value,
-                most=most,
-            )
-        )
-
-
-class NoArbiter(UsageProblem):
-    """The value of a parameter is not an arbiter."""
-
-    def __init__(self, name: str, value: object, known: Iterable[str]) -> None:
-        self.name, self.value, self.known = name, value, tuple(known)
-        listed = ", ".join(self.known)
-        super().__init__(
-            tr(
-                "{name} is {value!r}, which is not an arbiter. The arbiters are: {listed}.",
-                name=name,
-                value=value,
-                listed=listed,
-            )
-            + did_you_mean(str(value), self.known)
-        )
-
-
 class NothingToResume(UsageProblem):
     """There is no interrupted run in ``directory``."""
 
@@ -88,19 +46,6 @@ class NothingToResume(UsageProblem):
         run = command("run")
         super().__init__(
             tr("Nothing to resume in {directory}: {why}. Start a run: {run}", directory=directory, why=why, run=run)
-        )
-
-
-class RunUnderWay(LabError):
-    """Another process is working on that run."""
-
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        super().__init__(
-            tr(
-                "The run in {directory} is still under way. Wait for its end, or stop it with Ctrl-C.",
-                directory=directory,
-            )
         )
 
 
@@ -122,17 +67,6 @@ class UnknownTarget(UsageProblem):
         )
 
 
-class StateFailed(LabError):
-    """A chapter that had to be executed for a state did not pass."""
-
-    def __init__(self, chapter: str, of: str, reason: str, notebook: object) -> None:
-        self.chapter, self.of = chapter, of
-        super().__init__(
-            tr("The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed "
-               "notebook: {notebook}", chapter=chapter, of=of, reason=reason, notebook=notebook)
-        )  # fmt: skip
-
-
 class NotebooksMissing(LabError):
     """The package was installed without its clone, or the notebooks were not generated."""
 
@@ -140,19 +74,4 @@ class NotebooksMissing(LabError):
         self.path = path
         super().__init__(
             tr("{path} does not exist. The course runs from its clone: cd there, then ./workshop notebooks", path=path)
-        )
-
-
-class NotebooksDiffer(LabError):
-    """The committed notebooks differ from those generated from the sources."""
-
-    def __init__(self, paths: Iterable[Path]) -> None:
-        self.paths = tuple(paths)
-        listed, generate = ", ".join(str(path) for path in self.paths), f"{program()} notebooks"
-        super().__init__(
-            tr(
-                "These notebooks differ from their source: {listed}. Generate them: {generate}",
-                listed=listed,
-                generate=generate,
-            )
         )

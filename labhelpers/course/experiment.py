@@ -45,15 +45,6 @@ UNDISTURBED_SECONDS = 20.0
 """A client that could still write so long after the fault was not disturbed by it (loop_wait plus a margin)."""
 
 
-class NoManualFreeze(LabError):
-    """No node has frozen since the recording began."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            tr("No node has frozen since the recording began. Run the cell that freezes one, then this one.")
-        )
-
-
 _ordinary = ordinary_client()
 """The ordinary client of the next recordings, which can write to any node."""
 
@@ -109,7 +100,7 @@ def start(
 def mark_by_hand(session: Session, within: float = SEEN_WITHIN_SECONDS) -> Mark:
     """Mark a plain ``lxc-freeze`` at the moment when LXC showed it and, after the thaw, its end.
 
-    Raises :class:`NoManualFreeze` after ``within`` seconds.
+    Raises :class:`LabError` after ``within`` seconds.
     """
 
     def seen() -> Mark | None:
@@ -119,7 +110,9 @@ def mark_by_hand(session: Session, within: float = SEEN_WITHIN_SECONDS) -> Mark:
     try:
         return wait_until(seen, what=tr("a frozen node"), within=within)
     except WaitTimeout as error:
-        raise NoManualFreeze from error
+        raise LabError(
+            tr("No node has frozen since the recording began. Run the cell that freezes one, then this one.")
+        ) from error
 
 
 def wait_for_writes(session: Session, within: float = WRITES_WITHIN_SECONDS) -> Outage | None:
@@ -161,4 +154,4 @@ def tell(session: Session) -> None:
         print(f"{decimal(line.at):>5} s  {question.with_names(line.member)}  {line.source:10}  {said}")
 
 
-__all__ = ["NoManualFreeze", "adjust", "compare", "mark_by_hand", "start", "tell", "wait_for_writes", "writers"]
+__all__ = ["adjust", "compare", "mark_by_hand", "start", "tell", "wait_for_writes", "writers"]

@@ -6,9 +6,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from labhelpers.course.errors import NoArbiter, NotebooksMissing, ParameterTooLarge, UnknownParameter
+from labhelpers.course.errors import NotebooksMissing
 from labhelpers.nodes.topology import load_topology
 from labhelpers.observe.lease_settings import Lease, ordinary_client
+from labhelpers.support.errors import UsageProblem, did_you_mean
+from labhelpers.support.i18n import tr
 
 MOST_TTL_SECONDS = 60
 """The chapters wait at most 90 s, and after the lease's end ``loop_wait`` and a promotion may follow."""
@@ -24,31 +26,55 @@ def parameters_of(notebook: Path) -> frozenset[str]:
 
 
 def require_known(given: Mapping[str, Any], notebooks: Iterable[Path]) -> None:
-    """Check the parameters before anything runs. Raises :class:`UnknownParameter` for a name that no notebook has, and
+    """Check the parameters before anything runs. Raises :class:`UsageProblem` for a name that no notebook has, and
     what :func:`require_in_range` raises."""
     known = frozenset[str]().union(*(parameters_of(notebook) for notebook in notebooks))
     for name in given:
         if name not in known:
-            raise UnknownParameter(name, sorted(known))
+            listed = ", ".join(sorted(known)) or "-"
+            raise UsageProblem(
+                tr(
+                    "No chosen chapter has a parameter {name!r}. The parameters are: {listed}.",
+                    name=name,
+                    listed=listed,
+                )
+            )
     require_in_range(given)
 
 
 def require_in_range(given: Mapping[str, Any]) -> None:
     """Check the values as the notebooks will do.
 
-    Raises :class:`ParameterTooLarge` for a lease that no chapter can wait for, :class:`BadSetting` for a value that
-    Patroni or the client does not accept, and :class:`NoArbiter`.
+    Raises :class:`UsageProblem` for a lease that no chapter can wait for, a target that is no arbiter, or a value
+    that Patroni or the client does not accept.
     """
     ttl, target = given.get("ttl"), given.get("target")
     if ttl is not None:
         Lease.of(ttl)
         if ttl > MOST_TTL_SECONDS:
-            raise ParameterTooLarge("ttl", ttl, MOST_TTL_SECONDS)
+            raise UsageProblem(
+                tr(
+                    "{name} is {value:g}, but the chapters wait for {most:g} s at most. Choose a smaller value: -p "
+                    "{name} {most:g}",
+                    name="ttl",
+                    value=ttl,
+                    most=MOST_TTL_SECONDS,
+                )
+            )
     if "pace" in given:
         ordinary_client(given["pace"])
     arbiters = load_topology().etcd
     if target and target not in arbiters:
-        raise NoArbiter("target", target, arbiters)
+        listed = ", ".join(arbiters)
+        raise UsageProblem(
+            tr(
+                "{name} is {value!r}, which is not an arbiter. The arbiters are: {listed}.",
+                name="target",
+                value=target,
+                listed=listed,
+            )
+            + did_you_mean(str(target), arbiters)
+        )
 
 
 def typed(pairs: Iterable[tuple[str, str]]) -> dict[str, Any]:

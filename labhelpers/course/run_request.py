@@ -13,8 +13,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
-from labhelpers.course.errors import NothingToResume, RunUnderWay
+from labhelpers.course.errors import NothingToResume
 from labhelpers.course.records import RunRecord
+from labhelpers.support.errors import Busy
 from labhelpers.support.i18n import Language, tr
 from labhelpers.support.locks import take
 from labhelpers.support.state_files import StateFileDamaged, read, report_once, write
@@ -115,10 +116,15 @@ def require_something_to_do(request: RunRequest, directory: Path) -> None:
 def held(directory: Path) -> Iterator[None]:
     """Lock the run for this process. The kernel releases the lock when the process ends.
 
-    Raises :class:`RunUnderWay`.
+    Raises :class:`Busy`.
     """
     lock = take(directory / LOCK, "run")
     if lock is None:
-        raise RunUnderWay(directory)
+        raise Busy(
+            tr(
+                "The run in {directory} is still under way. Wait for its end, or stop it with Ctrl-C.",
+                directory=directory,
+            )
+        )
     with lock:
         yield

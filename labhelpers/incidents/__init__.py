@@ -51,22 +51,17 @@ from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import (
     AutoUndoAbsent,
     HealIncomplete,
-    IncidentFailed,
-    IncidentInProgress,
     IncidentNotPossible,
-    IncidentOver,
     JournalBusy,
     JournalUnwritable,
-    LabBusy,
-    UnknownIncident,
-    WrongGroups,
-    WrongTarget,
 )
 from labhelpers.incidents.heal import HealReport, Residue, find_residues
 from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
 from labhelpers.lab.lab_lock import is_held
+from labhelpers.support.errors import Busy
+from labhelpers.support.i18n import tr
 from labhelpers.support.process_identity import Owner
 
 if TYPE_CHECKING:
@@ -105,9 +100,14 @@ def inject(
 
 
 def _refuse_while_busy(lab: Lab) -> None:
-    """Raise :class:`LabBusy` while the lab's nodes are being replaced."""
+    """Raise :class:`Busy` while the lab's nodes are being replaced."""
     if is_held(lab.name):
-        raise LabBusy(lab.name)
+        raise Busy(
+            tr(
+                "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again.",
+                lab=lab.name,
+            )
+        )
 
 
 @contextmanager
@@ -124,7 +124,7 @@ def incident(lab: Lab, kind: str, *nodes: str, minutes: float = DEFAULT_MINUTES)
 
 
 def extend(lab: Lab, incident: Incident | str, minutes: float = DEFAULT_MINUTES) -> Incident:
-    """Give the incident ``minutes`` more. Raises :class:`IncidentOver`, and ``UsageProblem`` if they are too many."""
+    """Give the incident ``minutes`` more. Raises :class:`LabError` if it is over, or if they are too many."""
     return Journal(lab.paths.journal).extend(_id_of(incident), checked_minutes(minutes))
 
 
@@ -142,7 +142,7 @@ def heal(
     """Undo one incident or everything. The latter also repairs what was done by hand, and waits until the lab is
     healthy.
 
-    Raises :class:`LabBusy`, :class:`JournalBusy`, and for one incident :class:`HealIncomplete`; for everything, the
+    Raises :class:`Busy`, :class:`JournalBusy`, and for one incident :class:`HealIncomplete`; for everything, the
     report has what could not be undone.
     """
     _refuse_while_busy(lab)
@@ -163,7 +163,7 @@ def active(lab: Lab) -> list[Incident]:
 def possible(lab: Lab, kind: str, *nodes: str) -> str | None:
     """The reason why the incident can't be injected now, as a sentence; None if it can.
 
-    Raises :class:`UnknownIncident`, :class:`UnknownNode`, and :class:`WrongTarget` for a node that it can never strike.
+    Raises :class:`UsageProblem` for an unknown incident or node, and for a node that it can never strike.
     """
     return engine(lab).possible(kind, nodes)
 
@@ -189,18 +189,11 @@ __all__ = [
     "HealIncomplete",
     "HealReport",
     "Incident",
-    "IncidentFailed",
-    "IncidentInProgress",
     "IncidentNotPossible",
-    "IncidentOver",
     "JournalBusy",
     "JournalUnwritable",
     "Kind",
-    "LabBusy",
     "Residue",
-    "UnknownIncident",
-    "WrongGroups",
-    "WrongTarget",
     "active",
     "auto_undo",
     "engine",

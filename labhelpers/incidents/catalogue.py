@@ -12,12 +12,12 @@ from types import MappingProxyType
 
 from labhelpers.incidents import acts
 from labhelpers.incidents.acts import Act
-from labhelpers.incidents.errors import UnknownIncident
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.network import CLIENT
 from labhelpers.incidents.situation import Aim, Situation
 from labhelpers.nodes.topology import Topology
 from labhelpers.prediction import Question
+from labhelpers.support.errors import UsageProblem, did_you_mean
 from labhelpers.support.i18n import Message, tr
 
 _WATCH = {
@@ -251,11 +251,15 @@ BY_HAND = "frozen-by-hand"
 
 
 def kind_of(name: str) -> Kind:
-    """The incident of that id. Raises :class:`UnknownIncident` with the list."""
+    """The incident of that id. Raises :class:`UsageProblem` with the list."""
     try:
         return CATALOGUE[name]
     except KeyError:
-        raise UnknownIncident(name, CATALOGUE) from None
+        listed = ", ".join(CATALOGUE)
+        raise UsageProblem(
+            tr("There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=listed)
+            + did_you_mean(name, CATALOGUE)
+        ) from None
 
 
 def freezing(aim: Aim) -> Kind:

@@ -12,21 +12,16 @@ from dataclasses import dataclass, replace
 
 from labhelpers.incidents.acts import Freeze
 from labhelpers.incidents.catalogue import BY_HAND, Kind, kind_of, title_of
-from labhelpers.incidents.errors import (
-    AutoUndoAbsent,
-    HealIncomplete,
-    IncidentFailed,
-    IncidentNotPossible,
-    JournalUnwritable,
-)
+from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.signals import signals_blocked
 from labhelpers.incidents.situation import Situation, choose, groups_of
-from labhelpers.support.errors import UsageProblem
+from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.i18n import tr
 from labhelpers.support.process_identity import Owner
+from labhelpers.support.selected_lab import command
 
 DEFAULT_MINUTES = 5.0
 LONGEST_MINUTES = 120.0
@@ -53,7 +48,7 @@ class Engine:
     def possible(self, kind: str, nodes: Sequence[str] = (), situation: Situation | None = None) -> str | None:
         """The reason why the incident can't be injected now; None if it can.
 
-        Raises :class:`UnknownIncident`, :class:`UnknownNode` and :class:`WrongTarget`.
+        Raises :class:`UsageProblem` for an unknown incident, or nodes that it never strikes.
         """
         try:
             self.targets(kind_of(kind), nodes, situation or self.situation())
@@ -96,7 +91,20 @@ class Engine:
                 undone = self._try_undo(entry)
                 says_it_all = undone and isinstance(problem, JournalUnwritable | AutoUndoAbsent)
                 if isinstance(problem, Exception) and not says_it_all:
-                    raise IncidentFailed(name, str(problem), undone, self.driver.topology.lab) from problem
+                    heal = command("heal", self.driver.topology.lab)
+                    rest = (
+                        tr("The part that took effect has been undone.")
+                        if undone
+                        else tr("Undo the part that took effect: {heal}", heal=heal)
+                    )
+                    raise LabError(
+                        tr(
+                            "The incident {kind} could not be injected: {reason}. {rest}",
+                            kind=name,
+                            reason=str(problem),
+                            rest=rest,
+                        )
+                    ) from problem
                 raise
         self.say(tr("{title}: {where}", title=kind.title, where=entry.where))
         return entry

@@ -16,45 +16,9 @@ IncidentOver         it can't get more time because it is already undone
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-
-from labhelpers.support.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import tr
 from labhelpers.support.selected_lab import command
-
-
-class UnknownIncident(UsageProblem):
-    def __init__(self, name: str, known: Iterable[str]) -> None:
-        self.name, self.known = name, tuple(known)
-        listed = ", ".join(self.known)
-        super().__init__(
-            tr("There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=listed)
-            + did_you_mean(name, self.known)
-        )
-
-
-class WrongTarget(UsageProblem):
-    def __init__(self, kind: str, asked: Sequence[str], count: int, candidates: Sequence[str]) -> None:
-        self.kind, self.asked, self.candidates = kind, tuple(asked), tuple(candidates)
-        nodes, among = " ".join(asked), ", ".join(candidates)
-        super().__init__(
-            tr("{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.", kind=kind,
-               count=count, among=among, nodes=nodes)
-        )  # fmt: skip
-
-
-class WrongGroups(UsageProblem):
-    def __init__(self, kind: str, groups: Sequence[Sequence[str]]) -> None:
-        self.kind, self.groups = kind, groups
-        asked, example = " ".join(",".join(group) for group in groups), f"{kind} pg-1,e1 pg-2,pg-3,e2,e3"
-        super().__init__(
-            tr(
-                "{kind} takes two groups or more, and a node in one of them only, not {asked}. For example: {example}",
-                kind=kind,
-                asked=asked,
-                example=example,
-            )
-        )
 
 
 class IncidentNotPossible(LabError):
@@ -64,19 +28,6 @@ class IncidentNotPossible(LabError):
         self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
         reason = self.reason
         super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=reason))
-
-
-class IncidentInProgress(LabError):
-    def __init__(self, holder: str) -> None:
-        self.holder = holder
-        who, status = f" ({holder})" if holder else "", command("status")
-        super().__init__(
-            tr(
-                "Another incident is being injected at this very moment{who}. See what runs: {status}",
-                who=who,
-                status=status,
-            )
-        )
 
 
 class JournalBusy(LabError):
@@ -91,19 +42,6 @@ class JournalBusy(LabError):
                 who=who,
                 seconds=seconds,
                 heal=heal,
-            )
-        )
-
-
-class LabBusy(LabError):
-    """A command builds, restores or destroys the lab: meanwhile no incident is injected or healed."""
-
-    def __init__(self, lab: str) -> None:
-        self.lab = lab
-        super().__init__(
-            tr(
-                "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again.",
-                lab=lab,
             )
         )
 
@@ -136,22 +74,6 @@ class AutoUndoAbsent(LabError):
         )
 
 
-class IncidentFailed(LabError):
-    """An act failed. ``undone``: whether its effects could be undone; otherwise it stays in the journal."""
-
-    def __init__(self, kind: str, reason: str, undone: bool, lab: str | None = None) -> None:
-        self.kind, self.reason, self.undone = kind, reason, undone
-        heal = command("heal", lab)
-        rest = (
-            tr("The part that took effect has been undone.")
-            if undone
-            else tr("Undo the part that took effect: {heal}", heal=heal)
-        )
-        super().__init__(
-            tr("The incident {kind} could not be injected: {reason}. {rest}", kind=kind, reason=reason, rest=rest)
-        )
-
-
 class HealIncomplete(LabError):
     def __init__(self, what: str, reason: str, lab: str | None = None) -> None:
         self.what, self.reason = what, reason
@@ -163,15 +85,4 @@ class HealIncomplete(LabError):
                 reason=reason,
                 heal=heal,
             )
-        )
-
-
-class IncidentOver(LabError):
-    """The incident can't get more time because it is already undone."""
-
-    def __init__(self, incident_id: str) -> None:
-        self.incident_id = incident_id
-        status = command("status")
-        super().__init__(
-            tr("The incident {incident_id} is over. See what runs: {status}", incident_id=incident_id, status=status)
         )

@@ -22,12 +22,15 @@ import msgspec
 
 from labhelpers.cluster.model import Cluster
 from labhelpers.incidents.acts import POWEROFF_SECONDS, REACH_SECONDS, Act
-from labhelpers.incidents.errors import IncidentInProgress, IncidentOver, JournalBusy, JournalUnwritable
+from labhelpers.incidents.errors import JournalBusy, JournalUnwritable
 from labhelpers.prediction import Prediction, Question, foresee
 from labhelpers.simulation import Fault
 from labhelpers.support import documents
+from labhelpers.support.errors import Busy, LabError
+from labhelpers.support.i18n import tr
 from labhelpers.support.locks import LockHeld, held
 from labhelpers.support.process_identity import Owner, boot_id
+from labhelpers.support.selected_lab import command
 from labhelpers.support.state_files import sync, try_read, write
 
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
@@ -159,11 +162,18 @@ class Journal:
         self._write(self._path(entry.id), entry)
 
     def extend(self, incident_id: str, minutes: float) -> Incident:
-        """Give a running incident ``minutes`` more. Raises :class:`IncidentOver` if it is already undone."""
+        """Give a running incident ``minutes`` more. Raises :class:`LabError` if it is already undone."""
         with self.locked("extend"):
             entry = self.find(incident_id)
             if entry is None:
-                raise IncidentOver(incident_id)
+                status = command("status")
+                raise LabError(
+                    tr(
+                        "The incident {incident_id} is over. See what runs: {status}",
+                        incident_id=incident_id,
+                        status=status,
+                    )
+                )
             start = max(entry.until_monotonic, time.monotonic())
             longer = replace(entry, until_monotonic=start + 60 * minutes)
             self.write(longer)
@@ -175,12 +185,19 @@ class Journal:
 
     @contextmanager
     def injecting(self, holder: str) -> Iterator[None]:
-        """Lock the journal for injecting. If it is already locked, :class:`IncidentInProgress` is raised at once."""
+        """Lock the journal for injecting. If it is already locked, :class:`Busy` is raised at once."""
         with ExitStack() as held_locks:
             try:
                 held_locks.enter_context(held(self.directory / "inject.lock", holder))
             except LockHeld as problem:
-                raise IncidentInProgress(str(problem.holder or "")) from None
+                who, status = f" ({problem.holder})" if problem.holder else "", command("status")
+                raise Busy(
+                    tr(
+                        "Another incident is being injected at this very moment{who}. See what runs: {status}",
+                        who=who,
+                        status=status,
+                    )
+                ) from None
             except OSError as problem:
                 raise JournalUnwritable(self.directory, problem.strerror or str(problem)) from problem
             held_locks.enter_context(self.locked(holder))

@@ -12,13 +12,14 @@ from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
 from labhelpers.cluster.model import Cluster
-from labhelpers.incidents.errors import IncidentNotPossible, WrongGroups, WrongTarget
+from labhelpers.incidents.errors import IncidentNotPossible
 from labhelpers.incidents.journal import Group, Incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.nodes.topology import Topology
 from labhelpers.prediction import InitialState, Settings
 from labhelpers.prediction.state import LONG_AGO_SECONDS
 from labhelpers.simulation import Fault
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import state_text, tr
 from labhelpers.support.selected_lab import command
 
@@ -111,7 +112,7 @@ def choose(kind: str, aim: Aim, situation: Situation, asked: Sequence[Group] = (
     """The nodes that the incident strikes now: one group, or the sides of a partition. ``asked``: the nodes named by
     the trainee.
 
-    Raises :class:`WrongTarget` and :class:`WrongGroups` (never right for this incident), :class:`IncidentNotPossible`
+    Raises :class:`UsageProblem` (never right for this incident), :class:`IncidentNotPossible`
     (not now).
     """
     _refuse_dead_lab(kind, situation)
@@ -146,7 +147,15 @@ def _leaders_side(kind: str, situation: Situation) -> tuple[Group, ...]:
 def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
     nodes = [node for group in groups for node in group]
     if len(groups) < 2 or len(set(nodes)) != len(nodes):
-        raise WrongGroups(kind, groups)
+        asked, example = " ".join(",".join(group) for group in groups), f"{kind} pg-1,e1 pg-2,pg-3,e2,e3"
+        raise UsageProblem(
+            tr(
+                "{kind} takes two groups or more, and a node in one of them only, not {asked}. For example: {example}",
+                kind=kind,
+                asked=asked,
+                example=example,
+            )
+        )
 
 
 def candidates(aim: Aim, topology: Topology) -> tuple[str, ...]:
@@ -174,7 +183,16 @@ def _refuse_wrong_nodes(kind: str, aim: Aim, situation: Situation, asked: Sequen
     allowed = candidates(aim, situation.topology)
     number = count(aim, situation.topology)
     if not set(asked) <= set(allowed) or len(set(asked)) != number:
-        raise WrongTarget(kind, asked, number, allowed)
+        nodes, among = " ".join(asked), ", ".join(allowed)
+        raise UsageProblem(
+            tr(
+                "{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.",
+                kind=kind,
+                count=number,
+                among=among,
+                nodes=nodes,
+            )
+        )
 
 
 def _refuse_incomplete_etcd(kind: str, aim: Aim, situation: Situation) -> None:

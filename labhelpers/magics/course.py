@@ -32,9 +32,9 @@ from labhelpers.lab import ledger
 from labhelpers.magics import checkview
 from labhelpers.magics.arguments import parse
 from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.errors import NoChapter, WrongState
+from labhelpers.magics.errors import WrongState
 from labhelpers.snapshots.interrupted import unfinished_text
-from labhelpers.support.errors import WaitTimeout
+from labhelpers.support.errors import LabError, WaitTimeout
 from labhelpers.support.i18n import tr
 from labhelpers.support.waiting import wait_until
 from labhelpers.widgets.output import GOOD, MUTED, WARN, NotebookCanvas, card, escape
@@ -246,13 +246,15 @@ class CourseMagics(WorkshopMagics):
     def _checks(self, name: str | None) -> list[Check]:
         """The checks meant by a check's name, a chapter's number, or nothing (the open chapter's).
 
-        Empty if the chapter has none, which is then reported. Raises :class:`UnknownCheck` and :class:`NoChapter`.
+        Empty if the chapter has none, which is then reported. Raises :class:`UnknownCheck` and :class:`LabError`.
         """
         if name and "." in name:
             return [find_check(name)]
         chapter = f"{name:0>2}" if name else self.session.chapter
         if chapter is None:
-            raise NoChapter
+            raise LabError(
+                tr("No chapter is open in this notebook. Run its first cell, %chapter, then this one again.")
+            )
         found = checks_of(chapter)
         if not found and chapter not in chapter_numbers():
             return [find_check(f"{chapter}.")]

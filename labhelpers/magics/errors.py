@@ -35,10 +35,3 @@ class StatementFailed(LabError):
         self.reasons = dict(reasons)
         details = "; ".join(f"{node}: {shortened(reason, LONGEST_QUOTE)}" for node, reason in self.reasons.items())
         super().__init__(tr("The statement failed. {details}", details=details))
-
-
-class NoChapter(LabError):
-    """A magic needs to know the chapter, and none was opened."""
-
-    def __init__(self) -> None:
-        super().__init__(tr("No chapter is open in this notebook. Run its first cell, %chapter, then this one again."))

@@ -23,15 +23,6 @@ from labhelpers.widgets.output import BAD, GOOD, MONO, MUTED, NotebookCanvas, co
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 
 
-class WriteFailed(LabError):
-    """A file could not be written on at least one node; the other nodes have it."""
-
-    def __init__(self, path: str, reasons: Mapping[str, str]) -> None:
-        self.path, self.reasons = path, dict(reasons)
-        details = "; ".join(f"{node}: {reason}" for node, reason in self.reasons.items())
-        super().__init__(tr("{path} could not be written. {details}", path=path, details=details))
-
-
 def fields_of(topology: Any, node: str) -> dict[str, str]:
     """The fields for a file on a node: its name and address, all addresses, and the cluster's names."""
     fields = {f"addresses.{spec.name}": spec.address for spec in topology.nodes}
@@ -198,4 +189,5 @@ class FileMagics(WorkshopMagics):
         if html:
             NotebookCanvas().draw(html, "\n".join(plain))
         if written.reasons:
-            raise WriteFailed(args.path, written.reasons)
+            details = "; ".join(f"{node}: {reason}" for node, reason in written.reasons.items())
+            raise LabError(tr("{path} could not be written. {details}", path=args.path, details=details))

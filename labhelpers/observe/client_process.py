@@ -53,21 +53,6 @@ class ClientSpec:
     proxy: tuple[str, int] | None = None  # the node and port of a proxy that leads to the leader
 
 
-class ClientDied(LabError):
-    """A client's process ended before it was told to stop."""
-
-    def __init__(self, client: str, exited: int, last: str) -> None:
-        self.client, self.exited = client, exited
-        super().__init__(
-            tr(
-                "The client {client} stopped by itself (exit status {exited}): {last}. Start the recording again.",
-                client=client,
-                exited=exited,
-                last=last or tr("no message"),
-            )
-        )
-
-
 class Client:
     """One client. ``pinned_to`` makes it stay with one node; ``namespace`` runs it in a network namespace of
     its own; ``rate`` is in commits a second; ``proxy`` (node and port) is asked instead of the databases.
@@ -144,12 +129,19 @@ class Client:
         return self._process is not None and self._process.poll() is None
 
     def check(self) -> None:
-        """Raises :class:`ClientDied` where the process has ended before ``stop``."""
+        """Raises :class:`LabError` where the process has ended before ``stop``."""
         process = self._process
         if process is None or self._stopped or process.poll() is None:
             return
         lines = (process.stderr.read() if process.stderr else b"").decode("utf-8", "replace").splitlines()
-        raise ClientDied(self.name, process.returncode, lines[-1] if lines else "")
+        raise LabError(
+            tr(
+                "The client {client} stopped by itself (exit status {exited}): {last}. Start the recording again.",
+                client=self.name,
+                exited=process.returncode,
+                last=lines[-1] if lines else tr("no message"),
+            )
+        )
 
     def ask_to_stop(self) -> None:
         """Close its standard input; it ends by itself. ``stop`` waits for that."""

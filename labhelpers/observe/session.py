@@ -260,8 +260,8 @@ class Session:
             self._incidents.look()
 
     def check(self) -> None:
-        """Raises :class:`RecordingEnded` if the lab was put into another state, :class:`ClientDied` if a client has
-        stopped by itself, :class:`LabError` if the sampler has."""
+        """Raises :class:`RecordingEnded` if the lab was put into another state, :class:`LabError` if a client has
+        stopped by itself, or the sampler."""
         if self._ended_by is not None:
             raise RecordingEnded(self._ended_by)
         for client in self.clients:

@@ -27,20 +27,6 @@ class Correction:
     used: str
 
 
-class SettingsRefused(UsageProblem):
-    """Patroni would go on with its former settings, or with its defaults."""
-
-    def __init__(self, unreadable: Mapping[str, object]) -> None:
-        self.unreadable = dict(unreadable)
-        super().__init__(
-            tr(
-                "Patroni can't read {settings}. It would take none of these settings, and only log “Exception when "
-                "setting dynamic_configuration”. Correct them, then try again.",
-                settings=", ".join(f"{name}: {value}" for name, value in unreadable.items()),
-            )
-        )
-
-
 @dataclass(frozen=True, slots=True)
 class Understood:
     """``settings``: as Patroni uses them, each as it would stand in a configuration."""
@@ -54,13 +40,19 @@ class Understood:
 
 
 def understood(described: Description) -> Understood:
-    """Ask Patroni's own configuration code. Raises :class:`SettingsRefused`."""
+    """Ask Patroni's own configuration code. Raises :class:`UsageProblem`."""
     from patroni import global_config
 
     given = described.cluster.settings
     config = dynamic_configuration(given)
     if config is None:
-        raise SettingsRefused(unreadable_times(given))
+        raise UsageProblem(
+            tr(
+                "Patroni can't read {settings}. It would take none of these settings, and only log “Exception when "
+                "setting dynamic_configuration”. Correct them, then try again.",
+                settings=", ".join(f"{name}: {value}" for name, value in unreadable_times(given).items()),
+            )
+        )
     shared = type(global_config)()
     shared.update(None, dict(given))
     used = {

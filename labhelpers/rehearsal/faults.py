@@ -24,25 +24,23 @@ class Trouble:
     faults: tuple[Fault, ...]
 
 
-class UnknownFault(UsageProblem):
-    def __init__(self, name: str, known: list[str]) -> None:
-        self.name = name
-        super().__init__(
-            tr("This cluster has no fault {name!r}. They are: {listed}.", name=name, listed=", ".join(known))
-            + did_you_mean(name, known)
-        )
-
-
 def troubles_of(described: Description) -> tuple[Trouble, ...]:
     """In the order in which they are told."""
     return (*_of_the_leader(described), *_of_others(described), *_of_etcd(described), *_of_sites(described))
 
 
 def trouble_named(described: Description, name: str) -> Trouble:
-    """Raises :class:`UnknownFault`."""
+    """Raises :class:`UsageProblem`."""
     all_of_them = {trouble.name: trouble for trouble in troubles_of(described)}
     if name not in all_of_them:
-        raise UnknownFault(name, list(all_of_them))
+        raise UsageProblem(
+            tr(
+                "This cluster has no fault {name!r}. They are: {listed}.",
+                name=name,
+                listed=", ".join(all_of_them),
+            )
+            + did_you_mean(name, all_of_them)
+        )
     return all_of_them[name]
 
 

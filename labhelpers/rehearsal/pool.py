@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -43,24 +43,16 @@ class Rehearsal:
         return Result(self.trouble, told.outcomes, effects(told.outcomes), told.typical)
 
 
-class SimulationFailed(LabError):
-    """An error of ours, after which nothing can be said about these faults."""
-
-    def __init__(self, failed: Sequence[Result]) -> None:
-        self.failed = tuple(failed)
-        super().__init__(
+def require_all(results: Iterable[Result]) -> None:
+    """Raises :class:`LabError`."""
+    if failed := [result for result in results if result.failure]:
+        raise LabError(
             tr(
                 "The simulation itself failed, which says nothing about your cluster. Please report it, with your "
                 "settings: {failures}",
                 failures="; ".join(f"{result.trouble.name} ({result.failure})" for result in failed),
             )
         )
-
-
-def require_all(results: Iterable[Result]) -> None:
-    """Raises :class:`SimulationFailed`."""
-    if failed := [result for result in results if result.failure]:
-        raise SimulationFailed(failed)
 
 
 @contextmanager

@@ -26,8 +26,9 @@ from labhelpers.snapshots.disks import DiskProblem, call
 from labhelpers.snapshots.disks.idshift import ID_RANGE
 from labhelpers.snapshots.disks.plan_check import ID, are_secrets
 from labhelpers.snapshots.disks.survey import IMPORT
-from labhelpers.snapshots.errors import BadArchive, NoPlaceToExport, NoRightToExport, NoRoomToExport, SaveExists
+from labhelpers.snapshots.errors import BadArchive, SaveExists
 from labhelpers.snapshots.records import NAME, Save, new_id, read_saves, record_path
+from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import megabytes, tr
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.selected_lab import command
@@ -56,20 +57,39 @@ def export(
 
     ``without``: layers that the receiver has. The file is then of use to nobody else.
 
-    Raises :class:`NoPlaceToExport`, :class:`NoRightToExport`, and :class:`NoRoomToExport` if the uncompressed save
+    Raises :class:`LabError` if the file can't be made, or if the uncompressed save
     might not fit.
     """
     if file.is_dir():
         file = file / f"{save.name}{SUFFIX}"
     if not file.parent.is_dir():
-        raise NoPlaceToExport(file.parent)
+        raise LabError(
+            tr(
+                "There is no directory {directory}; nothing was written. Make it first: mkdir -p {directory}",
+                directory=file.parent,
+            )
+        )
     if not os.access(file.parent, os.W_OK | os.X_OK):
-        raise NoRightToExport(file.parent)
+        raise LabError(
+            tr(
+                "You are not allowed to write to {directory}; nothing was written. Name a file in a directory of your "
+                "own.",
+                directory=file.parent,
+            )
+        )
     weights = call(paths, "sizes", {})
     sent = [layer for layer in save.layers if layer not in without]
     needed, available = sum(int(weights[layer]) for layer in sent), free(file.parent)
     if available < needed:
-        raise NoRoomToExport(file.parent, available, needed)
+        raise LabError(
+            tr(
+                "The save may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a "
+                "file on another disk.",
+                needed=needed >> 20,
+                free=available >> 20,
+                directory=file.parent,
+            )
+        )
     part = file.resolve().with_name(f"{file.name}.part")
     with tempfile.TemporaryDirectory() as directory, locked(paths.lab, say_waiting):
         write(Path(directory, "save.json"), save)
@@ -95,7 +115,7 @@ def _for_owner_only(path: str, flags: int) -> int:
 
 
 def take(lab: Lab, file: Path, *, progress: Report = silent) -> Save:
-    """Import a save from a file. Raises :class:`BadArchive`, :class:`SaveUnusable` and :class:`SaveExists`."""
+    """Import a save from a file. Raises :class:`BadArchive`, :class:`LabError` and :class:`SaveExists`."""
     base = description(lab).id_base
     progress(tr("Reading {file}", file=file.name), {})
     save = record_in(file)

@@ -22,11 +22,11 @@ from labhelpers.nodes.host import as_root
 from labhelpers.nodes.topology import Description, read_description
 from labhelpers.snapshots.disks import node
 from labhelpers.snapshots.disks.plan_check import are_secrets
-from labhelpers.snapshots.errors import DiskNearlyFull, SaveUnusable
 from labhelpers.snapshots.records import FORMAT, FRESH, NOTHING_EXPECTED, Expected, Kind, Save, new_id, now
-from labhelpers.support.errors import LabAbsent
+from labhelpers.support.errors import LabAbsent, LabError
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import STATE, LabPaths
+from labhelpers.support.selected_lab import command
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -157,14 +157,32 @@ def why_unusable(lab: Lab, save: Save) -> str | None:
 
 
 def require_usable(lab: Lab, save: Save) -> None:
-    """Raises :class:`SaveUnusable` if the save can't be used in this lab, with the reason."""
+    """Raises :class:`LabError` if the save can't be used in this lab, with the reason."""
     why = why_unusable(lab, save)
     if why:
-        raise SaveUnusable(save.name, why, lab.name)
+        saves = command("saves", lab.name)
+        raise LabError(
+            tr(
+                "The save {name!r} can't be used here: {why}. See the others: {saves}",
+                name=save.name,
+                why=why,
+                saves=saves,
+            )
+        )
 
 
 def require_room(lab: Lab, free: FreeBytes) -> None:
-    """Raises :class:`DiskNearlyFull` if fewer than ``ROOM_BYTES`` bytes are free."""
+    """Raises :class:`LabError` if fewer than ``ROOM_BYTES`` bytes are free."""
     available = free(lab.paths.root)
     if available < ROOM_BYTES:
-        raise DiskNearlyFull(lab.paths.root, available, ROOM_BYTES, lab.name)
+        delete = command(tr("saves --delete NAME"), lab.name)
+        raise LabError(
+            tr(
+                "Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed."
+                " Make room: {delete}",
+                free=available >> 20,
+                directory=lab.paths.root,
+                needed=ROOM_BYTES >> 20,
+                delete=delete,
+            )
+        )

@@ -66,17 +66,6 @@ class SaveExists(UsageProblem):
         super().__init__(tr("There is a save {name!r} already. {way_on}", name=name, way_on=way_on))
 
 
-class SaveUnusable(LabError):
-    """The save is of another image, network or version."""
-
-    def __init__(self, name: str, why: str, lab: str | None = None) -> None:
-        self.name, self.why = name, why
-        saves = command("saves", lab)
-        super().__init__(
-            tr("The save {name!r} can't be used here: {why}. See the others: {saves}", name=name, why=why, saves=saves)
-        )
-
-
 class TransitionUnfinished(LabError):
     """An interrupted ``goto`` or ``save`` can't be finished. The lab can be put into another state instead."""
 
@@ -95,56 +84,6 @@ class TransitionUnfinished(LabError):
             "`{what}` was interrupted and can't be finished: it is given up. {problem}",
             what=self.what,
             problem=self.problem,
-        )
-
-
-class DiskNearlyFull(LabError):
-    """Refused before anything changed."""
-
-    def __init__(self, directory: object, free_bytes: int, needed_bytes: int, lab: str | None = None) -> None:
-        self.free_bytes, self.needed_bytes = free_bytes, needed_bytes
-        free, needed = free_bytes >> 20, needed_bytes >> 20
-        delete = command(tr("saves --delete NAME"), lab)
-        super().__init__(
-            tr("Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed. "
-               "Make room: {delete}", free=free, directory=directory, needed=needed, delete=delete)
-        )  # fmt: skip
-
-
-class NoRoomToExport(LabError):
-    """Refused before anything was written."""
-
-    def __init__(self, directory: object, free_bytes: int, needed_bytes: int) -> None:
-        self.free_bytes, self.needed_bytes = free_bytes, needed_bytes
-        free, needed = free_bytes >> 20, needed_bytes >> 20
-        super().__init__(
-            tr("The save may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a file "
-               "on another disk.", needed=needed, free=free, directory=directory)
-        )  # fmt: skip
-
-
-class NoRightToExport(LabError):
-    """Refused before anything was written."""
-
-    def __init__(self, directory: object) -> None:
-        super().__init__(
-            tr(
-                "You are not allowed to write to {directory}; nothing was written. Name a file in a directory of "
-                "your own.",
-                directory=directory,
-            )
-        )
-
-
-class NoPlaceToExport(LabError):
-    """Refused before anything was written."""
-
-    def __init__(self, directory: object) -> None:
-        super().__init__(
-            tr(
-                "There is no directory {directory}; nothing was written. Make it first: mkdir -p {directory}",
-                directory=directory,
-            )
         )
 
 

@@ -44,7 +44,7 @@ def goto(
     """Put the lab into a save's state.
 
     The present state becomes an automatic save first, unless it is unchanged (``keep=False``: never). Only the last
-    five automatic saves are kept. Raises :class:`UnknownSave`, :class:`SaveUnusable`, :class:`DiskNearlyFull`, and
+    five automatic saves are kept. Raises :class:`UnknownSave`, :class:`LabError` if it can't be used or lacks room, and
     :class:`WaitTimeout` if the nodes do not become healthy.
     """
     return Transition(lab, progress, free).goto(find(lab, target), keep=keep)
@@ -64,7 +64,7 @@ def save(
     With ``replace``, an existing save of that name is deleted after the new one is made. The same call after an
     interruption finishes the interrupted save.
 
-    Raises :class:`BadSaveName`, :class:`SaveExists`, :class:`DiskNearlyFull`.
+    Raises :class:`BadSaveName`, :class:`SaveExists`, and :class:`LabError` without room on the disk.
     """
     checked_name(name, ())  # before anything that takes time
     began = time.monotonic()
@@ -98,7 +98,7 @@ def keep_to_return(
 
     With ``name``, one that stays until somebody deletes it; a new one has that name, with a number where it is taken.
 
-    Raises :class:`DiskNearlyFull`.
+    Raises :class:`LabError`.
     """
     with locked(lab.name, say_waiting):
         resume(lab, progress)

@@ -173,8 +173,8 @@ class Transition:
     # --- the phases ---------------------------------------------------------------------------------------------------
 
     def _inspect(self, target: Save, keep: bool) -> Kept | None:
-        """Decide whether and how to save the present state. Raises :class:`SaveUnusable` and
-        :class:`DiskNearlyFull`."""
+        """Decide whether and how to save the present state. Raises :class:`LabError` if the target can't be used,
+        or the disk is nearly full."""
         lab = self._lab
         try:
             self.resume()

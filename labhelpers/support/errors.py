@@ -1,46 +1,41 @@
 """The errors that a person can cause or meet. Each is one sentence that says what to do next.
 
-Below each class, by folder, those that are derived from it:
+The sentence stands at the ``raise``. A class of its own is for an error that a caller handles, or that several places
+raise. Below each class, by folder, those that are derived from it:
 
 LabError: what a person can cause or meet
-    support     CommandFailed CommandSucceeded EtcdFull HostProblem LabAbsent LockHeld NameTaken NodeNotRunning
+    support     Busy CommandFailed CommandSucceeded EtcdFull HostProblem LabAbsent LockHeld NameTaken NodeNotRunning
                 ServiceUnreachable StateFileDamaged StateFileTooNew UsageProblem WaitTimeout
     simulation  ImpossibleSituation NotSimulated
     nodes       DescriptionDamaged
     cluster     BackupInfoUnreadable SqlError
     lab         LedgerUnwritable
-    incidents   AutoUndoAbsent HealIncomplete IncidentFailed IncidentInProgress IncidentNotPossible IncidentOver
-                JournalBusy JournalUnwritable LabBusy
-    observe     ClientDied NoLeaderToCountOn NotARecording RecordingEnded RecordingNotWritten RecordingUnderWay
-    snapshots   BadArchive DiskNearlyFull DiskProblem NoPlaceToExport NoRightToExport NoRoomToExport SaveUnusable
-                TransitionUnfinished
+    incidents   AutoUndoAbsent HealIncomplete IncidentNotPossible JournalBusy JournalUnwritable
+    observe     NoLeaderToCountOn NotARecording RecordingEnded RecordingNotWritten RecordingUnderWay
+    snapshots   BadArchive DiskProblem TransitionUnfinished
     checks      CheckFailed
-    course      NoManualFreeze NoWay NotebooksDiffer NotebooksMissing RunUnderWay SourceError SourceErrors StateFailed
-    challenges  ChallengeAwaitedElsewhere ChallengeForbids ChallengeInProgress ChallengeInterrupted
-                ChallengeNotPossible ChallengeWithoutEffect NoChallenge
-    rehearsal   ClusterUnreachable SimulationFailed
-    magics      Interrupted NoChapter NoOutcome OutcomeDiffers StatementFailed WriteFailed WrongState
+    course      NotebooksMissing SourceError SourceErrors
+    challenges  ChallengeInProgress NoChallenge
+    rehearsal   ClusterUnreachable
+    magics      Interrupted NoOutcome OutcomeDiffers StatementFailed WrongState
 HostProblem: this machine lacks something
     nodes       NodesRefused RootCommandFailed RootNeedsPassword
 ServiceUnreachable: etcd, Patroni or PostgreSQL does not answer
     support     EtcdUnreachable PatroniUnreachable PostgresUnreachable
+UsageProblem: wrong input; exit status 2
+    support     BadInventory InvalidLabName UnknownNode
+    observe     BadSetting
+    snapshots   BadSaveName SaveExists UnknownSave
+    checks      UnknownCheck
+    course      BookNotWritable NothingToCompare NothingToResume UnknownChapter UnknownTarget
+    rehearsal   ConfigurationUnusable
+    classroom   ClassFileProblem
+BadSaveName
+    snapshots   ReservedSaveName
 EtcdUnreachable
     support     EtcdRefused
 PatroniUnreachable
     support     PatroniRefused
-UsageProblem: wrong input; exit status 2
-    support     BadInventory InvalidLabName UnknownNode
-    incidents   UnknownIncident WrongGroups WrongTarget
-    observe     BadSetting
-    snapshots   BadSaveName SaveExists UnknownSave
-    checks      UnknownCheck
-    course      BookNotWritable NoArbiter NoSlides NotABook NothingExecuted NothingToCompare NothingToResume
-                ParameterTooLarge UnknownChapter UnknownParameter UnknownTarget
-    challenges  UnknownChallenge
-    rehearsal   ConfigurationUnusable SettingsRefused UnknownFault
-    classroom   ClassFileProblem NoBatch NotFetched UnknownSeat
-BadSaveName
-    snapshots   ReservedSaveName
 """
 
 from __future__ import annotations
@@ -90,6 +85,10 @@ class LabError(Exception):
 
     def _render_traceback_(self) -> list[str]:
         return [f"{type(self).__name__}: {self}"]
+
+
+class Busy(LabError):
+    """Something else is at work: the same command succeeds once that has ended."""
 
 
 class UsageProblem(LabError):

@@ -30,16 +30,7 @@ from labhelpers.snapshots.compatibility import present_layers
 from labhelpers.snapshots.disks import idshift
 from labhelpers.snapshots.disks.pending import Intent, write_intent
 from labhelpers.snapshots.disks.plan import plan_file
-from labhelpers.snapshots.errors import (
-    BadArchive,
-    DiskNearlyFull,
-    NoPlaceToExport,
-    NoRoomToExport,
-    SaveExists,
-    SaveUnusable,
-    TransitionUnfinished,
-    UnknownSave,
-)
+from labhelpers.snapshots.errors import BadArchive, SaveExists, TransitionUnfinished, UnknownSave
 from labhelpers.snapshots.interrupted import is_cut_off, unfinished
 from labhelpers.snapshots.records import (
     AUTOMATIC_KEPT,
@@ -51,6 +42,7 @@ from labhelpers.snapshots.records import (
     write_position,
 )
 from labhelpers.support import documents
+from labhelpers.support.errors import LabError
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import wait_until
 from tests.support.documents import read_document
@@ -363,7 +355,7 @@ def test_full_disk_is_refused_before_anything_changes(lab: Lab, two: tuple[str, 
         lambda: saves.goto(lab, "a", free=lambda directory: 100 << 20),
         lambda: saves.save(lab, "more", free=lambda directory: 100 << 20),
     ):
-        with pytest.raises(DiskNearlyFull):
+        with pytest.raises(LabError, match="MB are free in"):
             refused()
     assert marks(lab) == {"b"}
     assert {node: lab.containers.pid(node) for node in lab.topology.names} == pids
@@ -414,7 +406,7 @@ def test_save_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, s
     right = json.loads(path.read_text())
     for key, value in (("packages", "?"), ("network", "10.9.9"), ("format", 99), ("id_base", 1)):
         path.write_text(json.dumps({**right, key: value}))
-        with pytest.raises(SaveUnusable):
+        with pytest.raises(LabError, match="can't be used here"):
             saves.goto(lab, "a")
     path.write_text(json.dumps(right))
     assert marks(lab) == {"b"}
@@ -455,9 +447,9 @@ def test_save_of_another_machine_is_taken_and_its_files_are_the_nodes(
     """Its image was built from another mirror, and its nodes' users have other ids. It was an automatic save there."""
     file = tmp_path / "theirs.save"
     mine = saves.find(lab, "b")
-    with pytest.raises(NoRoomToExport):
+    with pytest.raises(LabError, match="The save may need"):
         archive.export(mine, lab.paths, file, free=lambda directory: 0)
-    with pytest.raises(NoPlaceToExport, match="mkdir -p"):
+    with pytest.raises(LabError, match="mkdir -p"):
         archive.export(mine, lab.paths, tmp_path / "none" / "theirs.save")
     assert not list(tmp_path.iterdir())
     archive.export(replace(mine, kind="automatic", name="auto-0102-030405"), lab.paths, file)

@@ -224,7 +224,7 @@ def test_a_file_is_written_on_the_other_nodes_while_one_is_silent(notebook: Note
         shown = notebook.finish(message)
     finally:
         lab.containers.unfreeze("e1")
-    assert shown.error is not None and shown.error[0] == "WriteFailed"
+    assert shown.error is not None and shown.error[0] == "LabError"
     assert "e1" in shown.error[1] and "e2:" not in shown.error[1]
     assert "+name=e2" in shown.text and "+name=e3" in shown.text
     lab.nodes.run(["etcd"], "rm -f /root/magic.conf")
@@ -237,7 +237,7 @@ def test_adding_to_a_file_of_a_silent_node_loses_nothing(notebook: Notebook, lab
         shown = notebook.run('%%file "/root/magic it\'s.conf" e1 --append\nadded')
     finally:
         lab.containers.unfreeze("e1")
-    assert shown.error is not None and shown.error[0] == "WriteFailed"
+    assert shown.error is not None and shown.error[0] == "LabError"
     assert notebook.run('%%file "/root/magic it\'s.conf" e1 --append\nadded').error is None
     assert lab.nodes["e1"].read("/root/magic it's.conf") == "kept\nadded\n"
     lab.nodes["e1"].run("rm /root/magic*.conf")

@@ -18,7 +18,7 @@ import pytest
 
 from labhelpers.course import batch
 from labhelpers.course.chapters import chapter_files, clone_root, foundations, read_course
-from labhelpers.course.errors import NotebooksMissing, ParameterTooLarge, UnknownParameter
+from labhelpers.course.errors import NotebooksMissing
 from labhelpers.course.execute import CellStarted, first_line
 from labhelpers.course.generate import generate
 from labhelpers.course.kernels import batch_kernel_manager, sweep_sockets
@@ -26,7 +26,7 @@ from labhelpers.course.overhead import HIGHEST_OVERHEAD
 from labhelpers.course.records import RunRecord
 from labhelpers.course.report import report_html, write_report
 from labhelpers.course.source import Chapter
-from labhelpers.support.errors import LabError
+from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.i18n import Language
 from labhelpers.support.state_files import decode
 
@@ -116,9 +116,9 @@ def test_parameters_reach_the_chapters_that_have_them(tmp_path: Path) -> None:
     assert '"papermill": {"parameters": {"ttl"' not in (tmp_path / "out" / "00_without.ipynb").read_text(
         encoding="utf-8"
     )
-    with pytest.raises(UnknownParameter, match="ttl"):
+    with pytest.raises(UsageProblem, match="ttl"):
         run(tmp_path, tmp_path / "out", parameters={"tll": 20})
-    with pytest.raises(ParameterTooLarge, match="ttl 60"):
+    with pytest.raises(UsageProblem, match="ttl 60"):
         run(tmp_path, tmp_path / "out", parameters={"ttl": 120})
 
 

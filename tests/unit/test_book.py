@@ -15,11 +15,12 @@ from labhelpers.cli import main
 from labhelpers.course.book import Book, build_book
 from labhelpers.course.book.building import _put
 from labhelpers.course.book.chapter import terms_of
-from labhelpers.course.book.errors import BookNotWritable, NotABook, NothingExecuted
+from labhelpers.course.book.errors import BookNotWritable
 from labhelpers.course.book.executed import Edition
 from labhelpers.course.book.listing import listing
 from labhelpers.course.book.words import WORDS
 from labhelpers.course.chapters import notebooks_directory
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import LANGUAGES, Language
 from tests.support import executed_course
 from tests.support.book_links import broken
@@ -101,7 +102,7 @@ def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
 
 def test_nothing_executed_names_the_command(course: Path, tmp_path: Path) -> None:
     shutil.copytree(course, tmp_path / "runs")
-    with pytest.raises(NothingExecuted, match=r"No executed notebook .* \./workshop run"):
+    with pytest.raises(UsageProblem, match=r"No executed notebook .* \./workshop run"):
         build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
     assert not (tmp_path / "book").exists()
 
@@ -129,7 +130,7 @@ def test_what_is_no_notebook_is_passed_over_and_told(course: Path, runs: Path, t
 def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "book.json").write_text('{"kind": "diary"}', encoding="utf-8")
-    with pytest.raises(NotABook) as refused:
+    with pytest.raises(UsageProblem, match="exists and is not a book of this course") as refused:
         build_book([runs], tmp_path / "mine", notebooks=course)
     assert refused.value.exit_code == 2
     assert [path.name for path in (tmp_path / "mine").iterdir()] == ["book.json"]
@@ -137,7 +138,7 @@ def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_pa
 
 def test_file_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").write_text("a diary", encoding="utf-8")
-    with pytest.raises(NotABook):
+    with pytest.raises(UsageProblem, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "mine", notebooks=course)
     with pytest.raises(BookNotWritable):
         build_book([runs], tmp_path / "mine" / "book", notebooks=course)
@@ -146,7 +147,7 @@ def test_file_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> 
 
 def test_link_to_a_book_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(build_book([runs], tmp_path / "book", notebooks=course).directory)
-    with pytest.raises(NotABook):
+    with pytest.raises(UsageProblem, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "link", notebooks=course)
     assert (tmp_path / "link").is_symlink()
 

@@ -15,14 +15,7 @@ import pytest
 from labhelpers.challenges import engine, faults
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.declaration import Challenge, RepairableFault
-from labhelpers.challenges.errors import (
-    ChallengeForbids,
-    ChallengeInProgress,
-    ChallengeInterrupted,
-    ChallengeNotPossible,
-    NoChallenge,
-    UnknownChallenge,
-)
+from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
 from labhelpers.challenges.meter import Meter, seconds_without_commit
 from labhelpers.challenges.under_way import Cost, UnderWay, note, read_under_way, reminder, require_no_challenge
 from labhelpers.checks import chapters, find_check
@@ -35,6 +28,7 @@ from labhelpers.nodes.topology import load_topology
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Attempt, AttemptOutcome
 from labhelpers.observe.session import Session
+from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.i18n import LANGUAGES
 from tests.support.scripted_lab import ScriptedNodes
 
@@ -170,7 +164,7 @@ def test_the_cost_is_told_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 def test_a_lab_that_is_not_well_is_left_alone_and_the_way_there_is_told(lab: Lab) -> None:
-    with pytest.raises(ChallengeNotPossible, match=r"06\.arbiters .*run 06"):
+    with pytest.raises(LabError, match=r"06\.arbiters .*run 06"):
         engine.begin(lab, "noon-reboot")
     assert read_under_way(lab.paths) is None
 
@@ -185,7 +179,7 @@ def test_one_challenge_at_a_time(lab: Lab) -> None:
 def test_one_that_was_cut_off_before_it_began_can_only_be_given_up(lab: Lab) -> None:
     note(lab.paths, replace(UNDER_WAY, began_at=None))
     for asked in (engine.hint, engine.status, lambda lab: engine.begin_or_continue(lab, "noon-reboot")):
-        with pytest.raises(ChallengeInterrupted, match="--give-up"):
+        with pytest.raises(LabError, match="--give-up"):
             asked(lab)
 
 
@@ -210,7 +204,7 @@ def test_nothing_finds_or_repairs_the_cause_in_the_trainees_place(lab: Lab) -> N
     note(lab.paths, UNDER_WAY)
     course = CourseMagics(None, NotebookSession(chapter="06", lab=lambda: lab))
     for asked in (course.check, course.hint):
-        with pytest.raises(ChallengeForbids, match="--give-up"):
+        with pytest.raises(LabError, match="--give-up"):
             asked("")
 
 
@@ -232,5 +226,5 @@ def test_the_command_lists_them_without_a_lab(lab: Lab, capsys: pytest.CaptureFi
         main(["challenge", "--lab", "test-none"])
     said = capsys.readouterr().out
     assert ended.value.code == 0 and "06  noon-reboot, carved-in-stone" in said
-    with pytest.raises(UnknownChallenge, match=r"Did you mean 'noon-reboot'\?"):
+    with pytest.raises(UsageProblem, match=r"Did you mean 'noon-reboot'\?"):
         engine.find("noon-rebot")

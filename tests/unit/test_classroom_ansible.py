@@ -15,10 +15,10 @@ from click.testing import CliRunner
 
 from labhelpers.classroom import preflight
 from labhelpers.classroom.ansible import Answer, answer_of, play, task_count
-from labhelpers.classroom.errors import ClassFileProblem, UnknownSeat
+from labhelpers.classroom.errors import ClassFileProblem
 from labhelpers.classroom.inventory import Classroom, Seat, read_class
 from labhelpers.cli.class_options import seats_argument
-from labhelpers.support.errors import HostProblem
+from labhelpers.support.errors import HostProblem, UsageProblem
 
 ADA = Seat("ada", "Ada", "en", "10.9.0.1", "trainee", 22, "/keys/class")
 
@@ -81,7 +81,7 @@ def test_a_missing_inventory_is_named(tmp_path: Path) -> None:
 
 
 def test_an_unknown_machine_is_refused_before_anything_is_run(tmp_path: Path) -> None:
-    with pytest.raises(UnknownSeat, match="Did you mean 'ada'"):
+    with pytest.raises(UsageProblem, match="Did you mean 'ada'"):
         play(Classroom(tmp_path / "class.yml", (ADA,)), "check.yml", only=["adda"])
 
 

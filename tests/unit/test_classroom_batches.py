@@ -19,13 +19,12 @@ from click.testing import CliRunner
 from labhelpers.classroom import batches, exchange, selection
 from labhelpers.classroom.ansible import Answer, play
 from labhelpers.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
-from labhelpers.classroom.errors import NoBatch, NotFetched
 from labhelpers.classroom.inventory import Classroom, Seat, read_class
 from labhelpers.cli import class_run
 from labhelpers.cli.classroom import class_
 from labhelpers.course.chapters import clone_root
 from labhelpers.course.run_request import RunRequest, begin
-from labhelpers.support.errors import WaitTimeout
+from labhelpers.support.errors import UsageProblem, WaitTimeout
 from labhelpers.support.state_files import StateFileDamaged
 from tests.support.scripted_lab import lab
 from tests.unit.test_saves_records import SAVE
@@ -67,7 +66,7 @@ def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> N
 
 
 def test_the_last_batch_is_the_one_that_resume_means(classroom: Classroom) -> None:
-    with pytest.raises(NoBatch, match="class run"):
+    with pytest.raises(UsageProblem, match="class run"):
         last_batch(classroom)
     batch = new_batch(classroom, ["bob"], ["06"], 3, "fr")
     assert last_batch(classroom) == batch and batch.seats == ("bob",)
@@ -172,7 +171,7 @@ def test_next_command_is_for_the_same_class(
     monkeypatch.setattr(selection, "_selected", None)
     (tmp_path / file).write_text("all: {hosts: {ada: }}", encoding="utf-8")
     refused = CliRunner().invoke(class_, ["run", "--resume", "--inventory", file])
-    assert isinstance(refused.exception, NoBatch)
+    assert isinstance(refused.exception, UsageProblem)
     assert str(refused.exception).endswith(f" class run{option}")
 
 
@@ -232,10 +231,10 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
 ) -> None:
     layers = ["bobs", "image"]
     monkeypatch.setattr(exchange, "present_layers", lambda lab: tuple(layers))
-    with pytest.raises(NotFetched, match="class fetch ada"):
+    with pytest.raises(UsageProblem, match="class fetch ada"):
         exchange.require_guest(classroom, lab(), "ada")
     exchange.note_guest(classroom, exchange.Guest("bob", "bobs", "mine"))
-    with pytest.raises(NotFetched, match="is that of bob"):
+    with pytest.raises(UsageProblem, match="is that of bob"):
         exchange.require_guest(classroom, lab(), "ada")
     note = classroom.directory / "saves" / "guest.json"
     noted = note.read_text(encoding="utf-8")
@@ -243,7 +242,7 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
     assert exchange.guest(classroom, lab()) is None
     note.write_text(noted, encoding="utf-8")
     layers.remove("bobs")  # as after a `goto`: the trainer's own lab is nobody's
-    with pytest.raises(NotFetched, match="class fetch bob"):
+    with pytest.raises(UsageProblem, match="class fetch bob"):
         exchange.require_guest(classroom, lab(), "bob")
 
 

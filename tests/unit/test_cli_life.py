@@ -18,7 +18,6 @@ from labhelpers.checks import chapters, checks_of, leaves_no_trace
 from labhelpers.cli import lab as lab_commands
 from labhelpers.cli import main
 from labhelpers.cli.printing import print_table
-from labhelpers.course.errors import NoArbiter, ParameterTooLarge
 from labhelpers.course.parameters import require_in_range
 from labhelpers.incidents.acts import Freeze
 from labhelpers.incidents.catalogue import CATALOGUE
@@ -27,11 +26,10 @@ from labhelpers.lab.labs import state_of
 from labhelpers.lab.provision import _work_on_image
 from labhelpers.observe.lease_settings import BadSetting
 from labhelpers.snapshots import archive, saves
-from labhelpers.snapshots.errors import NoRightToExport
 from labhelpers.snapshots.records import read_saves, record_path
 from labhelpers.snapshots.transition import Transition
 from labhelpers.support import state_files
-from labhelpers.support.errors import did_you_mean
+from labhelpers.support.errors import LabError, UsageProblem, did_you_mean
 from labhelpers.support.paths import LabPaths
 from tests.unit.test_saves_records import SAVE
 
@@ -74,10 +72,10 @@ def test_minutes_that_cannot_be_are_refused_before_anything_is_announced(capsys:
     [
         ({"ttl": 19}, BadSetting),
         ({"ttl": "long"}, BadSetting),
-        ({"ttl": 61}, ParameterTooLarge),
+        ({"ttl": 61}, UsageProblem),
         ({"pace": 4}, BadSetting),
         ({"pace": 1001}, BadSetting),
-        ({"target": "pg-1"}, NoArbiter),
+        ({"target": "pg-1"}, UsageProblem),
     ],
 )
 def test_values_out_of_range_are_told_before_the_first_cell(given: dict[str, object], error: type[Exception]) -> None:
@@ -151,7 +149,7 @@ def test_where_one_may_not_write_is_told_before_packing(
     paths: LabPaths, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "access", lambda path, mode: False)
-    with pytest.raises(NoRightToExport, match="nothing was written"):
+    with pytest.raises(LabError, match="nothing was written"):
         archive.export(SAVE, paths, tmp_path / "mine.tar.gz")
 
 

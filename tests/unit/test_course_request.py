@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from labhelpers.cli.run import run as run_command
-from labhelpers.course.errors import NothingToResume, RunUnderWay
+from labhelpers.course.errors import NothingToResume
 from labhelpers.course.records import ChapterRecord, Outcome, RunRecord
 from labhelpers.course.report import write_report
 from labhelpers.course.run_request import (
@@ -23,7 +23,7 @@ from labhelpers.course.run_request import (
     read_request,
     require_something_to_do,
 )
-from labhelpers.support.errors import UsageProblem
+from labhelpers.support.errors import Busy, UsageProblem
 
 REQUEST = RunRequest("test-none", "fr", ("00_a", "01_b"), {"ttl": 20})
 
@@ -105,7 +105,7 @@ def test_a_new_order_in_the_same_directory_forgets_what_passed_before(tmp_path: 
 
 
 def test_two_processes_never_share_a_run(tmp_path: Path) -> None:
-    with held(tmp_path), pytest.raises(RunUnderWay, match="still under way"), held(tmp_path):
+    with held(tmp_path), pytest.raises(Busy, match="still under way"), held(tmp_path):
         pass
     with held(tmp_path):
         pass

@@ -17,19 +17,10 @@ from labhelpers.cluster.model import Cluster, Member
 from labhelpers.incidents.acts import SMALL_DISK, Partition, PauseReplay, SmallDisk
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
-from labhelpers.incidents.errors import (
-    AutoUndoAbsent,
-    HealIncomplete,
-    IncidentFailed,
-    IncidentNotPossible,
-    JournalUnwritable,
-    UnknownIncident,
-    WrongGroups,
-    WrongTarget,
-)
+from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network import CLIENT
-from labhelpers.support.errors import UnknownNode, UsageProblem
+from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
 
@@ -108,9 +99,9 @@ def test_journal_that_cannot_be_written_means_no_injection(engine: Engine, drive
 
 def test_failed_injection_is_undone_and_said(engine: Engine, driver: ScriptedDriver) -> None:
     driver.containers.failing["kill"] = RuntimeError("lxc-stop failed")
-    with pytest.raises(IncidentFailed) as caught:
+    with pytest.raises(LabError, match="could not be injected") as caught:
         engine.inject("primary-power-cut")
-    assert caught.value.undone and engine.active() == []
+    assert "has been undone" in str(caught.value) and engine.active() == []
     assert driver.network.is_up("pg-1")
 
 
@@ -359,7 +350,7 @@ def test_partition_leaves_the_leader_without_a_quorum_where_nobody_says_otherwis
 
 @pytest.mark.parametrize("groups", [["pg-1"], ["pg-1", "pg-1,e1"]])
 def test_groups_that_are_no_partition_are_wrong_usage(engine: Engine, groups: list[str]) -> None:
-    with pytest.raises(WrongGroups, match="pg-1,e1 pg-2,pg-3,e2,e3"):
+    with pytest.raises(UsageProblem, match="pg-1,e1 pg-2,pg-3,e2,e3"):
         engine.inject("partition", groups)
 
 
@@ -390,7 +381,7 @@ def test_replay_that_never_pauses_is_not_stopped_elsewhere(driver: ScriptedDrive
 
 
 def test_unknown_incident_lists_them() -> None:
-    with pytest.raises(UnknownIncident, match="primary-frozen") as caught:
+    with pytest.raises(UsageProblem, match="primary-frozen") as caught:
         from labhelpers.incidents.catalogue import kind_of
 
         kind_of("primary-frosen")
@@ -403,7 +394,7 @@ def test_unknown_node_is_wrong_usage(engine: Engine) -> None:
 
 
 def test_node_of_another_role_is_wrong_usage(engine: Engine) -> None:
-    with pytest.raises(WrongTarget) as caught:
+    with pytest.raises(UsageProblem, match="Without a node it picks a suitable one") as caught:
         engine.inject("primary-frozen", ["e1"])
     assert caught.value.exit_code == 2
 

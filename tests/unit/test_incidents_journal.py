@@ -16,8 +16,9 @@ import pytest
 
 from labhelpers.incidents import acts
 from labhelpers.incidents.acts import Act, Freeze, Partition, SlowLink
-from labhelpers.incidents.errors import IncidentInProgress, IncidentOver, JournalBusy, JournalUnwritable
+from labhelpers.incidents.errors import JournalBusy, JournalUnwritable
 from labhelpers.incidents.journal import Incident, Journal, new_incident
+from labhelpers.support.errors import Busy, LabError
 from labhelpers.support.locks import is_locked
 from labhelpers.support.process_identity import Owner
 from labhelpers.support.state_files import set_aside_of
@@ -107,7 +108,7 @@ def test_extended_entry_lasts_longer(journal: Journal) -> None:
 
 
 def test_extending_what_is_over_says_so(journal: Journal) -> None:
-    with pytest.raises(IncidentOver):
+    with pytest.raises(LabError, match="is over"):
         journal.extend("primary-frozen-000000", 5)
 
 
@@ -119,10 +120,13 @@ def test_entry_of_an_earlier_boot_has_no_time_left() -> None:
 def test_second_injector_is_told_at_once(journal: Journal) -> None:
     with journal.injecting("first"):
         began = time.monotonic()
-        with pytest.raises(IncidentInProgress) as caught, journal.injecting("second"):
+        with (
+            pytest.raises(Busy, match="Another incident is being injected at this very moment") as caught,
+            journal.injecting("second"),
+        ):
             pytest.fail("both inject")
         assert time.monotonic() - began < 5
-    assert "first" in caught.value.holder
+    assert "first" in str(caught.value)
     with journal.injecting("third"):
         pass
 

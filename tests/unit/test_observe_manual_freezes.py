@@ -13,7 +13,7 @@ from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Attempt, ClientInfo, Header, KeyEvent, Mark, NodeChange, Record
 from labhelpers.observe.session import Session
-from labhelpers.support.errors import WaitTimeout
+from labhelpers.support.errors import LabError, WaitTimeout
 from tests.support import scenes
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -123,7 +123,7 @@ def test_freeze_by_the_panel_is_not_a_hands() -> None:
 
 
 def test_nothing_frozen_is_said() -> None:
-    with pytest.raises(experiment.NoManualFreeze, match="Run the cell that freezes"):
+    with pytest.raises(LabError, match="Run the cell that freezes"):
         experiment.mark_by_hand(session(NodeChange(Z, "pg-1", "running")), within=0)
 
 

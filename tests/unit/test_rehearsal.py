@@ -15,12 +15,12 @@ from typing import Any, ClassVar
 import pytest
 
 from labhelpers.cli import main
-from labhelpers.rehearsal.corrections import Correction, SettingsRefused, understood
+from labhelpers.rehearsal.corrections import Correction, understood
 from labhelpers.rehearsal.description import Description, Wishes, describe, describe_other
 from labhelpers.rehearsal.faults import troubles_of
 from labhelpers.rehearsal.sources import ClusterUnreachable, ConfigurationUnusable
 from labhelpers.support import documents
-from labhelpers.support.errors import UnknownNode
+from labhelpers.support.errors import UnknownNode, UsageProblem
 from tests.support.documents import read_document
 
 SECRET = "hunter2"
@@ -120,7 +120,7 @@ def test_settings_that_patroni_changes_are_found(tmp_path: Path, monkeypatch: py
 
 
 def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) -> None:
-    with pytest.raises(SettingsRefused, match=r"ttl: thirty.*Exception when setting"):
+    with pytest.raises(UsageProblem, match=r"ttl: thirty.*Exception when setting"):
         understood(described(tmp_path, "ttl: thirty"))
 
 

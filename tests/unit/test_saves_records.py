@@ -5,11 +5,14 @@ from __future__ import annotations
 import json
 from dataclasses import asdict, replace
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
 from labhelpers.course.errors import UnknownTarget
-from labhelpers.snapshots.errors import BadSaveName, DiskNearlyFull, SaveExists, UnknownSave
+from labhelpers.snapshots.compatibility import require_room
+from labhelpers.snapshots.errors import BadSaveName, SaveExists, UnknownSave
 from labhelpers.snapshots.records import (
     FORMAT,
     NOTHING_EXPECTED,
@@ -20,6 +23,7 @@ from labhelpers.snapshots.records import (
     free_name,
     outdated,
 )
+from labhelpers.support.errors import LabError
 from labhelpers.support.state_files import try_read, write
 
 SAVE = Save(
@@ -133,7 +137,9 @@ def test_unknown_save_lists_saves_and_proposes_the_nearest() -> None:
 
 
 def test_full_disk_says_how_much() -> None:
-    assert "100" in str(DiskNearlyFull("/x", 100 << 20, 512 << 20))
+    lab: Any = SimpleNamespace(name="test-unit", paths=SimpleNamespace(root="/x"))
+    with pytest.raises(LabError, match="100 M"):
+        require_room(lab, lambda _: 100 << 20)
 
 
 def test_nothing_expected_of_bare_nodes() -> None:

@@ -10,7 +10,8 @@ from bs4 import BeautifulSoup, Tag
 from labhelpers.cli import main
 from labhelpers.course.chapters import read_course
 from labhelpers.course.generate import generate
-from labhelpers.course.slides import Decks, NoSlides, make_decks
+from labhelpers.course.slides import Decks, make_decks
+from labhelpers.support.errors import UsageProblem
 from tests.support import executed_course
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
@@ -137,7 +138,7 @@ def test_page_needs_nothing_outside_it(decks: Decks) -> None:
 
 def test_chapters_without_slides_are_left_out(decks: Decks, course: Path, tmp_path: Path) -> None:
     assert decks.left_out == ("05", "06", "99")
-    with pytest.raises(NoSlides, match="05"):
+    with pytest.raises(UsageProblem, match="05"):
         make_decks(["5"], [], tmp_path, notebooks=course)
 
 

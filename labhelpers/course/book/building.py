@@ -18,13 +18,15 @@ from pathlib import Path
 
 from labhelpers.course.book import pyodide, simulator
 from labhelpers.course.book.chapter import render_chapter, terms_of
-from labhelpers.course.book.errors import BookNotWritable, NotABook, NothingExecuted
+from labhelpers.course.book.errors import BookNotWritable
 from labhelpers.course.book.executed import Edition, editions, read_notebook
 from labhelpers.course.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
 from labhelpers.course.book.words import TITLE
 from labhelpers.course.chapters import notebooks_directory, read_course
 from labhelpers.course.report_charts import plotly_js
-from labhelpers.support.i18n import LANGUAGES
+from labhelpers.support.errors import UsageProblem
+from labhelpers.support.i18n import LANGUAGES, tr
+from labhelpers.support.selected_lab import command
 from labhelpers.support.state_files import StateFileDamaged, read, write
 
 ASSETS = Path(__file__).parent / "assets"
@@ -62,8 +64,7 @@ def build_book(
     from 1, and their total.
 
     Raises:
-        NothingExecuted: no chapter was executed in either language.
-        NotABook: ``output`` contains something else than our book.
+        UsageProblem: no chapter was executed in either language, or ``output`` contains something else than our book.
         BookNotWritable: ``output`` can't be made.
     """
     notebooks = notebooks or notebooks_directory()
@@ -71,7 +72,14 @@ def build_book(
     _require_ours(output)
     found, unreadable = editions(read_course(notebooks), sources, notebooks)
     if not any(edition.executed_at for edition in found):
-        raise NothingExecuted(sources)
+        listed, run = ", ".join(str(directory) for directory in sources), command("run")
+        raise UsageProblem(
+            tr(
+                "No executed notebook of the course is in {listed}. Execute the course first: {run}",
+                listed=listed,
+                run=run,
+            )
+        )
     making = output.with_name(f".{output.name}.{os.getpid()}")
     try:
         making.mkdir(parents=True)
@@ -93,7 +101,13 @@ def _require_ours(output: Path) -> None:
     except OSError as error:
         raise BookNotWritable(output, error.strerror or str(error)) from error
     if not ours:
-        raise NotABook(output)
+        raise UsageProblem(
+            tr(
+                "{directory} exists and is not a book of this course, so it stays as it is. Name an empty or new "
+                "directory: --output DIR",
+                directory=output,
+            )
+        )
 
 
 def _is_free(output: Path) -> bool:

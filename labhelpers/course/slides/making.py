@@ -21,16 +21,6 @@ if TYPE_CHECKING:
 HERE = Path(__file__).parent
 
 
-class NoSlides(UsageProblem):
-    """None of the chosen chapters has slides."""
-
-    def __init__(self, numbers: Sequence[str]) -> None:
-        self.numbers = tuple(numbers)
-        super().__init__(
-            tr("No slides are marked in {listed}. CONTRIBUTING.md says how to mark them.", listed=" ".join(numbers))
-        )
-
-
 @dataclass(frozen=True, slots=True)
 class Decks:
     """What was made, and what was not."""
@@ -53,7 +43,7 @@ def make_decks(
 
     Raises:
         UnknownChapter: there is no such chapter.
-        NoSlides: none of the chapters has slides.
+        UsageProblem: none of the chapters has slides.
         OSError: a deck can't be written.
     """
     notebooks = notebooks or notebooks_directory()
@@ -61,7 +51,12 @@ def make_decks(
     course = [chapter for chapter in read_course(notebooks) if chapter.name in names]
     found, _ = editions([chapter for chapter in course if chapter.slides], sources, notebooks)
     if not found:
-        raise NoSlides([chapter.number for chapter in course])
+        raise UsageProblem(
+            tr(
+                "No slides are marked in {listed}. CONTRIBUTING.md says how to mark them.",
+                listed=" ".join([chapter.number for chapter in course]),
+            )
+        )
     lacking = [edition for edition in found if _write(edition, output)]
     left_out = tuple(chapter.number for chapter in course if not chapter.slides)
     return Decks(output.absolute(), tuple(found), tuple(lacking), left_out)
