@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sys
 from contextlib import nullcontext
@@ -122,7 +123,7 @@ def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
 
 
 def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> None:
-    command = f"{sys.executable} -P -m labhelpers.cli down --lab test"
+    command = f"{shlex.quote(sys.executable)} -P -m labhelpers.cli down --lab test"
     environ = {**os.environ, "WORKSHOP_STATE": str(paths.root.parents[1]), "PYTHONPATH": str(Path(__file__).parents[2])}
     asked = subprocess.run(
         ["script", "-qec", command, "/dev/null"], input="n\n", env=environ, capture_output=True, text=True, timeout=60,

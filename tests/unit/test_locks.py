@@ -217,3 +217,19 @@ def test_a_second_auto_undo_leaves_at_once_and_one_after_a_dead_one_watches(tmp_
     after = auto_undo._take_lock(lock)
     assert after is not None
     after.close()
+
+
+def test_a_file_that_its_holder_has_just_removed_is_not_the_lock(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path, really_open = tmp_path / "lock", locks._open
+
+    def open_and_lose(wanted: Path) -> int:
+        monkeypatch.undo()
+        handle = really_open(wanted)
+        wanted.unlink()
+        return handle
+
+    monkeypatch.setattr(locks, "_open", open_and_lose)
+    with locks.held(path):
+        assert locks.is_locked(path)

@@ -297,3 +297,10 @@ def test_pause_of_the_clients_own_pace_is_no_outage() -> None:
     outage = measure_outage(Recording(records))
     assert outage is not None
     assert not outage.interrupted
+
+
+@pytest.mark.parametrize(("gone", "fault"), [(4.9, 4.9), (25, 5)])
+def test_a_fault_is_never_later_than_the_loss_of_the_key(gone: float, fault: float) -> None:
+    recording = scene(Mark(Z + 5, "m", "switchover"), *steady(0, 4, "pg-1", 3), KeyEvent(Z + gone, "absent", None, 5))
+    outage = measure_outage(recording)
+    assert outage is not None and outage.fault_at == Z + fault
