@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from itertools import groupby
 from typing import TYPE_CHECKING
 
 from labhelpers.challenges import engine
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.under_way import read_under_way
 from labhelpers.lab.provision import Report, silent
+from labhelpers.nodes.topology import load_topology
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.selected_lab import command
@@ -20,10 +20,11 @@ if TYPE_CHECKING:
 
 
 def listing() -> str:
-    """A list of all challenges by chapter, and how to start one."""
+    """All challenges by chapter, each with an example of its symptom, and how to start one."""
+    topology, width = load_topology("main"), max(map(len, CHALLENGES))
     lines = [
-        f"{chapter}  {', '.join(each.name for each in them)}"
-        for chapter, them in groupby(CHALLENGES.values(), key=lambda each: each.chapter)
+        f"{each.chapter}  {each.name:{width}}  {each.symptom(each.draw(0, topology, topology.postgres[0]))}"
+        for each in CHALLENGES.values()
     ]
     one = command(f"challenge {next(iter(CHALLENGES))}")
     return "\n".join([*lines, "", tr("Start one: {one}", one=one)])

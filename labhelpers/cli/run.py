@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import chapters_argument, lab_option, language_option
+from labhelpers.course.learning_paths import PATHS
 from labhelpers.support.i18n import Language, duration, language, tr
 from labhelpers.support.selected_lab import program, selecting
 
@@ -25,6 +26,7 @@ LAST = "\0last"
 @click.command()
 @lab_option
 @chapters_argument
+@click.option("--path", type=click.Choice(list(PATHS)), help=tr("The chapters that fit into so much time."))
 @language_option
 @click.option(
     "--output",
@@ -58,6 +60,7 @@ def run(
     context: click.Context,
     lab: str,
     chapters: tuple[str, ...],
+    path: str | None,
     spoken: Language | None,
     output: Path | None,
     parameters: tuple[tuple[str, str], ...],
@@ -72,7 +75,7 @@ def run(
         _refuse_beside_resume(context)
         request, directory = _request_to_resume(resume)
     else:
-        files = choose(chapters, chapter_files())
+        files = choose((*PATHS[path], *chapters) if path else chapters, chapter_files())
         names = tuple(file.name for file in files)
         request = RunRequest(lab, spoken or language(), names, typed(parameters), repeat)
         require_known(request.parameters, [file.notebook(request.language) for file in files])

@@ -224,6 +224,7 @@ GROUPS: dict[str, dict[str, Command]] = {
             ),),
             (("run", tr("the whole course")),
              ("run 03 04 --language fr", ""),
+             ("run --path two-hours", ""),
              ("run 07 -p ttl 60", tr("with another setting")),
              ("run 06 07 --repeat 20", tr("twenty runs and their summary")),
              ("run --resume", tr("continue after an interruption"))),
@@ -274,7 +275,7 @@ GROUPS: dict[str, dict[str, Command]] = {
                 "file, and pytest runs it."),
              tr("Labs whose names begin with `test` are made and removed; no other lab is touched. The exit status is "
                 "0 only if something ran and all of it passed.")),
-            (("test unit", tr("under a minute, without a lab")),
+            (("test unit", tr("two minutes, without a lab")),
              ("test tests/unit/test_i18n.py", tr("one file")),
              ("test lab -k lifecycle", tr("some tests of a part"))),
         ),
@@ -388,11 +389,13 @@ def introduction() -> str:
     """What the help begins with."""
     subject = tr("A course on PostgreSQL high availability, on a real cluster.")
     start = tr("Start here")
+    short = tr("Only two hours? {program} goto 05, then chapters 05, 07 and 11", program=program())
     more = tr("Each command has its own help")
     completion = tr("Completion in bash")
     colon = tr(":")
     return (
-        f"{subject}\n\n{AS_IT_STANDS}{start}{colon} {program()} start\n{more}{colon} {program()} goto --help\n"
+        f"{subject}\n\n{AS_IT_STANDS}{start}{colon} {program()} start\n{short}\n"
+        f"{more}{colon} {program()} goto --help\n"
         f'{completion}{colon} eval "$(_WORKSHOP_COMPLETE=bash_source {program()})"'
     )
 

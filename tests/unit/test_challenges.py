@@ -14,6 +14,7 @@ import pytest
 
 from labhelpers.challenges import engine, faults
 from labhelpers.challenges.catalogue import CHALLENGES
+from labhelpers.challenges.conversation import listing
 from labhelpers.challenges.declaration import Challenge, RepairableFault
 from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
 from labhelpers.challenges.meter import Meter, seconds_without_commit
@@ -228,3 +229,9 @@ def test_the_command_lists_them_without_a_lab(lab: Lab, capsys: pytest.CaptureFi
     assert ended.value.code == 0 and "06  noon-reboot, carved-in-stone" in said
     with pytest.raises(UsageProblem, match=r"Did you mean 'noon-reboot'\?"):
         engine.find("noon-rebot")
+
+
+def test_the_list_has_each_challenge_with_its_symptom(english: None) -> None:
+    lines = listing().splitlines()[:-2]
+    assert [line.split()[1] for line in lines] == list(CHALLENGES)
+    assert any("silent-replica" in line and "has received nothing since" in line for line in lines)

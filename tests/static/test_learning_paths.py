@@ -1,0 +1,23 @@
+"""Each path fits into its time, and a trainee can follow it from its first chapter without another ``goto``."""
+
+from __future__ import annotations
+
+import pytest
+
+from labhelpers.course.chapters import read_course
+from labhelpers.course.dependencies import all_chapter_code, required_chapters
+from labhelpers.course.learning_paths import PATHS
+
+HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18}
+
+
+def test_each_fits_into_its_time() -> None:
+    minutes = {chapter.number: chapter.minutes or 0 for chapter in read_course()}
+    assert [name for name, path in PATHS.items() if sum(minutes[each] for each in path) > 60 * HOURS[name]] == []
+
+
+@pytest.mark.parametrize("path", PATHS.values(), ids=PATHS)
+def test_it_has_the_chapters_that_build_what_it_needs(path: tuple[str, ...]) -> None:
+    course = all_chapter_code()
+    needed = {each.number for number in path for each in required_chapters(number, course)}
+    assert needed - set(path) in (set(), {each.number for each in required_chapters("05", course)})
