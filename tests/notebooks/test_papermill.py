@@ -123,7 +123,9 @@ def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) ->
             chapter_states.goto(lab, start, keep=False)
             alone[start] = portrait(lab)
         saves.goto(lab, here.id)
-    assert course.built == {number: changes(alone[a], alone[b]) for number, (a, b) in BUILT_FROM.items()}
+    for number, (before, after) in BUILT_FROM.items():
+        differences = sorted(course.built[number].items() ^ changes(alone[before], alone[after]).items())
+        assert not differences, f"{number}: {differences}"
 
 
 def test_every_notebook_in_the_directory_was_executed(course: Course) -> None:

@@ -49,7 +49,7 @@ def _flat(settings: Mapping[str, Any], above: str = "") -> Iterator[tuple[str, s
     for name, value in settings.items():
         if isinstance(value, Mapping):
             yield from _flat(value, f"{above}{name}.")
-        else:
+        elif value is not None:  # a section that is still empty
             yield f"{above}{name}", str(value)
 
 
