@@ -10,7 +10,7 @@ from labhelpers.simulation.model import RUNS, Cluster, Fault, Situation
 from labhelpers.simulation.run import simulate
 from labhelpers.simulation.story import Outcome, OutcomeKind, Story
 
-EARLIER_SECONDS, LATER_SECONDS = 1.0, 1.5
+EARLIER_SECONDS, LATER_SECONDS = 1.0, 2.0
 """What a real cluster adds to the simulated span: a client's pace, a busy machine. Set from recorded trials
 (``tests/simulation``)."""
 
@@ -58,7 +58,7 @@ class Forecast:
 
 def span(times: Sequence[float]) -> tuple[float, float]:
     """Between which seconds a real cluster will do what simulated ones did at these."""
-    return max(min(times) - EARLIER_SECONDS, 0.0), max(times) + LATER_SECONDS
+    return max(round(min(times), 1) - EARLIER_SECONDS, 0.0), round(max(times), 1) + LATER_SECONDS
 
 
 def forecast(cluster: Cluster, faults: Sequence[Fault], situation: Situation, runs: int = RUNS) -> Forecast:

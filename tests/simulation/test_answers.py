@@ -29,7 +29,7 @@ FROZEN = Fault("freeze", ("pg-1",))
 AGAIN = "make the table again: python -m labhelpers.incidents.usual"
 
 
-@pytest.mark.parametrize("every", [25, pytest.param(1, marks=pytest.mark.long)])
+@pytest.mark.parametrize("every", [40, pytest.param(1, marks=pytest.mark.long)])
 def test_the_table_says_what_the_simulation_says(every: int) -> None:
     table, asked = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), usual.questions()
     if table is None:

@@ -68,7 +68,8 @@ def test_with_failsafe_mode_a_patroni_that_systemd_has_started_again_stops_nothi
     engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.cluster.set_to, driver.nodes.answers["pg-3"] = Settings(failsafe=True), "always"
-    engine.inject("patroni-crash", ["pg-3"])
+    crashed = engine.inject("patroni-crash", ["pg-3"])
+    engine.journal.write(replace(crashed, since_monotonic=crashed.since_monotonic - 10))  # it needs the DCS to start
     assert predicted(engine, "dcs-lost").mechanism == "none"
 
 
