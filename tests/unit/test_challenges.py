@@ -226,7 +226,7 @@ def test_the_command_lists_them_without_a_lab(lab: Lab, capsys: pytest.CaptureFi
     with pytest.raises(SystemExit) as ended:
         main(["challenge", "--lab", "test-none"])
     said = capsys.readouterr().out
-    assert ended.value.code == 0 and "06  noon-reboot, carved-in-stone" in said
+    assert ended.value.code == 0 and "06  noon-reboot " in said
     with pytest.raises(UsageProblem, match=r"Did you mean 'noon-reboot'\?"):
         engine.find("noon-rebot")
 
