@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from typing import Any
@@ -40,6 +40,7 @@ class Node:
         self.patroni = Process(self.kernel, name)
         self.api: Any = None
         self._former_api: Any = None
+        self._power_cuts = 0
         self._http = Http(etcd, name)
         self._config = _configuration(etcd, name, own)
         self._main: Fiber
@@ -66,17 +67,26 @@ class Node:
         """``systemctl stop patroni``, which stops PostgreSQL too."""
         self.kernel.signal(self._main, SystemExit())
 
-    def reset(self) -> None:
-        """The machine starts again, without a warning."""
+    def power_off(self) -> None:
+        """Everything on the machine ends at once, its watchdog too."""
+        self._power_cuts += 1
         self.patroni.kill()
         self.postgres.kill()
+
+    def later(self, seconds: float, call: Callable[[], object]) -> None:
+        """Have it called then, unless the machine has lost its power meanwhile."""
+        before = self._power_cuts
+        self.kernel.later(seconds, lambda: self._power_cuts == before and call())
+
+    def reset(self) -> None:
+        """The machine starts again, without a warning."""
+        self.power_off()
         self.network.off.add(self.name)
-        self.kernel.later(self.kernel.random.uniform(*RESET_SECONDS), self._boot_after_reset)
+        self.later(self.kernel.random.uniform(*RESET_SECONDS), self._boot_after_reset)
 
     def _boot_after_reset(self) -> None:
-        if self.name in self.network.off:
-            self.network.off.discard(self.name)
-            self.boot()
+        self.network.off.discard(self.name)
+        self.boot()
 
     def boot(self) -> None:
         """The machine has its power again; Patroni starts, and then its PostgreSQL."""

@@ -247,7 +247,7 @@ class _Watchdog(WatchdogBase):
     def keepalive(self) -> None:
         self._kept += 1
         kept = self._kept
-        self._node.kernel.later(self._timeout, lambda: self._kept == kept and self._node.reset())
+        self._node.later(self._timeout, lambda: self._kept == kept and self._node.reset())
 
     def has_set_timeout(self) -> bool:
         return True

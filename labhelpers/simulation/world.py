@@ -202,8 +202,7 @@ class World:
         """The machine of that name is off at once."""
         self.network.off.add(name)
         if name in self.nodes:
-            self.nodes[name].patroni.kill()
-            self.nodes[name].postgres.kill()
+            self.nodes[name].power_off()
         if name in self.etcd.processes:
             self.etcd.processes[name].kill()
         self.etcd.changed()

@@ -174,3 +174,9 @@ def test_wrong_input_is_refused() -> None:
         told(Fault("crash-postgres", ("e1",)))
     with pytest.raises(ImpossibleSituation, match="pg-2 never leads"):
         told(situation=Situation(ONE, led_before=LEADER))
+
+
+def test_a_watchdog_does_not_start_a_machine_without_power() -> None:
+    cluster = Cluster({"alone": {}}, watchdogs=frozenset({"alone"}))
+    story = simulate(cluster, [Fault("power-cut", ("alone",))], Situation("alone"), watch_seconds=200)
+    assert story.outcome.kind == "nobody"

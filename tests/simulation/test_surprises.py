@@ -62,3 +62,9 @@ def test_drawn_stories_never_fail_for_a_reason_of_ours() -> None:
 def test_a_finding_is_reduced_to_what_it_needs() -> None:
     assert len(drawn(2).faults) > 1
     assert reduced(2, "one-writer").kind == "crash-patroni"
+
+
+@pytest.mark.parametrize(("ttl", "kind"), [(30, "read-only"), (40, "steady")])
+def test_a_watchdog_may_reset_the_leader_before_failsafe_mode_begins(ttl: int, kind: str) -> None:
+    cluster = Cluster(MEMBERS, ARBITERS, {"ttl": ttl, "failsafe_mode": True}, watchdogs=frozenset(MEMBERS))
+    assert forecast(cluster, [Fault("freeze", ARBITERS)], Situation(LEADER), runs=4).shares == {kind: 1.0}
