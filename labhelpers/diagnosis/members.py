@@ -37,8 +37,9 @@ WAL_REMOVED = re.compile(r"requested WAL segment \S+ has already been removed")
 NOT_CONNECTED = re.compile(r"could not connect to the primary server")
 NOT_STARTED = re.compile(
     r"(FATAL|PANIC): (?! *(the database system is|terminating |sorry, too many|no pg_hba|password|could not connect|"
-    r"could not receive|could not start WAL))"
+    r"could not receive|could not send|could not start WAL))"
 )
+TOLD_TO_STOP = re.compile(r"received \w+ shutdown request")
 NOT_READ = re.compile(
     r"invalid magic number|invalid record length(?!.*got 0)|invalid resource manager|incorrect prev-link"
     r"|unexpected pageaddr|incorrect resource manager data checksum|contrecord"
@@ -115,7 +116,7 @@ def why_not_following(
             remedy=tr("on {node}, remove nostream from {file}, then: systemctl reload patroni@{scope}", node=node,
                       file=file, scope=scope), lasts=True,
         )  # fmt: skip
-    if member.state in NOT_UP and (found := report.find(NOT_STARTED, STARTED_WITHIN_SECONDS)):
+    if member.state in NOT_UP and (found := _failed_start(report)):
         return Trouble(
             "start-failed",
             node,
@@ -143,6 +144,12 @@ def why_not_following(
            timelines=timelines),
         last.log if last else "", last.text if last else "",
     )  # fmt: skip
+
+
+def _failed_start(report: NodeReport) -> LogLine | None:
+    """Why PostgreSQL did not start. What it said before it was last told to stop is about something else."""
+    stopped = report.find(TOLD_TO_STOP, STARTED_WITHIN_SECONDS)
+    return report.find(NOT_STARTED, stopped.age_seconds if stopped else STARTED_WITHIN_SECONDS)
 
 
 def _start_remedy(scope: str) -> str:

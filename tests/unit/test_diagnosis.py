@@ -277,3 +277,9 @@ def test_patronis_own_reason_is_a_proof() -> None:
     assert "behind" in nobody(replicas(*NAMES), reports={"pg-1": log})["no-leader-timeline"].line
     stopped = {"pg-3": replace(log, active="inactive")}
     assert "pg-3" in nobody(replicas(*NAMES), reports=stopped)["no-leader-patroni"].text
+
+
+def test_an_error_from_before_the_last_stop_is_no_failed_start() -> None:
+    earlier, stopped = report(log=('FATAL:  role "x" does not exist',), age=30), replace(REPLICA, state="stopped")
+    then = report(log=("LOG:  received fast shutdown request",)).splitlines()[-1]
+    assert why(f"{earlier}\n{then}", member=stopped).kind != "start-failed"
