@@ -19,6 +19,8 @@ from labhelpers.simulation.selection import OF_POSTGRESQL, own_settings_of, sett
 
 LONG_AGO_SECONDS = 120.0
 """An older fault has had all its effects."""
+LONGEST_TTL_SECONDS = 600
+"""A simulation lives through the whole lease, and nobody would wait for a longer one."""
 COPY_SECONDS = 600.0
 """Nobody knows when a copy will be done: it is taken to outlast the fault."""
 DEBIANS = Settings(
@@ -41,9 +43,10 @@ class InitialState:
     watchdogs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def ask(self, fault: Fault) -> Question | None:
-        """What does this fault do now? None: nobody has seen the cluster with a leader."""
+        """What does this fault do now? None: nobody has seen the cluster with a leader, or it is not simulated."""
         first = self.earlier or self.cluster
-        if first.leader is None:
+        is_standby = "standby_cluster" in settings_of(self.settings.written)
+        if first.leader is None or is_standby or self.settings.timing.ttl_seconds > LONGEST_TTL_SECONDS:
             return None
         members = {member.node: member for member in (*first.members, *self.cluster.members)}
         machines = {*members, *self.arbiters, CLIENT}

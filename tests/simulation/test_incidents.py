@@ -128,3 +128,11 @@ def test_after_a_failover_the_old_leader_is_still_frozen(engine: Engine, driver:
     _, second, third = HEALTHY.members
     driver.cluster.seen = replace(HEALTHY, members=(second, replace(third, role="leader", state="running")))
     assert predicted(engine, "primary-power-cut").leaders == ("pg-2",)
+
+
+@pytest.mark.parametrize("config", [{"standby_cluster": {"host": "elsewhere"}}, {"ttl": 86400}], ids=str)
+def test_what_is_not_simulated_can_be_broken_all_the_same(
+    config: dict[str, Any], engine: Engine, driver: ScriptedDriver
+) -> None:
+    driver.cluster.set_to = Settings.from_config(config)
+    assert engine.inject("primary-frozen").prediction == Prediction("unknown")
