@@ -34,7 +34,7 @@ from labhelpers.snapshots.inspection import expectations, fingerprint, is_unchan
 from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.records import FRESH, Position, Save, read_position, read_saves, record_path, write_position
 from labhelpers.snapshots.transition import Transition
-from labhelpers.support.errors import LabError
+from labhelpers.support.errors import LabError, PatroniUnreachable
 from labhelpers.support.i18n import language, tr
 from labhelpers.support.state_files import write_text
 
@@ -251,10 +251,11 @@ class _Haste:
         self._usual: dict[str, object] = {}
 
     def begin(self) -> None:
-        """As soon as there is a cluster."""
-        if not self._usual and self._patroni.known_leader() and (usual := self._patroni.config().get("loop_wait")):
-            self._usual = {"loop_wait": usual}
-            self._patroni.patch_config({"loop_wait": 1})
+        """As soon as there is a cluster with a configuration; until then nothing happens."""
+        with suppress(PatroniUnreachable):  # a new leader has its key a moment before it writes the configuration
+            if not self._usual and self._patroni.known_leader() and (usual := self._patroni.config().get("loop_wait")):
+                self._usual = {"loop_wait": usual}
+                self._patroni.patch_config({"loop_wait": 1})
 
     def end(self) -> None:
         if self._usual:

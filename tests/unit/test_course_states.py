@@ -6,12 +6,14 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock, call
 
 import pytest
 
-from labhelpers.course.chapter_states import other_start
+from labhelpers.course.chapter_states import _Haste, other_start
 from labhelpers.course.dependencies import all_chapter_code, digest, required_chapters
 from labhelpers.snapshots.records import NOTHING_EXPECTED, Position, write_position
+from labhelpers.support.errors import PatroniUnreachable
 from labhelpers.support.paths import LabPaths
 
 
@@ -50,3 +52,13 @@ def test_a_lab_that_went_through_the_chapters_between_is_told_nothing(lab: Any, 
 def test_a_chapter_that_starts_from_nothing_says_nothing(lab: Any, chapter: str) -> None:
     write_position(lab.paths, position_before(chapter))
     assert other_start(lab, chapter) is None
+
+
+def test_rounds_are_shortened_once_the_leader_has_written_its_configuration() -> None:
+    lab = Mock()
+    lab.patroni.config.side_effect = [PatroniUnreachable("pg-1", "502"), {"loop_wait": 10}]
+    haste = _Haste(lab)
+    for _ in range(3):
+        haste.begin()
+    haste.end()
+    assert lab.patroni.patch_config.mock_calls == [call({"loop_wait": 1}), call({"loop_wait": 10})]
