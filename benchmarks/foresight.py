@@ -1,0 +1,45 @@
+"""How soon does the panel know what each incident will do? ``python -m benchmarks.foresight``
+
+Once for settings that the table has, and once for new ones. It needs no lab. Prints a Markdown table; exit status 1 if
+the first estimates take too long.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+
+from labhelpers.incidents.usual import in_health
+from labhelpers.nodes.topology import load_topology
+from labhelpers.prediction import Foresight, Question, known
+from labhelpers.support.waiting import wait_until
+from labhelpers.widgets.panel_model import panel_state
+
+TARGET_SECONDS = 2.0
+
+
+def measured(ttl: int) -> tuple[float, float]:
+    """The seconds until every card has an answer, and until each is from all runs."""
+    situation, foresight = in_health(load_topology("main"), {"ttl": ttl}), Foresight()
+    began = time.monotonic()
+    questions = [card.question for card in panel_state(situation).cards]
+    foresight.want(questions)
+
+    def until_all(answer: Callable[[Question | None], object]) -> float:
+        wait_until(lambda: all(map(answer, questions)), what="the predictions", within=600, every=0.05)
+        return time.monotonic() - began
+
+    return until_all(foresight.so_far), until_all(known)
+
+
+def main() -> int:
+    usual, new = measured(30), measured(35)
+    print("| all incidents | a first estimate | from all runs |\n|---|--:|--:|")
+    for title, (first, whole) in (("a chapter's settings", usual), ("new settings", new)):
+        print(f"| {title} | {first:.2f} s | {whole:.2f} s |")
+    return 0 if new[0] <= TARGET_SECONDS else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
