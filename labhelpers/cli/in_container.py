@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labhelpers.cli import run_guarded, speak_in_any_locale
-from labhelpers.support.child_environment import python_argv
+from labhelpers.support.child_environment import as_child, python_argv
 from labhelpers.support.errors import HostProblem
 from labhelpers.support.i18n import tr
 from labhelpers.support.locks import take
@@ -48,7 +48,8 @@ def main(options: Sequence[str]) -> int:
 
 def require_container() -> None:
     """Raises :class:`HostProblem` if the container may not do what the lab needs, or has no volume."""
-    if subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False).returncode:
+    tried = subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False, **as_child())
+    if tried.returncode:
         raise HostProblem(
             tr("this container may not make networks and disks for the nodes. Start it with  --privileged")
         )
@@ -70,8 +71,8 @@ def renew_boot_id() -> None:
     own, uncovered = Path("/run/boot-id"), Path("/run/proc")
     own.write_text(f"{uuid.uuid4()}\n", encoding="ascii")
     uncovered.mkdir(exist_ok=True)
-    subprocess.run(["mount", "-t", "proc", "proc", uncovered], check=True)
-    subprocess.run(["mount", "--bind", own, "/proc/sys/kernel/random/boot_id"], check=True)
+    subprocess.run(["mount", "-t", "proc", "proc", uncovered], check=True, **as_child())
+    subprocess.run(["mount", "--bind", own, "/proc/sys/kernel/random/boot_id"], check=True, **as_child())
 
 
 def prepare_folders() -> pwd.struct_passwd:
@@ -83,13 +84,13 @@ def prepare_folders() -> pwd.struct_passwd:
     shutil.rmtree(SERVERS, ignore_errors=True)  # of an earlier start, whose process numbers are others' now
     for directory in (SERVERS, HOME):
         directory.mkdir(exist_ok=True)
-        subprocess.run(["chown", "-R", f"{owner.st_uid}:{owner.st_gid}", directory], check=True)
+        subprocess.run(["chown", "-R", f"{owner.st_uid}:{owner.st_gid}", directory], check=True, **as_child())
     Path("/etc/sudoers.d/workshop").write_text(f"#{owner.st_uid} ALL=(ALL) NOPASSWD: ALL\n", encoding="ascii")
     try:
         return pwd.getpwuid(owner.st_uid)
     except KeyError:
         identity = [f"--uid={owner.st_uid}", f"--home-dir={HOME}", "--shell=/bin/bash"]
-        subprocess.run(["useradd", *identity, USER], check=True)
+        subprocess.run(["useradd", *identity, USER], check=True, **as_child())
         return pwd.getpwuid(owner.st_uid)
 
 
@@ -98,7 +99,7 @@ def run_course(owner: pwd.struct_passwd, options: Sequence[str]) -> int:
     course = workshop(owner, "start", "--no-browser", *options)
     signal.signal(signal.SIGTERM, lambda *_: course.terminate())
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal sends it to JupyterLab, too
-    keeping = subprocess.Popen(["nice", "ionice", "-c", "3", KEEP_IMAGE, SERVERS], start_new_session=True)
+    keeping = subprocess.Popen(["nice", "ionice", "-c", "3", KEEP_IMAGE, SERVERS], start_new_session=True, **as_child())
     status = course.wait()
     if keeping.poll() is None:
         os.killpg(keeping.pid, signal.SIGTERM)

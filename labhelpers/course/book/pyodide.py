@@ -15,7 +15,7 @@ import zipfile
 from importlib.metadata import files
 from pathlib import Path
 
-from labhelpers.support.child_environment import PACKAGE_PARENT
+from labhelpers.support.child_environment import PACKAGE_PARENT, for_kernel
 
 PACKAGE = "pyodide@314.0.8"
 SHA512 = "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
@@ -50,7 +50,8 @@ def _fetch(directory: Path) -> Path | None:
         return None
     argv = [npm, "pack", "--prefer-offline", "--ignore-scripts", "--fetch-retries=0", PACKAGE]
     try:
-        subprocess.run(argv, cwd=directory, capture_output=True, timeout=FETCH_SECONDS, check=True)
+        # The person's own variables tell npm the way to its registry; the hash says whether the package is right.
+        subprocess.run(argv, cwd=directory, env=for_kernel(), capture_output=True, timeout=FETCH_SECONDS, check=True)
     except subprocess.SubprocessError:
         return None
     wanted = base64.b64decode(SHA512)
