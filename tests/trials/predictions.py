@@ -166,7 +166,10 @@ def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping
         members = lab.patroni.cluster().members
         able = [member for member in members if not member.is_leader and not member.tags.get("nosync")]
         is_chosen = standby is None or not able or any(member.role == standby for member in able)
-        return {member.name for member in members if member.tags} == set(tags) and is_chosen
+        # Synchronous mode counts only once the leader has written this key, also where it has no standby.
+        is_active = bool(json.loads(lab.etcd.get(lab.etcd.patroni_key("sync")) or "{}").get("leader"))
+        is_tagged = {member.name for member in members if member.tags} == set(tags)
+        return is_tagged and is_chosen and (is_active or standby is None)
 
     wait_until(in_force, what=f"{dict(wanted)} to be in force", within=60, every=0.5)
     lab.patroni.wait_for_healthy(within=60)
