@@ -89,7 +89,7 @@ class Faults:
     def _shut_down(self, fault: Fault, name: str) -> None:
         """The services stop in order, then the machine is off."""
         node = self._world.nodes.get(name)
-        if node is not None:
+        if node is not None and fault in self._present:
             node.stop()
 
         def turn_off() -> None:

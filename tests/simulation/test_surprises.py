@@ -68,3 +68,7 @@ def test_a_finding_is_reduced_to_what_it_needs() -> None:
 def test_a_watchdog_may_reset_the_leader_before_failsafe_mode_begins(ttl: int, kind: str) -> None:
     cluster = Cluster(MEMBERS, ARBITERS, {"ttl": ttl, "failsafe_mode": True}, watchdogs=frozenset(MEMBERS))
     assert forecast(cluster, [Fault("freeze", ARBITERS)], Situation(LEADER), runs=4).shares == {kind: 1.0}
+
+
+def test_a_shutdown_that_is_undone_before_it_begins_is_no_finding() -> None:
+    assert [broken(drawn(seed)) for seed in (289, 835, 1096)] == [[], [], []]
