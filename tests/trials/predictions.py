@@ -158,6 +158,10 @@ def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping
     """Apply the settings, these members' tags and the shortest lease, and wait until the cluster is healthy."""
     standby = {True: "sync_standby", "quorum": "quorum_standby"}.get(wanted.get("synchronous_mode", ""))
     _tag(lab, tags)
+    wait_until(  # or the leader would choose a standby that is about to get the tag nosync
+        lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == set(tags),
+        what="the tags to be in the DCS", within=60, every=0.5,
+    )  # fmt: skip
     set_lease(lab, QUICK.ttl)
     if changes := _shared(wanted):
         lab.patroni.patch_config(changes)
@@ -168,8 +172,7 @@ def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping
         is_chosen = standby is None or not able or any(member.role == standby for member in able)
         # Synchronous mode counts only once the leader has written this key, also where it has no standby.
         is_active = bool(json.loads(lab.etcd.get(lab.etcd.patroni_key("sync")) or "{}").get("leader"))
-        is_tagged = {member.name for member in members if member.tags} == set(tags)
-        return is_tagged and is_chosen and (is_active or standby is None)
+        return is_chosen and (is_active or standby is None)
 
     wait_until(in_force, what=f"{dict(wanted)} to be in force", within=60, every=0.5)
     lab.patroni.wait_for_healthy(within=60)
