@@ -29,7 +29,7 @@ import yaml
 
 from labhelpers.nodes.containers import Containers
 from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import Topology
+from labhelpers.nodes.topology import POSTGRES_PORT, Topology
 
 PATRONI_PORT = 8008
 ETCD_PORT = 2379
@@ -175,14 +175,16 @@ class Service:
 def patroni_service(topology: Topology, node: str, scope: str) -> Service:
     """The REST API of the Patroni that runs the cluster ``scope`` on the node. Raises :class:`UnknownNode`."""
     address = topology.node(node).address
+    port = PATRONI_PORT + topology.port - POSTGRES_PORT  # as pg_createconfig_patroni counts
 
     def read() -> Endpoint | None:
         with _files(topology) as files:
-            written = files([node], f"{topology.patroni_config} /etc/patroni/*.yml").get(node, [])
+            others = "/etc/patroni/*.yml" if topology.port == POSTGRES_PORT else ""
+            written = files([node], f"{topology.patroni_config} {others}").get(node, [])
             return rest_api(written, scope, address, lambda *paths: files([node], shlex.join(paths)).get(node, []))
 
     # A second cluster has a port of its own, and the usual one answers for the first.
-    return Service(Endpoint(f"http://{address}:{PATRONI_PORT}"), read, is_usual=scope == topology.scope)
+    return Service(Endpoint(f"http://{address}:{port}"), read, is_usual=scope == topology.scope)
 
 
 @cache

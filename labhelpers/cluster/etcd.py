@@ -165,6 +165,11 @@ class Etcd:
             return None
         return LeaderKey(holder=decode(found[0].get("value", "")), lease_id=_hex(found[0].get("lease", "0")))
 
+    def scopes(self, node: str) -> list[str]:
+        """The Patroni clusters that have a member, as that arbiter knows them. Raises :class:`EtcdUnreachable`."""
+        members = (key.partition("/members/")[0] for key in self.contents(node) if "/members/" in key)
+        return sorted({path.rpartition("/")[2] for path in members})
+
     def wants_password(self, node: str) -> bool:
         """Whether this etcd requires a user and a password. Raises :class:`EtcdUnreachable`."""
         try:

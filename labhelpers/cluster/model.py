@@ -89,6 +89,11 @@ class Cluster:
     def replicas(self) -> tuple[Member, ...]:
         return tuple(member for member in self.members if not member.is_leader)
 
+    @property
+    def is_standby(self) -> bool:
+        """Whether its leader follows another cluster, and accepts no writes."""
+        return self.leader is not None and self.leader.role not in WRITABLE_ROLES
+
     def on(self, node: str) -> Member | None:
         """The member that runs on the node."""
         return next((member for member in self.members if member.node == node), None)

@@ -80,16 +80,16 @@ class Patroni:
         found = health(cluster, expected or self._topology.postgres)
         if expected:
             return found
-        return replace(found, ailing=tuple(node for node in found.ailing if self._scope_on(node) == self.scope))
+        return replace(found, ailing=tuple(node for node in found.ailing if not self.runs_another(node)))
 
     def is_healthy(self, cluster: Cluster, expected: Collection[str] = ()) -> bool:
         """Whether all of them work, according to the DCS and to themselves."""
         return self.health(cluster, expected).ok and self.is_confirmed(cluster)
 
-    def _scope_on(self, node: str) -> str:
-        """The cluster that the node's Patroni runs; a node that does not answer counts as part of the course's."""
+    def runs_another(self, node: str) -> bool:
+        """Whether the node's Patroni runs another cluster; one that does not answer counts as part of the course's."""
         own = (self.node_status(node) or {}).get("patroni", {})
-        return str(own.get("scope", self._topology.scope))
+        return str(own.get("scope", self._topology.scope)) != self.scope
 
     def is_confirmed(self, cluster: Cluster) -> bool:
         """Whether each member that works according to the DCS confirms it itself.
@@ -121,7 +121,7 @@ class Patroni:
         """The leader in ``cluster``, if its PostgreSQL runs as one: a new leader has the key before it accepts
         writes."""
         leader = cluster.leader
-        if leader is None or leader.state != "running":
+        if leader is None or not (leader.state == "running" or leader.works):
             return None
         return None if leader.node in self._topology.names and self._leads(leader.node) is False else leader.node
 

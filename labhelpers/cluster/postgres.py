@@ -64,8 +64,8 @@ class Postgres:
         hosts = [self._topology.node(name) for name in nodes or self._topology.postgres]
         return make_conninfo(
             host=",".join(host.name for host in hosts), hostaddr=",".join(host.address for host in hosts),
-            port=5432, user=user, dbname=dbname, password=self._secret(user), connect_timeout=connect_timeout,
-            target_session_attrs=attributes, application_name="workshop", **LIBPQ,
+            port=self._topology.port, user=user, dbname=dbname, password=self._secret(user),
+            connect_timeout=connect_timeout, target_session_attrs=attributes, application_name="workshop", **LIBPQ,
         )  # fmt: skip
 
     def connect(

@@ -14,7 +14,6 @@ from labhelpers.nodes.topology import Topology
 from labhelpers.support.i18n import tr
 from labhelpers.support.waiting import slowness
 
-PORT = 5432
 CONNECT_SECONDS = 1.0
 ANSWER_SECONDS = 2.0
 ENCRYPTION_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x30"
@@ -44,7 +43,11 @@ def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> l
     """The problems of those nodes whose PostgreSQL takes new connections and does not answer them."""
     if not bridge_is_up(topology):
         return []
-    silent = [node for node in running if is_ignored((topology.node(node).address, PORT), ANSWER_SECONDS * slowness())]
+    silent = [
+        node
+        for node in running
+        if is_ignored((topology.node(node).address, topology.port), ANSWER_SECONDS * slowness())
+    ]
     script = f'ps -o pid=,stat= -p "$(head -n 1 {topology.data_directory}/postmaster.pid)"'
     return [_trouble(each.node, each.stdout) for each in nodes.try_run(silent, script, timeout=SECONDS)]
 

@@ -60,6 +60,7 @@ from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
 from labhelpers.lab.lab_lock import is_held
+from labhelpers.lab.on_call import refuse_in_exam
 from labhelpers.support.errors import Busy
 from labhelpers.support.i18n import tr
 from labhelpers.support.process_identity import Owner
@@ -146,6 +147,7 @@ def heal(
     report has what could not be undone.
     """
     _refuse_while_busy(lab)
+    refuse_in_exam(lab.paths)
     if incident is None:
         return _heal_everything(engine(lab), wait=wait, progress=progress)
     report = HealReport()

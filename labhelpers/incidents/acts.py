@@ -262,8 +262,12 @@ class StopPatroni(_ServiceAct, frozen=True, tag="stop-patroni"):
         )
 
 
+def _with_port(driver: LabDriver, node: str, script: str) -> None:
+    run_on(driver.nodes, node, f"port={driver.topology.port}\n{script}")
+
+
 _PAUSE_REPLAY = """\
-sql() { sudo -u postgres psql -XAtqc "$1" </dev/null; }
+sql() { sudo -u postgres psql -p $port -XAtqc "$1" </dev/null; }
 sql 'select pg_wal_replay_pause()' >/dev/null || exit 3
 for _ in $(seq 50); do
   if [ "$(sql 'select pg_get_wal_replay_pause_state()')" = paused ]; then
@@ -280,7 +284,7 @@ _RESUME_REPLAY = """\
 ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
   case $stat in T*) [ "$comm" != postgres ] || kill -CONT "$pid" ;; esac
 done
-sql() { sudo -u postgres psql -XAtqc "$1" </dev/null; }
+sql() { sudo -u postgres psql -p $port -XAtqc "$1" </dev/null; }
 [ "$(sql 'select pg_is_in_recovery()' 2>/dev/null)" = t ] || exit 0
 sql 'select pg_wal_replay_resume()' >/dev/null
 """
@@ -296,18 +300,18 @@ class PauseReplay(_ServiceAct, frozen=True, tag="pause-replay"):
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         problem = tr("PostgreSQL did not pause its replay within 5 s")
-        run_on(driver.nodes, self.node, _PAUSE_REPLAY.replace("NEVER_PAUSED", shlex.quote(problem)))
+        _with_port(driver, self.node, _PAUSE_REPLAY.replace("NEVER_PAUSED", shlex.quote(problem)))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         self._ready(driver)
-        run_on(driver.nodes, self.node, _RESUME_REPLAY)
+        _with_port(driver, self.node, _RESUME_REPLAY)
 
 
 SMALL_DISK = "workshop-small-disk"
 """The name of the small disk in the list of mounts. Any other disk below PostgreSQL's directories is the trainee's."""
 _SMALL_DISK = """\
 set -e
-wal=/var/lib/postgresql/{version}/main/pg_wal
+wal={data}/pg_wal
 bin=/usr/lib/postgresql/{version}/bin
 small_disk() {{ [ "$(findmnt -rno SOURCE "$1")" = {name} ]; }}
 patroni() {{ systemctl kill --kill-whom=main --signal="$1" {unit} || true; }}
@@ -329,7 +333,7 @@ find . -maxdepth 1 \\( -name '*.history' -o -name archive_status -o -name summar
 """
 """After a clean stop PostgreSQL needs only the file of its last checkpoint. A replica may ask for the one before."""
 _REMOVE_SMALL_DISK = """\
-failed=$wal/../../main.failed
+failed={data}.failed
 if small_disk "$failed/pg_wal"; then
   umount -l "$failed/pg_wal"
   rm -rf "$failed"
@@ -353,7 +357,9 @@ it, and puts it aside as ``main.failed``."""
 def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:
     """The script that places or removes a small disk for the WAL."""
     version, unit = driver.topology.postgres_version, driver.topology.patroni_unit
-    return (_SMALL_DISK + steps).format(version=version, unit=unit, name=SMALL_DISK, **values)
+    return (_SMALL_DISK + steps).format(
+        data=driver.topology.data_directory, version=version, unit=unit, name=SMALL_DISK, **values
+    )
 
 
 class SmallDisk(_ServiceAct, frozen=True, tag="small-disk"):
@@ -379,7 +385,7 @@ class SmallDisk(_ServiceAct, frozen=True, tag="small-disk"):
 WAL_WRITER = "workshop-wal-writer"
 """The systemd unit on the node."""
 _WRITE_WAL = f"""\
-systemd-run -q --collect --unit={WAL_WRITER} --uid=postgres bash -c '
+systemd-run -q --collect --unit={WAL_WRITER} --uid=postgres -E PGPORT=$port bash -c '
   while psql -XqAt -o /dev/null -c checkpoint -c "
     select pg_logical_emit_message(false, chr(120), repeat(chr(120), 1000000)) from generate_series(1, 16)"
   do sleep 1; done'
@@ -394,7 +400,7 @@ class WriteWal(_ServiceAct, frozen=True, tag="write-wal"):
     """
 
     def inject(self, driver: LabDriver, tag: str) -> None:
-        run_on(driver.nodes, self.node, _WRITE_WAL)
+        _with_port(driver, self.node, _WRITE_WAL)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         self._ready(driver)

@@ -81,6 +81,7 @@ class Engine:
             entry = replace(
                 new_incident(name, targets, act, minutes=minutes, owner=owner), fault=fault, before=before.cluster,
                 question=replace(before.as_predicted_from(), watchdogs=watchdogs).ask(fault),
+                instance=(before.topology.instance, before.topology.port),
             )  # fmt: skip
             try:
                 self.journal.write(entry)
@@ -150,13 +151,18 @@ class Engine:
         title, nodes = title_of(entry.kind), entry.where
         try:
             with signals_blocked():
-                entry.act.undo(self.driver, entry.id)
+                entry.act.undo(self._driver_of(entry), entry.id)
                 self.journal.remove(entry.id)
         except Exception as problem:
             self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problem))
             raise HealIncomplete(f"{title} ({nodes})", str(problem), self.driver.topology.lab) from problem
         because = f" ({why})" if why else ""
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
+
+    def _driver_of(self, entry: Incident) -> LabDriver:
+        if entry.instance is None:
+            return self.driver
+        return replace(self.driver, topology=self.driver.topology.beside(*entry.instance))
 
     def _try_undo(self, entry: Incident) -> bool:
         """Undo an incident whose injection failed, unless it is not in the journal: then it had not begun."""

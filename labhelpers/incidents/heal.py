@@ -162,7 +162,8 @@ class HealReport:
 # disabled on purpose, is as it should be.
 _PROBE = """\
 echo answers
-for unit in {units}; do
+others=$(cd /etc/patroni 2>/dev/null && basename -s .yml -a [0-9]*.yml | sed 's/^/patroni@/' | grep -Fv -e '*' -e {own})
+for unit in etcd {own} $others; do
   systemctl is-enabled -q "$unit" 2>/dev/null || continue
   echo "has $unit"
   case $(systemctl is-active "$unit" 2>/dev/null) in
@@ -235,7 +236,7 @@ def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
     members: list[str] = []
     patroni = driver.topology.patroni_unit
     looks = "\n".join(f"{kind.look} && echo {name}" for name, kind in KINDS.items() if kind.look)
-    probe = _PROBE.format(units=f"etcd {patroni}", config=driver.topology.patroni_config, mark=_CONFIG, looks=looks)
+    probe = _PROBE.format(own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, looks=looks)
     for answer in driver.nodes.try_run(running, probe, timeout=PROBE_SECONDS):
         words = [line.split() for line in answer.stdout.splitlines() if line.strip()]
         if ["answers"] not in words:

@@ -72,6 +72,8 @@ class Incident:
     before: Cluster | None = None
     """The cluster just before it."""
     question: Question | None = None
+    instance: tuple[str, int] | None = None
+    """The name and the port of the instance that it strikes; any process may have to undo it."""
 
     @property
     def prediction(self) -> Prediction:

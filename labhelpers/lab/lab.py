@@ -8,6 +8,7 @@
 from __future__ import annotations
 
 import os
+import re
 import secrets
 from contextlib import suppress
 from pathlib import Path
@@ -43,6 +44,18 @@ class Lab:
     def cluster(self, scope: str | None = None) -> PatroniCluster:
         """The Patroni cluster of that scope, by default the course's. It need not exist."""
         return PatroniCluster(self.topology, scope or self.topology.scope, self.pgbackrest)
+
+    def beside(self, instance: str, port: int) -> Lab:
+        """This lab as another instance on its nodes sees it. Recordings, incidents, the panel and healing take it as
+        they take the lab. The instance need not exist yet.
+
+        >>> shop = lab.beside("17-shop", 5433)
+
+        Raises :class:`UsageProblem` for a name that is not one of Debian's.
+        """
+        if not re.fullmatch(r"[0-9]+-[a-z0-9_]+", instance):
+            raise UsageProblem(tr("{name!r} is not the name of an instance, such as 17-shop.", name=instance))
+        return Lab(self.topology.beside(instance, port))
 
     def secret(self, name: str) -> str:
         """The lab's secret of that name: created at its first use, in a file that only its owner can read.

@@ -6,7 +6,7 @@ import hashlib
 import ipaddress
 import re
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from importlib import resources
 from pathlib import Path
@@ -28,6 +28,8 @@ GROUPS: dict[Role, str] = {"etcd": "etcd", "postgres": "postgres", "backup": "ba
 _HOST = re.compile(r"\{\{\s*network\s*\}\}\.([0-9]+)")
 _NODE_NAME = re.compile("[a-z][a-z0-9-]{0,8}")  # Linux takes an interface's name of 15 characters, six are the prefix
 _VERSION = re.compile(r"[0-9]+(\.[0-9]+)?")
+
+POSTGRES_PORT = 5432
 
 HOSTS = range(2, 255)
 """The host numbers that a node or the client may have; the machine itself is 1."""
@@ -67,6 +69,13 @@ class Topology:
     nodes: tuple[NodeSpec, ...]
     postgres_version: str
     client_address: str
+    instance_name: str = "main"
+    port: int = POSTGRES_PORT
+
+    def beside(self, instance: str, port: int) -> Topology:
+        """The same nodes, with another of Debian's instances in place of the course's, such as ``15-shop``."""
+        version, _, name = instance.partition("-")
+        return replace(self, postgres_version=version, instance_name=name, port=port)
 
     @property
     def subnet(self) -> ipaddress.IPv4Network:
@@ -91,7 +100,7 @@ class Topology:
     def instance(self) -> str:
         """Debian's name of the PostgreSQL instance on each database node, which Patroni's service and file there
         share."""
-        return f"{self.postgres_version}-main"
+        return f"{self.postgres_version}-{self.instance_name}"
 
     @property
     def patroni_unit(self) -> str:
@@ -106,7 +115,7 @@ class Topology:
     @property
     def data_directory(self) -> str:
         """The path of PostgreSQL's data directory on a database node."""
-        return f"/var/lib/postgresql/{self.postgres_version}/main"
+        return f"/var/lib/postgresql/{self.postgres_version}/{self.instance_name}"
 
     @property
     def scope(self) -> str:

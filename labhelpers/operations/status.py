@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from labhelpers.cluster.etcd import Etcd
@@ -14,7 +16,7 @@ from labhelpers.nodes.containers import Containers
 from labhelpers.nodes.ssh import Nodes
 from labhelpers.nodes.topology import Topology
 from labhelpers.support import documents
-from labhelpers.support.errors import PatroniRefused, PatroniUnreachable
+from labhelpers.support.errors import EtcdUnreachable, PatroniRefused, PatroniUnreachable
 from labhelpers.support.paths import LabPaths
 
 
@@ -42,6 +44,8 @@ class LabStatus:
     incidents: tuple[Incident, ...]
     troubles: tuple[Trouble, ...] = ()
     silence: str = ""
+    others: tuple[Cluster, ...] = ()
+    """The clusters beside the course's."""
 
     @property
     def is_absent(self) -> bool:
@@ -49,15 +53,6 @@ class LabStatus:
 
     def to_json(self) -> documents.LabState:
         """The status as a document."""
-        cluster: documents.Cluster | None = None
-        if self.cluster is not None:
-            cluster = {
-                "leader": self.cluster.leader.name if self.cluster.leader else None,
-                "members": [
-                    {"name": m.name, "role": m.role, "state": m.state, "timeline": m.timeline, "lag_bytes": m.lag_bytes}
-                    for m in self.cluster.members
-                ],
-            }
         return {
             "lab": self.lab,
             "subnet": self.subnet,
@@ -65,7 +60,8 @@ class LabStatus:
                 {"name": node.name, "role": node.role, "address": node.address, "state": node.state}
                 for node in self.nodes
             ],
-            "cluster": cluster,
+            "cluster": _document(self.cluster) if self.cluster else None,
+            "other_clusters": {each.scope: _document(each) for each in self.others},
             "incidents": [each.to_json() for each in self.incidents],
             "troubles": [
                 {"kind": each.kind, "node": each.node, "text": each.text, "log": each.log, "line": each.line}
@@ -89,10 +85,16 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
             cluster = patroni.cluster(*running)
         except PatroniUnreachable as error:
             silence = _said(error)
+    others = _other_clusters(topology, running, states) if cluster else ()
     found: list[Trouble] = []
     if troubles and running:
         found = diagnose(cluster, patroni, Etcd(topology), nodes, states, topology)
         nodes.close()
+        # Not just any other scope: one that accepts writes beside the course's cluster may be a typing error.
+        is_standby = cluster is not None and cluster.is_standby
+        standing_by = {member.node for each in others if is_standby or each.is_standby for member in each.members}
+        moved = [node for node in running if node in standing_by and patroni.runs_another(node)]
+        found = [trouble for trouble in found if trouble.node not in moved]
     return LabStatus(
         lab=topology.lab,
         subnet=str(topology.subnet),
@@ -101,7 +103,30 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
         incidents=tuple(Journal(LabPaths(topology.lab).journal).entries()),
         troubles=tuple(found),
         silence=silence,
+        others=others,
     )
+
+
+def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[str, str]) -> tuple[Cluster, ...]:
+    scopes, found = [], []
+    for arbiter in (node for node in topology.etcd if states[node] == "running"):
+        with suppress(EtcdUnreachable):  # the diagnosis says why
+            scopes = Etcd(topology).scopes(arbiter)
+            break
+    for scope in (each for each in scopes if each != topology.scope):
+        with suppress(PatroniUnreachable):  # its members have stopped, and their keys are about to expire
+            found.append(Patroni(topology, scope).cluster(*running))
+    return tuple(found)
+
+
+def _document(cluster: Cluster) -> documents.Cluster:
+    return {
+        "leader": cluster.leader.name if cluster.leader else None,
+        "members": [
+            {"name": m.name, "role": m.role, "state": m.state, "timeline": m.timeline, "lag_bytes": m.lag_bytes}
+            for m in cluster.members
+        ],
+    }
 
 
 def _said(error: PatroniUnreachable) -> str:

@@ -120,6 +120,8 @@ class LabState(TypedDict):
     nodes: list[Node]
     cluster: Cluster | None
     """None: Patroni does not answer."""
+    other_clusters: NotRequired[dict[str, Cluster]]
+    """By their scope. Earlier versions do not tell them."""
     incidents: list[Incident]
     troubles: list[Trouble]
     """What keeps the cluster from being whole."""
@@ -216,6 +218,7 @@ class Progress(TypedDict):
     calibration: Calibration
     outages: list[Outage]
     challenges: list[Challenge]
+    shifts: list[Shift]
     answers: list[Answer]
     """The first answer to each question."""
     stuck: Stuck | None
@@ -285,6 +288,14 @@ class Challenge(Entry):
     hints: int
     outage_seconds: float | None
     lost: int | None
+
+
+class Shift(Entry):
+    seed: int
+    exam: bool
+    points: int
+    most: int
+    outage_seconds: float
 
 
 class Rehearse(TypedDict):

@@ -187,7 +187,7 @@ def write(
     write_text(path, f"{text}\n", mode=mode, owner=owner)
 
 
-def write_text(path: Path, text: str, *, mode: int = 0o644, owner: os.stat_result | None = None) -> None:
+def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.stat_result | None = None) -> None:
     """Replace the file in one step. When this returns, the new file is safely on the disk.
 
     It has the permissions ``mode`` and the owner of ``owner`` from the first byte on. Its directory is created if
@@ -203,7 +203,7 @@ def write_text(path: Path, text: str, *, mode: int = 0o644, owner: os.stat_resul
             if owner:
                 os.fchown(handle, owner.st_uid, owner.st_gid)
             os.fchmod(handle, mode)
-            file.write(text.encode("utf-8"))
+            file.write(text.encode("utf-8") if isinstance(text, str) else text)
             file.flush()
             os.fsync(handle)
         new.replace(path)

@@ -9,6 +9,7 @@ import pytest
 from labhelpers import incidents, observe
 from labhelpers.incidents.heal import survey
 from labhelpers.lab.lab import Lab
+from labhelpers.operations.status import lab_status
 from tests.support import cluster_lab as eyes
 
 pytestmark = pytest.mark.live
@@ -66,6 +67,7 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
 
     [leader] = standby.patroni.wait_for_healthy(within=60).members
     assert (leader.node, leader.role, leader.state) == (last, "standby_leader", "streaming")
+    assert standby.patroni.wait_for_leader() == last
     key = standby.leader_key()
     assert key is not None and key.holder == last
     assert standby.health().ok and standby.health(first).ailing == (first,)
@@ -81,3 +83,6 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert main.health(*lab.topology.postgres).ailing == (last,)
 
     assert survey(incidents.engine(lab).driver).members == (first, second)
+
+    status = lab_status(lab.topology)
+    assert [each.scope for each in status.others] == [STANDBY] and not status.troubles
