@@ -3,8 +3,11 @@
 It adds up reading, the machine, and exercises. The words of the page and of its code are read at 250 a minute, and
 what a cell prints is looked at for 20 seconds. The machine's time is that of an executed run
 (``--report runs/…/report.json``), or else 2.9 seconds a cell, the mean of the whole course (two busy cores,
-2026-12-17). An exercise takes five minutes, and a question one: predictions, and those at the chapter's end. The sum is
-rounded to five minutes.
+2026-12-17). A task takes a minute, and half a minute for each line of its solution, five minutes at most. A question
+takes one: predictions, and those at the chapter's end. A commission is extra. The sum is rounded to five minutes.
+
+By the same clock: when the first task comes, and the longest time without one, up to the chapter's summary. These are
+estimates from the text. No reader was timed.
 
 Prints a Markdown table; exit status 1 where a chapter's ``minutes`` are more than five away from it. A chapter says its
 minutes in its header and in its first table (*It takes*), and the README's table has them.
@@ -17,6 +20,7 @@ import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 
 from labhelpers.course.chapters import read_course
@@ -28,7 +32,9 @@ from labhelpers.support.state_files import read
 WORDS_A_MINUTE = 250
 LOOK_SECONDS = 20.0
 MACHINE_SECONDS_A_CELL = 2.9
-EXERCISE_MINUTES = 5
+LONGEST_TASK_MINUTES = 5
+FIRST_TASK_MINUTES, IDLE_MINUTES = 3, 8
+"""The limits until the first task, and between two."""
 QUESTION_MINUTES = 1
 STEP_MINUTES = 5
 """The sum is rounded to it, and ``minutes`` may be as far away."""
@@ -37,6 +43,8 @@ SAME_AGAIN = re.compile(r"<details><summary>(?:(?:In|Dans) \w+ termina\w+|Soluti
 """What a cell below says too."""
 QUESTION = re.compile(r"<details><summary>\d+\. ")
 """One of those at the end, with its answer folded."""
+SUMMARY = re.compile("^## (What you saw|Ce que vous avez vu)$", re.M)
+COMMISSION = re.compile("## (A commission|Une mission)")
 WORD = re.compile(r"\w[\w'’.-]*")
 
 
@@ -64,27 +72,48 @@ class Pace:
 
 def pace_of(chapter: Chapter, machine_seconds: float | None = None) -> Pace:
     """In the language that has more words. ``machine_seconds`` None: nobody has measured them."""
-    questions = sum(len(QUESTION.findall(cell.text)) or "predict" in _tags(cell) for cell in chapter.cells_in("en"))
-    code = [cell for cell in chapter.cells_in("en") if cell.kind == "code"]
-    run = [cell for cell in code if "exercise" not in _tags(cell)]
-    if machine_seconds is None:
-        machine_seconds = MACHINE_SECONDS_A_CELL * len(run)
+    cells = _cells(chapter, "en")
+    run = sum(map(_is_run, cells))
     return Pace(
         chapter,
-        reading=max(words_in(chapter, language) for language in LANGUAGES) / WORDS_A_MINUTE,
-        looking=LOOK_SECONDS * len(run) / 60,
-        machine=machine_seconds / 60,
-        exercises=float(EXERCISE_MINUTES * (len(code) - len(run)) + QUESTION_MINUTES * questions),
+        reading=max(sum(map(_words, _cells(chapter, language))) for language in LANGUAGES) / WORDS_A_MINUTE,
+        looking=LOOK_SECONDS * run / 60,
+        machine=(MACHINE_SECONDS_A_CELL * run if machine_seconds is None else machine_seconds) / 60,
+        exercises=sum(map(_task_minutes, cells)) + QUESTION_MINUTES * sum(map(_questions, cells)),
     )
 
 
-def words_in(chapter: Chapter, language: Language) -> int:
-    """Those that are read: of an exercise's solution none, which its own minutes are for."""
-    return sum(
-        len(WORD.findall(SAME_AGAIN.sub("", cell.text)))
-        for cell in chapter.cells_in(language)
-        if not _tags(cell) & {"exercise", "solution"}
-    )
+def idle_minutes(chapter: Chapter, language: Language) -> list[float]:
+    """Before the first task, between each two, and from the last to the summary."""
+    stretches = [0.0]
+    for cell in takewhile(lambda cell: not SUMMARY.search(cell.text), chapter.cells_in(language)):
+        if "exercise" in _tags(cell):
+            stretches.append(0.0)
+        stretches[-1] += _words(cell) / WORDS_A_MINUTE + QUESTION_MINUTES * _questions(cell)
+        stretches[-1] += _is_run(cell) * (LOOK_SECONDS + MACHINE_SECONDS_A_CELL) / 60
+    return stretches
+
+
+def _cells(chapter: Chapter, language: Language) -> list[Cell]:
+    return list(takewhile(lambda cell: not COMMISSION.match(cell.text), chapter.cells_in(language)))
+
+
+def _is_run(cell: Cell) -> bool:
+    return cell.kind == "code" and "exercise" not in _tags(cell) and not cell.text.startswith("%task")
+
+
+def _words(cell: Cell) -> int:
+    """Those that are read: of a task's solution none, which its own minutes are for."""
+    return 0 if _tags(cell) & {"exercise", "solution"} else len(WORD.findall(SAME_AGAIN.sub("", cell.text)))
+
+
+def _questions(cell: Cell) -> int:
+    return len(QUESTION.findall(cell.text)) or "predict" in _tags(cell)
+
+
+def _task_minutes(cell: Cell) -> float:
+    lines = [line for line in cell.text.splitlines() if line and not line.startswith("%%")]
+    return min(1 + len(lines) / 2, LONGEST_TASK_MINUTES) if "solution" in _tags(cell) else 0.0
 
 
 def _tags(cell: Cell) -> set[str]:
@@ -92,14 +121,16 @@ def _tags(cell: Cell) -> set[str]:
 
 
 def to_markdown(course: Sequence[Pace]) -> str:
-    head = "| chapter | reading | looking | machine | exercises | minutes | stated | |"
-    return "\n".join([head, "|---|--:|--:|--:|--:|--:|--:|---|", *map(_row, course)])
+    head = "| chapter | reading | looking | machine | acting | minutes | stated | | tasks | first after | longest gap |"
+    return "\n".join([head, "|---|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|", *map(_row, course)])
 
 
 def _row(pace: Pace) -> str:
     parts = [f"{part:.0f}" for part in (pace.reading, pace.looking, pace.machine, pace.exercises)]
     stated, mark = str(pace.chapter.minutes or ""), "✓" if pace.agrees else "✗"
-    return f"| {' | '.join([pace.chapter.number, *parts, str(pace.minutes), stated, mark])} |"
+    idle = [max(pair) for pair in zip(*(idle_minutes(pace.chapter, each) for each in LANGUAGES), strict=True)]
+    tasks = [str(len(idle) - 1), f"{idle[0]:.1f}", f"{max(idle):.1f}"]
+    return f"| {' | '.join([pace.chapter.number, *parts, str(pace.minutes), stated, mark, *tasks])} |"
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -8,6 +8,10 @@ registry        named checks, how they are found and run
 chNN            those of one chapter, found by the module's name
 ch04_cluster    chapter 04, its second half
 preconditions   the states that chapters start from
+tasks           the checks of tasks whose result does not last, and of questions
+tasks_building  those of chapters 02 to 10
+tasks_breaking  those of chapters 11 to 17
+tasks_running   those of chapters 18 to 24
 probes          many facts in one round trip, and the findings that every check shares
 etcd_remedies   the remedies for findings about etcd
 etcd_config     ``/etc/default/etcd``, read as systemd and etcd do

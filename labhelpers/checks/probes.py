@@ -74,6 +74,17 @@ def _read(node: str, output: str) -> Facts:
     return Facts(node, texts, statuses)
 
 
+def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
+    """Each line that the script prints, with its node. Raises :class:`CommandFailed`."""
+    for result in lab.nodes.run(list(nodes), script, user=user, timeout=PROBE_SECONDS):
+        yield from ((result.node, line) for line in result.stdout.splitlines())
+
+
+def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
+    """Each row that a superuser gets in the application's database, with its node. Raises :class:`CommandFailed`."""
+    return printed(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
+
+
 NODE_AWAY = ("node-frozen", "node-stopped", "node-absent", "node-silent")
 """The keys of findings that are about a whole node: it has to run again before anything else can be checked."""
 

@@ -68,6 +68,11 @@ class Check:
     title: Message
     body: Body
 
+    @property
+    def own_chapter(self) -> str | None:
+        """None for a check that any chapter may use."""
+        return None if self.chapter in _MODULES else self.chapter
+
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
@@ -83,7 +88,7 @@ class CheckResult:
     def to_ledger(self) -> ledger.Check:
         """The entry for the trainee's ledger."""
         wrong = tuple(dict.fromkeys(finding.key for finding in self.findings))
-        return ledger.Check(self.check.name, self.passed, wrong, chapter=self.check.chapter)
+        return ledger.Check(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
 
 
 class CheckFailed(LabError):
@@ -92,7 +97,7 @@ class CheckFailed(LabError):
     def __init__(self, results: Iterable[CheckResult]) -> None:
         self.results = tuple(result for result in results if not result.passed)
         said = "; ".join(
-            f"{result.check.name} — {finding.node}: {finding.found}"
+            f"{result.check.name} — {': '.join(filter(None, (finding.node, finding.found)))}"
             for result in self.results
             for finding in result.findings[:1]
         )
@@ -116,8 +121,9 @@ UNTIL_NEXT_ROUND = ("tag-not-in-use", "watchdog-missing", "rest-protected")
 
 _checks: dict[str, Check] = {}
 
-STARTS_MODULE = "preconditions"
-"""The checks of the states that chapters start from: their chapter is ``start``."""
+TASK = "task"
+_MODULES = {"start": "preconditions", TASK: "tasks"}
+"""The checks that belong to no chapter: of the states that chapters start from, and of tasks."""
 
 
 def check(name: str, *, chapter: str, title: Message) -> Callable[[Body], Body]:
@@ -141,7 +147,7 @@ def _modules() -> list[str]:
 
 def _load(chapter: str) -> None:
     """Import the chapter's modules: ``chNN``, and ``chNN_…`` where one is not enough."""
-    wanted = STARTS_MODULE if chapter == "start" else f"ch{chapter}"
+    wanted = _MODULES.get(chapter, f"ch{chapter}")
     for module in _modules():
         if module == wanted or module.startswith(f"{wanted}_"):
             importlib.import_module(f"labhelpers.checks.{module}")

@@ -30,6 +30,8 @@ class NotebookSession:
     """
 
     chapter: str | None = None
+    task: str | None = None
+    """The check of the task that the trainee works on."""
     predictions: dict[str, Question] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)
     passed: dict[str, set[str]] = field(default_factory=dict)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from labhelpers.checks import CheckResult, Finding
 from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import BAD, GOOD, MONO, MUTED, bar, card, escape, plain_bar
+from labhelpers.widgets.output import BAD, GOOD, MONO, MUTED, WARN, bar, card, escape, plain_bar
 
 _NODE_IN_COMMAND = re.compile(r"(?<=^%%)(on|file \S+) (\S+)")
 SHOWN_FINDINGS = 4
@@ -118,6 +118,18 @@ def result_text(
     if more > 0:
         lines.append(tr("    … and {more} more", more=more))
     return "\n".join(lines)
+
+
+def task_text(result: CheckResult) -> str:
+    """A task in one line: its goal, and whether it is reached."""
+    title = str(result.check.title)
+    return f"✓ {title}" if result.passed else tr("○ Your goal: {title}", title=title)
+
+
+def task_html(result: CheckResult, findings: Sequence[Finding] = (), hints: int = 0) -> str:
+    """The same as a card, with these findings and so many of their hints."""
+    shown = "".join(finding_html(finding, hints) for finding in findings)
+    return card(f"<b>{escape(task_text(result))}</b>{shown}", GOOD if result.passed else WARN)
 
 
 def report_of(result: CheckResult) -> dict[str, object]:

@@ -198,12 +198,12 @@ class CourseMagics(WorkshopMagics):
         "name",
         nargs="?",
         metavar="NAME",
-        help="the check that failed; without it, the first of the open chapter that does",
+        help="the check that failed; without it, the present task's, or the first of the open chapter that fails",
     )
     @line_magic
     def hint(self, line: str) -> None:
         """The next hint for a check that fails: first where to look, then what to do, then the command."""
-        wanted = self._checks(parse(self.hint, line).name)
+        wanted = self._checks(parse(self.hint, line).name or self.session.task)
         if not wanted:
             return
         lab = self.session.lab()
@@ -219,9 +219,9 @@ class CourseMagics(WorkshopMagics):
             NotebookCanvas().draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), said)
             return
         name = failing.check.name
-        level = min(self.session.hints_given.get(name, 1) + 1, 3)
+        level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
-        self.write_down(ledger.Hint(name, level, chapter=failing.check.chapter))
+        self.write_down(ledger.Hint(name, level, chapter=failing.check.own_chapter))
         html = checkview.hints_html(failing.findings, level)
         NotebookCanvas().draw(html, checkview.result_text(failing, level))
 

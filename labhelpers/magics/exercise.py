@@ -1,46 +1,121 @@
-"""``%%solution``: runs the solution of an exercise unless the trainee has already solved it."""
+"""``%task``, ``%answer`` and ``%%solution``: the trainee acts, and a check judges the result."""
 
 from __future__ import annotations
 
-from IPython.core import magic_arguments
-from IPython.core.magic import cell_magic, magics_class, no_var_expand
+from typing import TYPE_CHECKING
 
-from labhelpers.checks import find_check, run_check
+from IPython.core import magic_arguments
+from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
+
+from labhelpers.checks import CheckFailed, CheckResult, find_check, run_check
+from labhelpers.checks.tasks import QUESTIONS
 from labhelpers.lab import ledger
 from labhelpers.magics.arguments import parse
 from labhelpers.magics.base import WorkshopMagics
+from labhelpers.magics.checkview import task_html, task_text
 from labhelpers.observe.interactive import in_batch
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import GOOD, MUTED, NotebookCanvas, card, escape
+from labhelpers.widgets.output import GOOD, MUTED, NotebookCanvas, card, draw_widget, escape
+
+if TYPE_CHECKING:
+    from labhelpers.magics.task_card import TaskCard
 
 DONE_SECONDS = 20.0
 """How long a trainee's own solution may take to show, such as a new copy of a replica. A second one would disturb
 it."""
+SOLVED_SECONDS = 90.0
+"""How long the chapter's own solution may take to show."""
 
 
 @magics_class
 class ExerciseMagics(WorkshopMagics):
-    """The magic for solutions of exercises."""
+    """The magics of tasks."""
+
+    _card: TaskCard | None = None
 
     @no_var_expand
     @magic_arguments.magic_arguments()
-    @magic_arguments.argument("name", metavar="CHECK", help="the check that tells whether the exercise is done")
+    @magic_arguments.argument("name", metavar="CHECK", help="the check that tells whether the task is done")
+    @line_magic
+    def task(self, line: str) -> None:
+        """Show a card that notices by itself when that check passes, and gives hints until then."""
+        name = self.session.task = find_check(parse(self.task, line).name).name
+        if name in QUESTIONS:
+            QUESTIONS[name].given = ""
+        lab = self.session.lab()
+        result = run_check(lab, name)
+        if in_batch():
+            NotebookCanvas().draw(task_html(result), task_text(result))
+            return
+        from labhelpers.lab.lab import Lab
+        from labhelpers.magics.task_card import TaskCard
+
+        if self._card:
+            self._card.close()
+        self._card = TaskCard(result, lambda: Lab(lab.topology), self.write_down)
+        draw_widget(NotebookCanvas(), self._card.widget, task_html(result), task_text(result))
+
+    @no_var_expand
+    @magic_arguments.magic_arguments()
+    @magic_arguments.argument("words", nargs="+", metavar="ANSWER", help="what you have found out")
+    @line_magic
+    def answer(self, line: str) -> None:
+        """Answer the question of the present task, as in the field on its card."""
+        given, name = " ".join(parse(self.answer, line).words), self.session.task
+        if name is None or name not in QUESTIONS:
+            raise UsageProblem(tr("No question is open. Run the cell %task below the question first."))
+        QUESTIONS[name].given = given
+        result = self._look(name, 0.0)
+        if not result.passed:
+            raise CheckFailed([result])
+        NotebookCanvas().draw(task_html(result), task_text(result))
+
+    @no_var_expand
+    @magic_arguments.magic_arguments()
+    @magic_arguments.argument("name", metavar="CHECK", help="the check that tells whether the task is done")
     @cell_magic
     def solution(self, line: str, cell: str) -> None:
-        """Run the cell only while that check fails: a batch gets the solution, a trainee's own work stays."""
-        check = find_check(parse(self.solution, line).name)
-        name = check.name
+        """Run the cell only while that check fails, then wait until it passes: a trainee's own work stays.
+
+        The solution of a question only looks, so it always runs.
+        """
+        name = find_check(parse(self.solution, line).name).name
+        self.session.task = None
         canvas = NotebookCanvas()
+        if name in QUESTIONS:
+            if not self._look(name, 0.0).passed:
+                self.write_down(ledger.Solution(name))
+            self._run(name, cell)
+            _say(canvas, tr("The answer: {answer}", answer=QUESTIONS[name].answers(self.session.lab())[0]))
+            return
         if not in_batch():  # there, nobody has just tried
-            said = tr("Looking for up to {seconds:g} s whether it is done …", seconds=DONE_SECONDS)
-            canvas.draw(card(f'<span style="{MUTED}">{escape(said)}</span>'), said)
-        if run_check(self.session.lab(), name, within=0.0 if in_batch() else DONE_SECONDS).passed:
+            _say(canvas, tr("Looking for up to {seconds:g} s whether it is done …", seconds=DONE_SECONDS))
+        if self._look(name, 0.0 if in_batch() else DONE_SECONDS).passed:
             said = tr("Already done: the solution is not needed.")
             canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), f"✓ {said}")
             return
-        said = tr("{name} does not pass yet: running the solution.", name=name)
-        canvas.draw(card(f'<span style="{MUTED}">{escape(said)}</span>'), said)
-        self.write_down(ledger.Solution(name, chapter=check.chapter))
+        _say(canvas, tr("{name} does not pass yet: running the solution.", name=name))
+        self.write_down(ledger.Solution(name))
+        if self._card:
+            self._card.close()
+        self._run(name, cell)
+        result = self._look(name, SOLVED_SECONDS)
+        if not result.passed:
+            raise CheckFailed([result])
+        NotebookCanvas().draw(task_html(result), task_text(result))
+
+    def _look(self, name: str, within: float) -> CheckResult:
+        result = run_check(self.session.lab(), name, within=within)
+        if self._card:
+            self._card.show(result)
+        return result
+
+    def _run(self, name: str, cell: str) -> None:
         assert self.shell is not None
         # Not run_cell: it shows an error but does not raise it, so the cell would seem to succeed.
         exec(compile(self.shell.transform_cell(cell), f"<solution of {name}>", "exec"), self.names)
+
+
+def _say(canvas: NotebookCanvas, text: str) -> None:
+    canvas.draw(card(f'<span style="{MUTED}">{escape(text)}</span>'), text)

@@ -7,6 +7,7 @@ import re
 import pytest
 from playwright.sync_api import Page, expect
 
+from labhelpers import incidents
 from labhelpers.lab import ledger
 from labhelpers.lab.lab import Lab
 from labhelpers.support.waiting import wait_until
@@ -23,13 +24,14 @@ SHORT = "%%on pg-2\nhostname"
 WATCH = "%watch pg-2 --within 8 -- date +%s.%N"
 QUORUM = "from labhelpers.widgets import quorum\nquorum.explorer()"
 CHECK = "%check 00.nodes"
+TASK, QUESTION = "%task task.arbiters-run", "%task task.debian-name"
 MANY_LINES = "%%on e1\nseq 300"
 
 
 @pytest.fixture(scope="module", autouse=True)
 def notebook(page: Page, jupyterlab: JupyterLab) -> None:
     path = jupyterlab.write_notebook(
-        "cells", OPEN, COMPLETION, STREAMING, LONG, SHORT, WATCH, QUORUM, CHECK, MANY_LINES
+        "cells", OPEN, COMPLETION, STREAMING, LONG, SHORT, WATCH, QUORUM, CHECK, MANY_LINES, TASK, QUESTION
     )
     open_notebook(page, jupyterlab, path)
     ran(run_cell(page, OPEN))
@@ -104,3 +106,23 @@ def test_quorum_explorer_answers_the_sliders(page: Page) -> None:
     expect(output).to_contain_text("None may fail now")
     page.keyboard.press("ArrowRight")
     expect(output).to_contain_text("no decision is possible")
+
+
+def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page: Page, lab: Lab) -> None:
+    with incidents.incident(lab, "etcd-node-lost"):
+        card = run_cell(page, TASK)
+        expect(card).to_contain_text("○ Your goal")
+        card.get_by_role("button", name="Hint").click()
+        expect(card).to_contain_text("not on a node")
+        expect(card).not_to_contain_text("lxc-unfreeze")
+        card.get_by_role("button", name="Hint").click()
+        expect(card).to_contain_text("lxc-unfreeze")
+    expect(card).to_contain_text("✓ No arbiter is frozen")
+
+
+def test_a_question_takes_the_right_answer_only(page: Page) -> None:
+    card = run_cell(page, QUESTION)
+    for answer, said in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Find")):
+        card.get_by_placeholder("Your answer").fill(answer)
+        page.keyboard.press("Enter")
+        expect(card).to_contain_text(said)

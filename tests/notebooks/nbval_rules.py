@@ -5,6 +5,7 @@
 * The course's notebooks run on a lab of the tests' own, in their own language.
 * If the chapters that a notebook builds on were not executed just before, its lab is prepared as by ``workshop run``.
 * A misspelt magic fails: IPython only prints its ``UsageError``, and nbval sees nothing wrong in that.
+* A task that passes before it is done fails.
 * Kernels talk over private sockets (:mod:`labhelpers.course.kernels`): no race for a port.
 """
 
@@ -26,6 +27,7 @@ from labhelpers.lab.lab import open_lab
 from labhelpers.support.i18n import LANGUAGES, Language
 from tests.support import course_labs, turns
 from tests.support.chapter_order import course_foundations, follows
+from tests.support.tasks import complaint
 
 
 @dataclass
@@ -141,6 +143,10 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
         text = output.get("text", "") if output.get("name") == "stderr" else ""
         if text.startswith("UsageError:"):
             item.raise_cell_error(text.strip())  # type: ignore[attr-defined]
+    source = item.cell.source if is_notebook_cell(item) else ""  # type: ignore[attr-defined]
+    # nbval keeps only the first version of an output, so it can't tell what a solution has shown.
+    if source.startswith("%task") and (said := complaint(source, item.test_outputs)):  # type: ignore[attr-defined]
+        pytest.fail(said)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -37,6 +37,7 @@ from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
 from tests.support.portrait import Portrait, changes, portrait
 from tests.support.screen import open_lines
 from tests.support.small_notebooks import write_notebook
+from tests.support.tasks import complaint
 
 LANGUAGE = turns.papermills_language()
 CHAPTERS = [file for file in chapter_files() if turns.is_for("papermill", file.name)]
@@ -143,6 +144,11 @@ def executed(course: Course) -> list[tuple[Path, Any]]:
     there = [course.output / f"{record.name}.ipynb" for record in course.records]
     assert there
     return [(path, nbformat.read(path, as_version=4)) for path in there]
+
+
+def test_each_task_was_open_before_its_solution(course: Course) -> None:
+    cells = [cell for _, notebook in executed(course) for cell in notebook.cells if cell.get("outputs")]
+    assert [said for cell in cells if (said := complaint(cell.source, cell.outputs))] == []
 
 
 def test_an_executed_notebook_stays_small(course: Course) -> None:

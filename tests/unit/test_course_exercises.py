@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.checks import find_check
+from labhelpers.checks import checks_of, find_check
+from labhelpers.course.chapters import read_course
 from labhelpers.course.source import Chapter, read_chapter
+from tests.support.tasks import complaint
 
 SOURCES = Path(__file__).parents[2] / "notebooks" / "src"
 FIRST, GLOSSARY = "03", "99"
@@ -31,4 +33,25 @@ def test_a_chapter_has_an_empty_cell_and_a_folded_solution_that_a_check_judges(c
             names.append(name)
     assert names
     for name in names:
-        assert find_check(name).chapter == chapter.number
+        assert find_check(name).own_chapter in (chapter.number, None)
+
+
+def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
+    used = set()
+    for chapter in read_course():
+        code = [cell.text for cell in chapter.cells if cell.kind == "code"]
+        for card, empty, solution in zip(code, code[1:], code[2:], strict=False):
+            if solution.startswith("%%solution"):
+                name = solution.split()[1]
+                assert (card, empty) == (f"%task {name}", ""), chapter.name
+                used.add(name)
+    assert {name for name in used if name.startswith("task.")} == {check.name for check in checks_of("task")}
+
+
+def test_a_task_that_cannot_fail_and_an_answer_that_nothing_shows_are_noticed() -> None:
+    def shown(*texts: str) -> list[dict[str, object]]:
+        return [{"data": {"text/plain": text}} for text in texts]
+
+    assert complaint("%task task.paused", shown("✓ paused")) and not complaint("%task task.paused", shown("○ paused"))
+    assert complaint("%%solution task.ttl", shown("ttl: 20", "The answer: 30"))
+    assert not complaint("%%solution task.ttl", shown("ttl: 30", "The answer: 30"))

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.minutes import main, pace_of
+from benchmarks.minutes import FIRST_TASK_MINUTES, IDLE_MINUTES, idle_minutes, main, pace_of
 from labhelpers.course.chapters import clone_root, read_course
 from labhelpers.course.records import ChapterRecord, RunRecord
 from labhelpers.course.source import Chapter, parse_chapter
+from labhelpers.support.i18n import LANGUAGES, Language
 from labhelpers.support.state_files import write
 
 CHAPTERS = read_course()
@@ -37,9 +38,10 @@ def chapter(english: str, code: str = "") -> Chapter:
 def test_reading_looking_and_exercises_add_up() -> None:
     cell = "```{code-cell} ipython3\nlab\n```\n\n"
     exercise = "```{code-cell} ipython3\n:tags: [exercise]\n\n# yours\n```\n\n"
+    exercise += "```{code-cell} ipython3\n:tags: [solution]\n\n%%host\n" + "true\n" * 8 + "```\n\n"
     question = "<details><summary>1. Why?</summary>\n\nSo.\n</details>"
     again = "<details><summary>In a terminal</summary>\n\n" + "word " * 900 + "\n</details>"
-    pace = pace_of(chapter(f"{'word ' * 2_500}\n\n{again}\n\n{question}", cell * 3 + exercise))
+    pace = pace_of(chapter(f"{'word ' * 2_500}\n\n{again}\n\n{question}", cell * 2 + exercise))
     assert pace.reading == pytest.approx(10, abs=0.1)
     assert (pace.looking, pace.exercises) == (1.0, 6.0)
     assert pace.minutes == 15 and not pace.agrees
@@ -51,3 +53,10 @@ def test_a_report_tells_the_machines_time(tmp_path: Path, capsys: pytest.Capture
     write(tmp_path / "report.json", RunRecord("test-x", "en", "2026-01-01T00:00:00+00:00", 7_200.0, (record,)))
     assert main(["--report", str(tmp_path / "report.json")]) == 1
     assert re.search(r"^\| 05 \|.*\| 120 \|.*✗", capsys.readouterr().out, re.M)
+
+
+@pytest.mark.parametrize("language", LANGUAGES)
+def test_the_trainee_acts_early_and_often(language: Language) -> None:
+    idle = {each.number: idle_minutes(each, language) for each in CHAPTERS if "02" <= each.number < "90"}
+    assert [number for number, its in idle.items() if its[0] > FIRST_TASK_MINUTES or max(its) > IDLE_MINUTES] == []
+    assert sum(len(its) - 1 for number, its in idle.items() if number <= "17") >= 80

@@ -1,0 +1,106 @@
+"""The checks of tasks whose result does not last until the chapter's end: a frozen node, a setting for one experiment.
+
+Their names begin with ``task.``, and any chapter may use them. They judge the result, never the way. Each has two
+hints: where to look, and the ``tool`` to use. The third is the chapter's solution.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from labhelpers.checks.probes import PROBE_SECONDS, ask
+from labhelpers.checks.registry import TASK, Finding, check
+from labhelpers.support.errors import LabError
+from labhelpers.support.i18n import Message, tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+TOOLS = """\
+api() { curl -sf -m 3 "http://$(hostname):${api:-8008}/$1" | jq -ern "input | $2"; }
+sql() { timeout 5 runuser -u postgres -- psql -XAtc "$@"; }
+holds() { [ "$(sql "$@")" = t ]; }
+shows() { [ "$(sql "show $1")" = "$2" ]; }
+admits() { psql -w -h "$(hostname)" -U "$1" -d "$2" -c '' 2>&1 | grep 'no password supplied'; }
+installed() { for each; do [ "$(dpkg-query -W -f '${db:Status-Status}' $each)" = installed ] || return; done; }
+rules() { python3 -c 'import sys, yaml
+for rule in yaml.safe_load(sys.stdin)["bootstrap"]["dcs"]["postgresql"]["pg_hba"]: print(rule)' <"$1"; }
+active() { systemctl is-active -q "$1"; }
+ended() { [[ $(systemctl is-active "$1") =~ ^(inactive|failed)$ ]]; }
+log() { journalctl -qu "${1:-patroni@17-main}" -o cat; }
+leads() { api primary '.role == "primary" and .state == "running"'; }
+streams() { api patroni '.replication_state == "streaming"'; }
+"""
+"""What the scripts of tasks may call. They run as root."""
+
+Goal = Callable[["Lab"], list[str]]
+"""Returns the nodes on which it is not reached yet."""
+
+
+def on(nodes: str, test: str) -> Goal:
+    """The shell's test succeeds on each of these nodes or groups."""
+
+    def lacking(lab: Lab) -> list[str]:
+        names = lab.topology.expand(nodes.split())
+        facts, _ = ask(lab, names, {"test": TOOLS + test})
+        return [node for node in names if node not in facts or not facts[node].ok("test")]
+
+    return lacking
+
+
+def state(nodes: str, wanted: str) -> Goal:
+    """LXC shows these nodes as ``running`` or ``frozen``."""
+    return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != wanted]
+
+
+def task(name: str, title: Message, goal: Goal, hint: Message, tool: str) -> None:
+    """Register the check ``task.<name>``."""
+
+    @check(f"{TASK}.{name}", chapter=TASK, title=title)
+    def body(lab: Lab) -> Iterator[Finding]:
+        for node in goal(lab):
+            yield _open(node, tr("not done yet"), title, hint, tool)
+
+
+@dataclass(slots=True)
+class Question:
+    """A task that is to find something out. On ``node``, the ``script`` prints each right answer on a line."""
+
+    node: str
+    script: str
+    given: str = ""
+    """The trainee's answer in this process."""
+
+    def answers(self, lab: Lab) -> list[str]:
+        """Raises :class:`LabError` if the lab has none at present."""
+        found = lab.nodes[self.node].try_run(TOOLS + self.script, timeout=PROBE_SECONDS).stdout.strip()
+        if found in ("", "null"):
+            raise LabError(tr("The lab has no answer to this question now. Run the cells above it first."))
+        return found.splitlines()
+
+
+QUESTIONS: dict[str, Question] = {}
+"""By the name of their check."""
+
+
+def question(name: str, title: Message, asked: Question, hint: Message, tool: str) -> None:
+    """Register the check ``task.<name>``, which passes once the right answer was given."""
+    QUESTIONS[f"{TASK}.{name}"] = asked
+
+    @check(f"{TASK}.{name}", chapter=TASK, title=title)
+    def body(lab: Lab) -> Iterator[Finding]:
+        if not asked.given:
+            yield _open("", tr("no answer yet"), title, hint, tool)
+        elif _plain(asked.given) not in map(_plain, asked.answers(lab)):
+            yield _open("", tr("it is not {answer}", answer=asked.given), title, hint, tool)
+
+
+def _plain(answer: str) -> str:
+    return answer.strip(" \t\"'`.").casefold()
+
+
+def _open(node: str, found: str, title: Message, hint: Message, tool: str) -> Finding:
+    last = tr("Unfold the solution below the empty cell.")
+    return Finding("task-open", node, found, str(title), str(hint), tr("Use: {tool}", tool=tool), last)

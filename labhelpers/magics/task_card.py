@@ -1,0 +1,86 @@
+"""The card of a task: it notices by itself when the task is done, gives hints, and takes the answer to a question."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from contextlib import closing
+from typing import TYPE_CHECKING
+
+import ipywidgets
+
+from labhelpers.checks import CheckResult, run_check
+from labhelpers.checks.tasks import QUESTIONS
+from labhelpers.lab import ledger
+from labhelpers.magics.checkview import merged, task_html
+from labhelpers.support.i18n import tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+LOOK_EVERY_SECONDS = 2.0
+LOOK_FOR_SECONDS = 3600.0
+"""A notebook that was left open does not ask the nodes all night."""
+
+
+class TaskCard:
+    """Shows the ``result`` of a task's check and keeps it up to date.
+
+    ``open_lab`` gives connections of its own, because a cell's command may occupy the notebook's.
+    """
+
+    def __init__(
+        self, result: CheckResult, open_lab: Callable[[], Lab], write_down: Callable[[ledger.Line], None]
+    ) -> None:
+        self._result, self._open_lab, self._write_down = result, open_lab, write_down
+        self._name, self._hints = result.check.name, 0
+        self._closed = threading.Event()
+        self._text = ipywidgets.HTML()
+        self._hint = ipywidgets.Button(description=tr("Hint"))
+        self._hint.on_click(lambda _: self._give_hint())
+        self._controls = ipywidgets.HBox([self._hint])
+        if self._name in QUESTIONS:
+            field = ipywidgets.Text(placeholder=tr("Your answer, then Enter"), continuous_update=False)
+            field.observe(lambda change: self._answer(change.new), "value")
+            self._controls.children = (field, self._hint)
+        self.widget = ipywidgets.VBox([self._text, self._controls])
+        self._draw()
+        if not result.passed and self._name not in QUESTIONS:
+            threading.Thread(target=self._watch, name="workshop-task", daemon=True).start()
+
+    def close(self) -> None:
+        """Stop looking at the nodes."""
+        self._closed.set()
+
+    def show(self, result: CheckResult) -> None:
+        """Take a newer result of its check. A task that was done stays done."""
+        if result.check.name == self._name and not self._result.passed:
+            self._result = result
+            if result.passed and not self._closed.is_set():
+                self._write_down(result.to_ledger())
+                self.close()
+            self._draw()
+
+    def _watch(self) -> None:
+        end = time.monotonic() + LOOK_FOR_SECONDS
+        with closing(self._open_lab()) as lab:
+            while not self._closed.wait(LOOK_EVERY_SECONDS) and time.monotonic() < end:
+                self.show(run_check(lab, self._name))
+
+    def _answer(self, text: str) -> None:
+        QUESTIONS[self._name].given = text
+        with closing(self._open_lab()) as lab:
+            self.show(run_check(lab, self._name))
+
+    def _give_hint(self) -> None:
+        self._hints += 1
+        self._hint.disabled = self._hints == 3
+        self._write_down(ledger.Hint(self._name, self._hints))
+        self._draw()
+
+    def _draw(self) -> None:
+        was_answered = self._name in QUESTIONS and QUESTIONS[self._name].given
+        shown = merged(self._result.findings)[:1] if self._hints or was_answered else []
+        self._text.value = task_html(self._result, shown, self._hints)
+        self._controls.layout.display = "none" if self._result.passed else None

@@ -1,0 +1,24 @@
+"""Judges the tasks of an executed notebook: the state before a task is its check's wrong state.
+
+The right state is the business of ``%%solution``, which fails unless the check passes afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from labhelpers.checks import find_check
+from labhelpers.checks.tasks import QUESTIONS
+
+
+def complaint(source: str, outputs: Sequence[Mapping[str, Any]]) -> str:
+    """What is wrong with this cell; "" if nothing is."""
+    texts = [text for output in outputs if (text := output.get("data", output).get("text/plain"))]
+    if source.startswith("%task task.") and not texts[-1].startswith("○"):
+        return f"{source} passes before anybody has done it"
+    if source.startswith("%%solution") and find_check(source.split()[1]).name in QUESTIONS:
+        answer = texts[-1].split()[-1]
+        if answer not in "".join(texts[:-1]):
+            return f"{source.split()[1]}: the solution does not show {answer}"
+    return ""
