@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.challenges import faults
 from labhelpers.challenges.declaration import Challenge
-from labhelpers.challenges.proofs import ARCHIVE, RESTARTS, SWITCHOVERS
+from labhelpers.challenges.proofs import ARCHIVE, RESTARTS, SLOT_COPIES, SWITCHOVERS
 from labhelpers.support.i18n import Message
 
 _ALL = (
@@ -216,6 +216,83 @@ _ALL = (
         Message("On Tuesday the leader changed as planned, and since then every order that goes through the pool is "
                 "refused. Reading works, and so do the applications that do not use the pool."),
         (faults.POOL_OF_ONE,), ("17.pooler", "17.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "new-disk", "18",
+        Message("{node} was reinstalled on a new disk. Its Patroni starts, and is gone a few seconds later."),
+        (faults.FOREIGN_DATA,), ("18.cluster",), SWITCHOVERS,
+    ),
+    Challenge(
+        "early-riser", "18",
+        Message("The move to Patroni went well. An auditor says that after its next boot, {node} may run a "
+                "database that has asked nobody."),
+        (faults.STARTS_AT_BOOT,), ("04.disabled", "18.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "first-invoice", "19",
+        Message("Since the upgrade, no new row goes into the table invoices. All the old ones are there."),
+        (faults.SEQUENCE_BEHIND,), ("19.sequences", "19.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "slow-monday", "19",
+        Message("Since the upgrade, queries on the table articles get bad plans. Its rows have not changed."),
+        (faults.NO_STATISTICS,), ("19.statistics", "19.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "closed-ticket", "20",
+        Message("A security update is installed on all three databases. The scanner still reports one of them."),
+        (faults.NOT_RESTARTED,), ("20.running", "20.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "quiet-since-patch-day", "20",
+        Message("A colleague was called away in the middle of an update. Since then, the cluster has not passed a"
+                " single failover drill."),
+        (faults.NOT_RESTARTED, faults.PAUSED), ("20.running", "20.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "after-the-exercise", "21",
+        Message("The disaster drill is over, and the second site is switched off. Every database answers, and "
+                "none takes an order."),
+        (faults.STANDBY_CLUSTER,), ("21.writes", "21.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "closed-branch", "21",
+        Message("The second site was closed last month. Since then, the disks here have been filling up."),
+        (faults.SLOT_OF_A_SITE,), ("16.slots", "21.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "fourth-chair", "22",
+        Message("Somebody began to replace an arbiter, then gave up. All three are healthy, yet etcd no longer "
+                "survives the loss of one."),
+        (faults.FOURTH_ARBITER,), ("22.members", "22.cluster"), RESTARTS,
+    ),
+    Challenge(
+        "six-months", "22",
+        Message("An arbiter was set up again from an old recipe. Whenever it is etcd's leader, etcd's data only "
+                "grows."),
+        (faults.NO_COMPACTION,), ("03.compaction", "22.cluster"), RESTARTS,
+    ),
+    Challenge(
+        "all-green", "23",
+        Message("No alarm has rung for months. But in the last drill, {node} was the only database left, and did "
+                "not take over."),
+        (faults.NEVER_LEADS,), ("23.candidates", "23.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "yesterdays-report", "23",
+        Message("Reports on the replicas lack today's orders. Both stream, and no alarm rings."),
+        (faults.DELAYED_REPLAY,), ("23.replay", "23.cluster"), SWITCHOVERS,
+    ),
+    Challenge(
+        "missing-parcels", "24",
+        Message("After each switchover, the parcel service misses some orders. It reads them from the WAL."),
+        (faults.SLOT_STAYS,), ("24.slots", "24.cluster"), SLOT_COPIES,
+    ),
+    Challenge(
+        "ready-on-paper", "24",
+        Message("The parcel service has set up its side as the manual says. Yet it would lose its place at the "
+                "next switchover."),
+        (faults.SLOT_NOT_COPIED,), ("24.slots", "24.cluster"), SLOT_COPIES,
     ),
 )  # fmt: skip
 

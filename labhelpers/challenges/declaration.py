@@ -46,6 +46,8 @@ class RepairableFault:
     The repair uses a drawn value only to name a node, because a trainee does not know the values.
     """
 
+    cause: str
+    """Where it lies, as a trainee on call names it (:data:`labhelpers.shift.cases.CAUSES`)."""
     wrong: tuple[Script, ...]
     repair: tuple[Script, ...]
     draws: Mapping[str, Sequence[str]] = field(default_factory=dict)

@@ -16,7 +16,7 @@ from labhelpers.challenges.meter import Meter, metered
 from labhelpers.challenges.under_way import UnderWay, current, forget, mark, note, read_under_way, unmark
 from labhelpers.checks import CheckResult, run_check
 from labhelpers.checks.probes import NODE_AWAY
-from labhelpers.lab import ledger
+from labhelpers.lab import ledger, on_call
 from labhelpers.lab.provision import Report, silent
 from labhelpers.snapshots import saves
 from labhelpers.snapshots.arrival import Arrival
@@ -70,6 +70,8 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = si
     raises.
     """
     challenge, before = find(name), current(lab)
+    if on_call.holder(lab.paths):
+        raise LabError(on_call.reminder())
     if before is not None:
         raise ChallengeInProgress(before.name, lab.name)
     wrong = _wrong_for_long(lab, challenge)

@@ -5,6 +5,8 @@ The scripts are what a person would type: on a node, in bash, with the drawn val
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from labhelpers.challenges.declaration import A_REPLICA, RepairableFault, Script, changed
 
 ETCD = "/etc/default/etcd"
@@ -41,6 +43,7 @@ def _listening(port: str) -> str:
 
 
 ANOTHER_PORT = RepairableFault(
+    cause="etcd",
     draws={"node": ARBITERS, "port": ("2378", "2397", "23790", "12379")},
     wrong=(changed("node", ETCD, _listening("$port")), Script("node", "systemctl restart etcd")),
     repair=(changed("node", ETCD, _listening("2379")), Script("node", "systemctl restart etcd")),
@@ -48,6 +51,7 @@ ANOTHER_PORT = RepairableFault(
 """Clients on other machines connect to port 2379."""
 
 FOUNDED_ALONE = RepairableFault(
+    cause="etcd",
     draws={"node": ARBITERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
     wrong=(
         Script("node", f"systemctl stop etcd\nrm -rf {ETCD_DATA}\ninstall -d -o etcd -g etcd -m 700 {ETCD_DATA}"),
@@ -75,12 +79,14 @@ systemctl start etcd"""),
 """An arbiter without data has founded a cluster of its own. The two others accept it only as a new member."""
 
 ASLEEP = RepairableFault(
+    cause="etcd",
     draws={"arbiter": ARBITERS},
     wrong=(Script("arbiter", "systemctl kill -s STOP etcd"),),
     repair=(Script("arbiter", "systemctl kill -s CONT etcd"),),
 )
 
 NO_SPACE = RepairableFault(
+    cause="etcd",
     draws={"arbiter": ARBITERS},
     wrong=(
         Script("arbiter", "curl -sf http://127.0.0.1:2379/v3/maintenance/alarm "
@@ -93,6 +99,7 @@ NO_SPACE = RepairableFault(
 # --- Patroni ----------------------------------------------------------------------------------------------------------
 
 REPLICATION_PASSWORD = RepairableFault(
+    cause="patroni",
     draws={"node": A_REPLICA, "password": ("rep-pas", "rep_pass", "Rep-pass", "rep-pass1")},
     wrong=(changed("node", PATRONI, 'sed -i "s/rep-pass/$password/" $f'), Script("node", f"systemctl restart {UNIT}")),
     repair=(
@@ -102,6 +109,7 @@ REPLICATION_PASSWORD = RepairableFault(
 )
 
 PROTECTED_API = RepairableFault(
+    cause="patroni",
     draws={"node": A_REPLICA, "account": ("ops", "admin", "monitoring"), "password": ("s3cret", "changeme", "x")},
     wrong=(
         changed("node", PATRONI,
@@ -115,6 +123,7 @@ PROTECTED_API = RepairableFault(
 )  # fmt: skip
 
 LEADER_ELSEWHERE = RepairableFault(
+    cause="configuration",
     draws={"node": A_REPLICA},
     wrong=(
         Script("leader", "patronictl switchover --candidate $node --force", "postgres"),
@@ -124,6 +133,7 @@ LEADER_ELSEWHERE = RepairableFault(
 )
 
 PAUSED = RepairableFault(
+    cause="configuration",
     wrong=(Script("leader", "patronictl pause --wait", "postgres"),),
     repair=(Script("leader", "patronictl resume --wait", "postgres"),),
 )
@@ -141,12 +151,14 @@ def _application_from(network: str) -> Script:
 
 
 ANOTHER_NETWORK = RepairableFault(
+    cause="configuration",
     draws={"network": ("192.168.56.0/24", "172.16.4.0/24", "192.168.1.0/24")},
     wrong=(_application_from("$network"),),
     repair=(_application_from("samenet"),),
 )
 
 SYNCHRONOUS = RepairableFault(
+    cause="configuration",
     draws={"mode": ("true", "quorum")},
     wrong=(_stored("synchronous_mode=$mode", "synchronous_mode_strict=true", "synchronous_node_count=2"),),
     repair=(_stored("synchronous_mode=null", "synchronous_mode_strict=null", "synchronous_node_count=null"),),
@@ -154,6 +166,7 @@ SYNCHRONOUS = RepairableFault(
 """A commit waits for both replicas."""
 
 FAILSAFE = RepairableFault(
+    cause="configuration",
     draws={"setting": ("true", "on", "yes")},
     wrong=(_stored("failsafe_mode=$setting"),),
     repair=(_stored("failsafe_mode=null"),),
@@ -161,6 +174,7 @@ FAILSAFE = RepairableFault(
 """A leader without the DCS goes on, as long as every member accepts it."""
 
 TIGHT_LIMIT = RepairableFault(
+    cause="configuration",
     draws={"limit": ("0", "1", "16", "100")},
     wrong=(_stored("maximum_lag_on_failover=$limit"),),
     repair=(_stored("maximum_lag_on_failover=1048576"),),
@@ -168,6 +182,7 @@ TIGHT_LIMIT = RepairableFault(
 """While somebody writes, every replica is further behind than these few bytes."""
 
 UNREAD_SLOT = RepairableFault(
+    cause="configuration",
     draws={"slot": ("reports", "warehouse", "audit", "mirror")},
     wrong=(
         _stored("slots.$slot.type=physical"),
@@ -179,6 +194,7 @@ UNREAD_SLOT = RepairableFault(
 """A permanent slot for a reader that is no longer there. Patroni creates it again if somebody drops it."""
 
 SHORT_LEASE = RepairableFault(
+    cause="configuration",
     draws={"ttl": ("20", "21", "22"), "retry": ("10", "12", "15")},
     wrong=(_stored("ttl=$ttl", "retry_timeout=$retry"),),
     repair=(_stored("ttl=30", "loop_wait=10", "retry_timeout=10"),),
@@ -186,6 +202,7 @@ SHORT_LEASE = RepairableFault(
 """Too short for both retries, so Patroni's loop runs every second or two instead of every ten."""
 
 RECOVERY_TARGET = RepairableFault(
+    cause="configuration",
     draws={"year": ("2031", "2035", "2038", "2042")},
     # The inner quotes: without them patronictl reads a date, and JSON has none.
     wrong=(_stored("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
@@ -196,6 +213,7 @@ RECOVERY_TARGET = RepairableFault(
 # --- The network ------------------------------------------------------------------------------------------------------
 
 ONE_ARBITER_LEFT = RepairableFault(
+    cause="network",
     draws={"node": A_REPLICA, "arbiter": ARBITERS},
     wrong=(
         Script("node", """\
@@ -208,6 +226,7 @@ done"""),
 """A replica reaches only one arbiter."""
 
 CLOSED_API = RepairableFault(
+    cause="network",
     draws={"node": A_REPLICA, "table": ("hardening", "baseline", "audit")},
     # The lab itself asks from the gateway's address.
     wrong=(
@@ -227,6 +246,7 @@ END"""),
 """The other members can't ask a replica's Patroni how far behind it is, so they don't accept it as a candidate."""
 
 FROZEN_PATRONI = RepairableFault(
+    cause="patroni",
     draws={"node": A_REPLICA},
     wrong=(
         Script("node", f"systemctl kill --kill-whom=main -s STOP {UNIT}"),
@@ -238,6 +258,7 @@ FROZEN_PATRONI = RepairableFault(
 """For systemd it is active. Its key in the DCS lives for another ttl."""
 
 NO_WATCHDOG = RepairableFault(
+    cause="patroni",
     draws={"node": A_REPLICA, "device": ("/dev/no-watchdog", "/dev/lost-watchdog", "/dev/old-watchdog")},
     wrong=(
         changed("node", PATRONI, 'printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
@@ -266,6 +287,7 @@ def _of_rewind(statement: str) -> Script:
 
 
 REWIND_RIGHTS = RepairableFault(
+    cause="postgresql",
     draws={
         "function": (
             "pg_read_binary_file(text)",
@@ -290,6 +312,7 @@ def _rewind_login(name: str) -> Script:
 
 
 REWIND_LOGIN = RepairableFault(
+    cause="patroni",
     draws={"node": A_REPLICA, "login": ("rewinder", "pg_rewind", "replicator", "postgres")},
     wrong=(_rewind_login("$login"), Script("node", f"systemctl reload {UNIT}")),
     repair=(
@@ -299,6 +322,7 @@ REWIND_LOGIN = RepairableFault(
 )
 
 TWO_PRIMARIES = RepairableFault(
+    cause="patroni",
     draws={"node": A_REPLICA},
     # It must not archive: a node that restarts would find a newer timeline in the archive and follow it.
     wrong=(
@@ -314,6 +338,7 @@ TWO_PRIMARIES = RepairableFault(
 """A replica whose Patroni has died was promoted by hand."""
 
 ALTERED_SYSTEM = RepairableFault(
+    cause="postgresql",
     draws={"value": ("64kB", "128kB", "256kB", "512kB")},
     wrong=(_sql("alter system set work_mem = '$value'", "select pg_reload_conf()"),),
     repair=(_sql("alter system reset work_mem", "select pg_reload_conf()"),),
@@ -321,6 +346,7 @@ ALTERED_SYSTEM = RepairableFault(
 """A setting made by ALTER SYSTEM, only on the leader."""
 
 ABSENT_STANDBY = RepairableFault(
+    cause="postgresql",
     draws={"name": ("paris", "lyon", "standby2", "pg4")},
     wrong=(_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
     repair=(_sql("alter system reset synchronous_standby_names", "select pg_reload_conf()"),),
@@ -328,6 +354,7 @@ ABSENT_STANDBY = RepairableFault(
 """Commits wait for a standby that there is not. Patroni's own configuration asks for none."""
 
 WAIVED_PROMISE = RepairableFault(
+    cause="postgresql",
     draws={"whose": ("role app", "database app")},
     wrong=(_sql("alter $whose set synchronous_commit = off"),),
     repair=(_sql("alter role app reset synchronous_commit", "alter database app reset synchronous_commit"),),
@@ -341,6 +368,7 @@ def _instance(version: str) -> Script:
 
 
 NO_ARCHIVE = RepairableFault(
+    cause="backup",
     draws={"version": ("14", "15", "16")},
     wrong=(
         _instance("$version"),
@@ -369,12 +397,14 @@ sed -i "s/'SCOPE'/'$wanted'/" leader.sh""",
 
 
 ANOTHER_SCOPE = RepairableFault(
+    cause="backup",
     draws={"scope": ("14-main", "15-main", "main", "17-test")},
     wrong=(_leader_script('"$scope"'),),
     repair=(_leader_script("17-main"),),
 )
 
 DELETED_ROW = RepairableFault(
+    cause="postgresql",
     draws={"customer": tuple(str(number) for number in range(2, 1000))},
     wrong=(_sql("delete from customers where id = $customer", database="app"),),
     repair=(
@@ -396,6 +426,7 @@ def _asked(path: str) -> Script:
 
 
 ANYBODY_WILL_DO = RepairableFault(
+    cause="proxy",
     draws={"path": ("/health", "/read-only")},
     wrong=(_asked("$path"), Script("backup", "systemctl reload haproxy")),
     repair=(_asked("/primary"), Script("backup", "systemctl reload haproxy")),
@@ -408,8 +439,151 @@ def _pooled(target: str) -> Script:
 
 
 POOL_OF_ONE = RepairableFault(
+    cause="proxy",
     draws={"node": A_REPLICA},
     wrong=(_pooled("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
     repair=(_pooled("host=127.0.0.1 port=5001"), Script("backup", "systemctl restart pgbouncer")),
 )
 """PgBouncer goes straight to a node that used to be the leader."""
+
+# --- the second year --------------------------------------------------------------------------------------------------
+
+FOREIGN_DATA = RepairableFault(
+    cause="postgresql",
+    draws={"node": A_REPLICA},
+    wrong=(
+        Script("node", f"systemctl stop {UNIT}\nrm -rf {DATA}/*\nrunuser -u postgres -- {BIN}/initdb -N -D {DATA}\n"
+               f"systemctl start {UNIT}"),
+    ),
+    repair=(Script("node", f"systemctl stop {UNIT}\nrm -rf {DATA}/*\nsystemctl start {UNIT}"), _sql("checkpoint")),
+)  # fmt: skip
+"""A replica has the empty instance that Debian creates, with another system identifier."""
+
+STARTS_AT_BOOT = RepairableFault(
+    cause="postgresql",
+    draws={"node": A_REPLICA},
+    wrong=(Script("node", "systemctl enable -q postgresql postgresql@17-main"),),
+    repair=(Script("node", "systemctl disable -q postgresql postgresql@17-main"),),
+)
+
+SEQUENCE_BEHIND = RepairableFault(
+    cause="postgresql",
+    draws={"rows": ("120", "350", "800")},
+    wrong=(
+        _sql("create table if not exists invoices (id serial primary key)",
+             "insert into invoices select generate_series(1, $rows) on conflict do nothing",
+             "alter sequence invoices_id_seq restart", database="app"),
+    ),
+    repair=(_sql("select setval('invoices_id_seq', max(id)) from invoices", database="app"),),
+)  # fmt: skip
+
+NO_STATISTICS = RepairableFault(
+    cause="postgresql",
+    draws={"rows": ("20000", "30000", "50000")},
+    wrong=(
+        _sql("create table if not exists articles (id int) with (autovacuum_enabled = off)",
+             "insert into articles select generate_series(1, $rows)",
+             "delete from pg_statistic where starelid = 'articles'::regclass", database="app"),
+    ),
+    repair=(_sql("analyze", database="app"),),
+)  # fmt: skip
+
+NOT_RESTARTED = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA},
+    wrong=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_4.0*.deb"),),
+    repair=(Script("node", f"systemctl restart {UNIT}"),),
+)
+
+STANDBY_CLUSTER = RepairableFault(
+    cause="configuration",
+    draws={"port": ("5441", "5442", "5443")},
+    wrong=(
+        _stored("standby_cluster.host=backup", "standby_cluster.port=$port"),
+        Script("pg-1", "until curl -s pg-1:8008/cluster | grep -q standby_leader; do sleep 0.5; done"),
+    ),
+    repair=(Script("pg-1", "patronictl edit-config --force -s standby_cluster=null", "postgres"),),
+)
+"""The cluster follows a site that is not there."""
+
+SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")})
+
+FOURTH_ARBITER = RepairableFault(
+    cause="etcd",
+    draws={"port": ("2380", "2382", "12380")},
+    wrong=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
+    repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
+)
+"""It was announced and never started, so that a majority needs all three others."""
+
+NO_COMPACTION = RepairableFault(
+    cause="etcd",
+    draws={"node": ARBITERS},
+    wrong=(changed("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"), Script("node", "systemctl restart etcd")),
+    repair=(
+        changed("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
+        Script("node", "systemctl restart etcd"),
+    ),
+)
+
+NEVER_LEADS = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA},
+    wrong=(
+        changed(
+            "node",
+            PATRONI,
+            "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f",
+        ),
+        Script("node", f"systemctl reload {UNIT}"),
+    ),
+    repair=(
+        changed("node", PATRONI, "sed -i '/^tags:/d; /^  nofailover:/d' $f"),
+        Script("node", f"systemctl reload {UNIT}"),
+    ),
+)
+
+DELAYED_REPLAY = RepairableFault(
+    cause="configuration",
+    draws={"delay": ("12h", "18h", "1d")},
+    wrong=(_stored("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
+    repair=(_stored("postgresql.recovery_conf.recovery_min_apply_delay=null"),),
+)
+
+
+def _logical_slot(failover: str, copying: str) -> tuple[Script, ...]:
+    """The slot of a consumer that reads now and then."""
+    return (
+        _stored("postgresql.parameters.wal_level=logical", "'ignore_slots=[{name: parcels}]'", *_copying(copying)),
+        Script("leader", """\
+patronictl show-config | grep 'all replicator' || patronictl show-config |
+  sed '/pg_hba:/a\\  - host all replicator samenet scram-sha-256' | patronictl edit-config --replace - --force
+[ "$(psql -XAtc 'show wal_level')" = logical ] || {
+  until curl -s $(hostname):8008/cluster | jq -e '.members | all(.pending_restart)' >/dev/null; do sleep 0.5; done
+  patronictl restart 17-main --force
+}""", "postgres"),
+        _sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'parcels'",
+             f"select pg_create_logical_replication_slot('parcels', 'test_decoding', failover => {failover})",
+             database="app"),
+    )  # fmt: skip
+
+
+def _copying(value: str) -> list[str]:
+    return [f"postgresql.parameters.{name}={value}" for name in ("sync_replication_slots", "hot_standby_feedback")]
+
+
+SLOT_STAYS = RepairableFault(
+    cause="postgresql",
+    wrong=_logical_slot("false", "on"),
+    repair=(
+        Script(
+            "leader",
+            "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT parcels (failover)'",
+            "postgres",
+        ),
+    ),
+)
+
+SLOT_NOT_COPIED = RepairableFault(
+    cause="configuration", wrong=_logical_slot("true", "off"), repair=(_stored(*_copying("on")),)
+)

@@ -2,39 +2,18 @@
 
 from __future__ import annotations
 
-import itertools
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from labhelpers.challenges.under_way import Cost
-from labhelpers.observe.accounting import lost_commits
-from labhelpers.observe.client_process import RATE
-from labhelpers.observe.outage import least_gap_seconds
+from labhelpers.observe.cost import Cost, cost_of
 from labhelpers.observe.recording_lock import RecordingUnderWay
-from labhelpers.observe.records import Attempt
 from labhelpers.observe.session import Session, start
-from labhelpers.observe.standstills import Standstill, running_seconds
 from labhelpers.support.i18n import tr
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAST_SECONDS = least_gap_seconds(RATE)
-"""A shorter pause between two commits is the client's pace."""
-
-
-def seconds_without_commit(attempts: Sequence[Attempt], until: float, standstills: Sequence[Standstill] = ()) -> float:
-    """The pauses between acknowledged commits, from the first attempt until that moment (monotonic seconds), without
-    the client's ``standstills``."""
-    if not attempts:
-        return 0.0
-    commits = sorted(each.finished for each in attempts if each.outcome == "acknowledged" and each.finished <= until)
-    moments = [min(each.at for each in attempts), *commits, until]
-    long = [pause for pause in itertools.pairwise(moments) if pause[1] - pause[0] >= LEAST_SECONDS]
-    measured = [running_seconds(standstills, *pause) for pause in long]
-    return sum(seconds for seconds in measured if seconds >= LEAST_SECONDS)
 
 
 class Meter:
@@ -49,9 +28,8 @@ class Meter:
         if self._session is None:
             return Cost(None, None)
         until = self.until or time.monotonic()
-        seen = self._session.stop()
-        stood = [each for client in seen.clients for each in seen.standstills.of(client.client, until)]
-        return Cost(seconds_without_commit(seen.attempts, until, stood), lost_commits(self._session.accounts))
+        self._session.stop()
+        return cost_of(self._session, until)
 
 
 @contextmanager

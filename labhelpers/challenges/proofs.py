@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.checks import run_check
+from labhelpers.checks.probes import selected
 from labhelpers.cluster.pgbackrest import STANZA
 from labhelpers.support.i18n import Message, tr
 from labhelpers.support.waiting import wait_until
@@ -57,6 +58,20 @@ def _each_arbiter_restarts(lab: Lab) -> None:
         )
 
 
+def _each_has_the_slot(lab: Lab) -> None:
+    leader, title = lab.patroni.wait_for_leader(), str(SLOT_COPIES.title)
+    replicas = lab.topology.replicas(leader)
+    # A copy lasts only once the consumer has read past the place where the replica began it.
+    read = "select pg_log_standby_snapshot(), count(*) from pg_logical_slot_get_changes('parcels', null, null)"
+    copy = "select 1 from pg_replication_slots where slot_name = 'parcels' and synced and not temporary"
+
+    def copied() -> bool:
+        return any(selected(lab, [leader], read)) and len(list(selected(lab, replicas, copy))) == len(replicas)
+
+    wait_until(copied, what=title, within=WELL_SECONDS, every=2.0)
+
+
+SLOT_COPIES: Proof = Proof(Message("a copy of the slot on each replica"), _each_has_the_slot)
 SWITCHOVERS = Proof(Message("a switchover to each node"), _each_leads)
 ARCHIVE = Proof(Message("each node becomes leader once, and archives"), _each_archives)
 RESTARTS = Proof(Message("each arbiter restarts"), _each_arbiter_restarts)

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
+from labhelpers.lab import on_call
+from labhelpers.observe.cost import Cost
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import duration, plural, tr
 from labhelpers.support.paths import LabPaths
@@ -21,42 +23,6 @@ if TYPE_CHECKING:
 
 MARK = "/var/lib/workshop-challenge"
 ASK_SECONDS = 10.0
-
-
-Number = TypeVar("Number", int, float)
-
-
-def _sum(one: Number | None, other: Number | None) -> Number | None:
-    """The sum, which is unknown if one of them is."""
-    return None if one is None or other is None else one + other
-
-
-@dataclass(frozen=True, slots=True)
-class Cost:
-    """``waited_seconds``: how long nothing could be committed; None: not measured. ``lost``: the number of lost
-    acknowledged commits; None: not counted."""
-
-    waited_seconds: float | None = 0.0
-    lost: int | None = 0
-
-    def __add__(self, other: Cost) -> Cost:
-        return Cost(_sum(self.waited_seconds, other.waited_seconds), _sum(self.lost, other.lost))
-
-    def __str__(self) -> str:
-        if self.waited_seconds is None:
-            return tr("The cost of your actions was not measured.")
-        waited = duration(self.waited_seconds)
-        writes = (
-            tr("The application could not write for {waited}", waited=waited)
-            if self.waited_seconds
-            else tr("The application could always write")
-        )
-        if self.lost is None:
-            return tr("{writes}. Its commits could not be counted, so nobody knows whether one is lost.", writes=writes)
-        if not self.lost:
-            return tr("{writes}, and lost no acknowledged commit.", writes=writes)
-        lost = plural("{count} acknowledged commit", "{count} acknowledged commits", self.lost)
-        return tr("{writes}, and lost {lost}.", writes=writes, lost=lost)
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +94,8 @@ def current(lab: Lab) -> UnderWay | None:
 
 def require_no_challenge(lab: Lab) -> None:
     """Called by commands that reveal or repair the cause. Raises :class:`LabError` if a challenge is in the
-    lab."""
+    lab, or an exam."""
+    on_call.refuse_in_exam(lab.paths)
     noted = current(lab)
     if noted is not None:
         on, hint, end = (command(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up"))
@@ -145,7 +112,9 @@ def require_no_challenge(lab: Lab) -> None:
 
 
 def reminder(lab: Lab) -> str | None:
-    """A reminder of the present challenge for a person who looks at the lab; None: there is none."""
+    """A reminder of the present challenge or shift for a person who looks at the lab; None: there is none."""
+    if on_call.holder(lab.paths):
+        return on_call.reminder()
     noted = current(lab)
     if noted is None:
         return None

@@ -42,6 +42,13 @@ STARTS: dict[str, tuple[str, ...]] = {
     "15": (*_HEALTHY, "start.rewind"),
     "16": (*_HEALTHY, "start.rewind"),
     "17": (*_HEALTHY, "start.rewind"),
+    "18": _HEALTHY,
+    "19": _HEALTHY,
+    "20": _HEALTHY,
+    "21": (*_HEALTHY, "start.rewind"),
+    "22": _HEALTHY,
+    "23": (*_HEALTHY, "start.rewind"),
+    "24": _HEALTHY,
 }
 """The checks that must pass before a chapter begins, from cause to consequence.
 

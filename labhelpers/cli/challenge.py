@@ -64,3 +64,16 @@ def challenge(
         name=name, seed=seed, wait=not no_wait, hint=hint, status=status, give_up=give_up, steps=steps,
     )  # fmt: skip
     return 0 if ended_well else 1
+
+
+@click.command()
+@lab_option
+@click.option("--test", is_flag=True, help=tr("Break the cluster in three ways, and judge it."))
+@click.option("--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else."))
+@click.option("--reset", is_flag=True, help=tr("Give Patroni the course's settings again."))
+@click.argument("chapter", required=False, help=tr("A chapter's number; without it, the commissions are listed."))
+def commission(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
+    from labhelpers.challenges.acceptance import answer
+    from labhelpers.lab.lab import open_lab
+
+    return 0 if answer(lambda: open_lab(lab), click.echo, chapter, test=test, reset=reset, seed=seed) else 1

@@ -39,6 +39,7 @@ Results:
 
 outage      the outage, and where its seconds went
 accounting  what happened to every commit
+cost        all seconds without a commit, and all lost commits
 invariants  checks what must hold, and reports the rest
 findings    the data of a recording for a batch's report
 

@@ -17,8 +17,8 @@ from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.conversation import listing
 from labhelpers.challenges.declaration import Challenge, RepairableFault
 from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
-from labhelpers.challenges.meter import Meter, seconds_without_commit
-from labhelpers.challenges.under_way import Cost, UnderWay, note, read_under_way, reminder, require_no_challenge
+from labhelpers.challenges.meter import Meter
+from labhelpers.challenges.under_way import UnderWay, note, read_under_way, reminder, require_no_challenge
 from labhelpers.checks import chapters, find_check
 from labhelpers.cli import main
 from labhelpers.course.chapters import read_course
@@ -26,6 +26,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.magics.base import NotebookSession
 from labhelpers.magics.course import CourseMagics
 from labhelpers.nodes.topology import load_topology
+from labhelpers.observe.cost import Cost, pauses
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Attempt, AttemptOutcome
 from labhelpers.observe.session import Session
@@ -130,19 +131,19 @@ def attempt(at: float, outcome: AttemptOutcome = "acknowledged") -> Attempt:
 
 
 def test_a_clients_pace_is_no_outage() -> None:
-    assert seconds_without_commit([attempt(n * 0.05) for n in range(1, 100)], 5.0) == 0.0
+    assert sum(pauses([attempt(n * 0.05) for n in range(1, 100)], 5.0).values()) == 0.0
 
 
 def test_all_pauses_count_until_the_lab_was_right() -> None:
     commits = [attempt(at) for at in (1.0, 1.05, 4.05, 4.1, 9.1, 9.15, 20.0)]
     refused = [attempt(at, "refused") for at in (2.0, 3.0, 6.0)]
-    assert seconds_without_commit([*refused, *commits], 9.2) == pytest.approx(8.0)
-    assert seconds_without_commit(commits, 9.2 + 5) == pytest.approx(8.0 + 5.05)
+    assert sum(pauses([*refused, *commits], 9.2).values()) == pytest.approx(8.0)
+    assert sum(pauses(commits, 9.2 + 5).values()) == pytest.approx(8.0 + 5.05)
 
 
 def test_an_application_that_never_could_write_waited_from_its_first_attempt() -> None:
-    assert seconds_without_commit([attempt(3.01, "refused"), attempt(5.0, "refused")], 13.0) == pytest.approx(10.0)
-    assert seconds_without_commit([], 13.0) == 0.0
+    assert sum(pauses([attempt(3.01, "refused"), attempt(5.0, "refused")], 13.0).values()) == pytest.approx(10.0)
+    assert sum(pauses([], 13.0).values()) == 0.0
 
 
 def test_what_could_not_be_measured_is_unknown() -> None:

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 import pytest
 
-from labhelpers.challenges.meter import seconds_without_commit
 from labhelpers.charts.bands import Window, lane_arrays, trace_arrays
 from labhelpers.charts.digest import Digest, digest_of
 from labhelpers.charts.incident import headline
 from labhelpers.charts.marks import band_annotations, labels, shapes
 from labhelpers.charts.palette import BOTH
+from labhelpers.observe.cost import pauses
 from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import (
@@ -184,8 +184,8 @@ def test_recording_of_an_earlier_version_is_measured_as_before() -> None:
 
 def test_challenge_does_not_cost_the_time_in_which_the_laptop_slept() -> None:
     attempts = [one for one in [*commits("pg-1", 0, 10), *commits("pg-1", 70, 80)] if isinstance(one, Attempt)]
-    assert seconds_without_commit(attempts, Z + 80) == pytest.approx(60, abs=0.2)
-    assert seconds_without_commit(attempts, Z + 80, [Standstill(Z + 10, Z + 70)]) == 0
+    assert sum(pauses(attempts, Z + 80).values()) == pytest.approx(60, abs=0.2)
+    assert sum(pauses(attempts, Z + 80, [Standstill(Z + 10, Z + 70)]).values()) == 0
 
 
 # --- the chart --------------------------------------------------------------------------------------------------------

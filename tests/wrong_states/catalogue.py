@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
-from tests.wrong_states import etcd_cases, incident_cases, later_cases, patroni_cases
+from tests.wrong_states import etcd_cases, incident_cases, later_cases, patroni_cases, second_year_cases
 from tests.wrong_states.case import Case
 
-CASES: tuple[Case, ...] = (*etcd_cases.CASES, *patroni_cases.CASES, *incident_cases.CASES, *later_cases.CASES)
+CASES: tuple[Case, ...] = (
+    *etcd_cases.CASES,
+    *patroni_cases.CASES,
+    *incident_cases.CASES,
+    *later_cases.CASES,
+    *second_year_cases.CASES,
+)
 
 _STARTS_AT_ITS_PLACE = "it passes before its chapter only; tests/tour/test_tour.py sees it pass there and fail later"
 

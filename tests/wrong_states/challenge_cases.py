@@ -51,6 +51,8 @@ NOT_ARCHIVED = _sql(
 )
 FAILSAFE = _says("leader", "patronictl show-config", "*'failsafe_mode: true'*")
 REFUSES_LEADER = _says("leader", "curl -s -o /dev/null -w '%{http_code}' -X POST http://$node:8008/failsafe", "401")
+OLD_PROCESS = Script("node", "find /usr/bin/patroni -cnewer /run/postgresql/17-main.pg_stat_tmp | grep .")
+NO_COPY = _sql("pg-3", "select count(*) from pg_replication_slots where slot_name = 'parcels'", "0")
 A_TARGET = _says("leader", "patronictl show-config", "*recovery_target_time*$year*")
 
 
@@ -183,4 +185,45 @@ CASES = {
     "since-tuesday": ChallengeCase(
         (_says("backup", _through(6432), "t"), _says("backup", _through(5001), "f")), _restart("backup", "pgbouncer")
     ),
+    "new-disk": ChallengeCase(
+        (Script("node", f"while systemctl is-active -q {UNIT}; do sleep 0.5; done"),), _restart("node")
+    ),
+    "early-riser": ChallengeCase((Script("node", "systemctl is-enabled postgresql"),), _restart("node")),
+    "first-invoice": ChallengeCase(
+        (_sql("leader", "insert into invoices default values", "*'duplicate key'*", "-d app"),),
+        (Script("leader", "reindexdb -t invoices app", "postgres"),),
+    ),
+    "slow-monday": ChallengeCase(
+        (_sql("leader", "explain select from articles where id = 1", "*rows=[0-9][0-9][0-9]*", "-d app"),),
+        (Script("leader", "vacuumdb -t articles app", "postgres"),),
+    ),
+    "closed-ticket": ChallengeCase(
+        (OLD_PROCESS,), (Script("node", "patronictl restart 17-main $(hostname) --force", "postgres"),)
+    ),
+    "quiet-since-patch-day": ChallengeCase((OLD_PROCESS, PAUSED)),
+    "after-the-exercise": ChallengeCase(
+        (_sql("leader", "select pg_is_in_recovery()", "t"),), _restart("pg-3")
+    ),
+    "closed-branch": ChallengeCase(
+        (_sql("leader", "select count(*) from pg_replication_slots where not active and restart_lsn > '0/0'", "1"),),
+        (Script("leader", "psql -Xc checkpoint", "postgres"),),
+    ),
+    "fourth-chair": ChallengeCase(
+        (_says("e1", "etcdctl member list | wc -l", "4", "root"),), (Script("e1", "etcdctl alarm disarm"),)
+    ),
+    "six-months": ChallengeCase(
+        (_says("node", "journalctl -u etcd -o cat | grep -o 'compaction-retention[^,]*' | tail -1", "*:?0s?", "root"),),
+        (Script("node", "etcdctl defrag"),),
+    ),
+    "all-green": ChallengeCase(
+        (_says("leader", "patronictl switchover --candidate $node --force", "*Error*"),),
+        (Script("node", f"systemctl reload {UNIT}"),),
+    ),
+    "yesterdays-report": ChallengeCase(
+        (Script("leader", "psql -Xc 'create table today ()'", "postgres"),
+         _sql("leader", "select bool_or(replay_lsn < pg_current_wal_lsn()) from pg_stat_replication", "t")),
+        (Script("leader", "psql -Xc checkpoint", "postgres"),),
+    ),
+    "missing-parcels": ChallengeCase((NO_COPY,), _restart("pg-3")),
+    "ready-on-paper": ChallengeCase((NO_COPY,), _restart("pg-3")),
 }  # fmt: skip

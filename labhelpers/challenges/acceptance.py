@@ -1,0 +1,193 @@
+"""Tests the cluster against a commission. It is judged by the account of a client's commits, never by its settings."""
+
+from __future__ import annotations
+
+import secrets
+import statistics
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from labhelpers import incidents, observe
+from labhelpers.challenges.commissions import COMMISSIONS, TRIALS, Commission, Trial, find
+from labhelpers.challenges.under_way import require_no_challenge
+from labhelpers.checks import CheckFailed, check_in_order
+from labhelpers.cluster.settings import Settings
+from labhelpers.observe.client_process import Client
+from labhelpers.observe.cost import await_commit, pauses_of
+from labhelpers.observe.lease_settings import DEFAULT_TTL_SECONDS, set_lease
+from labhelpers.observe.records import Attempt
+from labhelpers.observe.session import Session
+from labhelpers.support.errors import LabError
+from labhelpers.support.i18n import decimal, seconds, tr
+from labhelpers.support.selected_lab import command
+from labhelpers.support.waiting import wait_until
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+Say = Callable[[str], None]
+
+READY_SECONDS = 90.0
+CALM_SECONDS = 3.0
+"""A longer pause is an outage, and the outage is over once the client has written for so long."""
+FOR_EVER_SECONDS = 3600.0
+CHOICES = (
+    "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "primary_start_timeout",
+    "pause",
+)  # fmt: skip
+"""What a commission may make one set, besides the lease. The chapters expect none of it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """``outage_seconds``: the longest, until the trial was ended. ``commit_seconds``: the median before the fault."""
+
+    trial: Trial
+    outage_seconds: float
+    lost: tuple[Attempt, ...]
+    commit_seconds: float
+    may_lose: bool
+
+    @property
+    def is_late(self) -> bool:
+        return self.outage_seconds > self.trial.longest_seconds
+
+    @property
+    def passed(self) -> bool:
+        return not self.is_late and (self.may_lose or not self.lost)
+
+    def __str__(self) -> str:
+        said = tr(
+            "Longest outage: {outage}. Commits lost: {lost}. A commit takes {price} ms.",
+            outage=f"> {seconds(self.trial.longest_seconds)}" if self.is_late else seconds(self.outage_seconds),
+            lost=len(self.lost),
+            price=decimal(1000 * self.commit_seconds),
+        )
+        for order in self.lost[:1]:
+            said += " " + tr(
+                "{node} had confirmed order {number}, and the leader does not have it.",
+                node=order.node,
+                number=order.sequence,
+            )
+        return f"{'✓' if self.passed else '✗'} {said}"
+
+
+def answer(
+    open_it: Callable[[], Lab], say: Say, chapter: str | None, *, test: bool, reset: bool, seed: int | None
+) -> bool:
+    """The common part of the command and the magic; False if the customer refuses the work.
+
+    Raises :class:`LabError`.
+    """
+    if reset:
+        back_to_the_course(open_it())
+        say(tr("Patroni has the course's settings again."))
+        return True
+    if chapter is None:
+        say("\n".join(f"{number}  {each.wish}" for number, each in COMMISSIONS.items()))
+        return True
+    commission = find(chapter)
+    say(tr("The customer: “{wish}”", wish=commission.wish))
+    passed = True
+    if test:
+        seed = secrets.randbelow(10_000) if seed is None else seed
+        passed = accept(open_it(), commission, seed, say)
+        again = command(f"commission {chapter} --test --seed {seed}")
+        say(
+            tr("The customer accepts your work.")
+            if passed
+            else tr("Not yet. Change your settings, then: {again}", again=again)
+        )
+    else:
+        say(tr("Choose your settings, then have them tested: {test}", test=command(f"commission {chapter} --test")))
+    say(tr("Before the next chapter: {reset}", reset=command("commission --reset")))
+    return passed
+
+
+def accept(lab: Lab, commission: Commission, seed: int, say: Say) -> bool:
+    """Run the drawn trials, up to the first that fails. Raises :class:`LabError` if the lab is not fit for them."""
+    require_no_challenge(lab)
+    lab.patroni.wait_for_healthy(within=READY_SECONDS)
+    if lacking := [result for result in check_in_order(lab, commission.needs) if not result.passed]:
+        raise CheckFailed(lacking)
+    for number, trial in enumerate(commission.draw(seed), start=1):
+        say(f"{number}/{TRIALS} {incidents.kind_of(trial.incident).title} …")
+        verdict = judge(lab, commission, trial)
+        say(f"    {verdict}")
+        if not verdict.passed:
+            return False
+    return True
+
+
+def judge(lab: Lab, commission: Commission, trial: Trial) -> Verdict:
+    """Inject the trial's incident while a client writes, heal the lab, and count. Raises :class:`LabError`."""
+    roles = wait_until(lambda: _roles(lab), what=tr("the settings to take effect"), within=READY_SECONDS, every=1.0)
+    proxy = (lab.topology.backup[0], commission.proxy_port) if commission.proxy_port else None
+    client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
+    with observe.recording(lab, "commission", [client]) as session:
+        await_commit(session)
+        _await_renewal(lab)
+        price = statistics.median(each.seconds for each in _commits(session))
+        with incidents.incident(lab, trial.incident, *trial.nodes.format(**roles).split()):
+            outage = _longest_outage(session, trial)
+    report = incidents.heal(lab)
+    if not report.ok:
+        raise LabError(str(report))
+    lost = set(session.account()[0].lost)
+    orders = tuple(each for each in _commits(session) if each.sequence in lost)
+    return Verdict(trial, outage, orders, price, commission.may_lose)
+
+
+def back_to_the_course(lab: Lab) -> None:
+    """Undo the trainee's choices in the shared configuration. Raises :class:`LabError`."""
+    require_no_challenge(lab)
+    lab.patroni.patch_config(dict.fromkeys(CHOICES))
+    set_lease(lab, DEFAULT_TTL_SECONDS)
+
+
+def _commits(session: Session) -> list[Attempt]:
+    return [each for each in session.recording.attempts if each.outcome == "acknowledged"]
+
+
+def _roles(lab: Lab) -> dict[str, str] | None:
+    """None while Patroni has not yet chosen the standbys that its settings ask for."""
+    cluster = lab.patroni.wait_for_healthy(*lab.topology.postgres, within=READY_SECONDS)
+    settings = Settings.from_config(lab.patroni.config())
+    replicas = sorted(cluster.replicas, key=lambda member: not member.is_synchronous)
+    able = sum(not member.tags.get("nosync") for member in replicas)
+    wanted = {"off": 0, "quorum": able}.get(settings.synchronous, min(able, settings.synchronous_nodes))
+    if cluster.leader is None or sum(member.is_synchronous for member in replicas) < wanted:
+        return None
+    return {"leader": cluster.leader.node, "replica": replicas[0].node, "other": replicas[1].node}
+
+
+def _await_renewal(lab: Lab) -> None:
+    """The worst moment for a fault is just after the leader's round. At another one, wrong settings may be lucky."""
+    leader = lab.patroni.wait_for_leader()
+
+    def last_round() -> object:
+        return (lab.patroni.node_status(leader) or {}).get("dcs_last_seen")
+
+    before = last_round()
+    wait_until(lambda: last_round() != before, what=tr("the leader's next round"), within=READY_SECONDS, every=0.2)
+
+
+def _longest_outage(session: Session, trial: Trial) -> float:
+    """Wait until the outage is over, or too long, or has not come."""
+    began, longest = time.monotonic(), 0.0
+
+    def is_decided() -> bool:
+        nonlocal longest
+        session.check()
+        now = time.monotonic()
+        ends = {at + lasted: lasted for at, lasted in pauses_of(session, now).items() if at + lasted > began}
+        longest = max(ends.values(), default=0.0)
+        is_calm = now - max(ends, default=began) > CALM_SECONDS
+        has_shown = longest > CALM_SECONDS or now - began > trial.shows_within
+        return longest > trial.longest_seconds or (is_calm and has_shown)
+
+    within = trial.shows_within + trial.longest_seconds + READY_SECONDS
+    wait_until(is_decided, what=tr("a commit after the fault"), within=within, every=0.5)
+    return longest

@@ -1,0 +1,46 @@
+"""Chapter 20: the installed Patroni is the one that runs, and the maintenance is over."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from labhelpers.checks.ch04_cluster import cluster_findings
+from labhelpers.checks.ch07 import home_findings
+from labhelpers.checks.probes import magic, printed
+from labhelpers.checks.registry import Finding, check
+from labhelpers.support.i18n import Message, tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+LEAVES_NO_TRACE = True
+
+_OUTDATED = """\
+started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
+[ -z "$started" ] || [ "${{started#@}}" -ge "$(stat -c %Y /var/lib/dpkg/info/patroni.list)" ] || echo outdated"""
+
+
+@check("20.running", chapter="20", title=Message("The installed Patroni is the one that runs"))
+def running(lab: Lab) -> Iterator[Finding]:
+    unit = lab.topology.patroni_unit
+    for node, _ in printed(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
+        yield Finding(
+            "not-restarted",
+            node,
+            tr("Patroni was started before its package was installed"),
+            tr("a restart after the installation"),
+            tr("Compare /var/log/dpkg.log with the start of the service."),
+            tr("Restart Patroni there. On the leader, switch over first."),
+            magic(node, f"systemctl restart {unit}"),
+        )
+
+
+@check("20.cluster", chapter="20", title=Message("A leader and two streaming replicas"))
+def cluster(lab: Lab) -> Iterator[Finding]:
+    yield from cluster_findings(lab)
+
+
+@check("20.home", chapter="20", title=Message("pg-1 is the leader, and nothing is paused"))
+def home(lab: Lab) -> Iterator[Finding]:
+    yield from home_findings(lab)

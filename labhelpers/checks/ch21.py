@@ -1,0 +1,36 @@
+"""Chapter 21: the first site writes again, with all its members."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from labhelpers.checks.ch04_cluster import cluster_findings
+from labhelpers.checks.probes import leader_or_first, magic
+from labhelpers.checks.registry import Finding, check
+from labhelpers.support.i18n import Message, tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+LEAVES_NO_TRACE = True
+
+
+@check("21.writes", chapter="21", title=Message("The cluster follows no other"))
+def writes(lab: Lab) -> Iterator[Finding]:
+    if lab.patroni.config().get("standby_cluster"):
+        node = leader_or_first(lab)
+        yield Finding(
+            "standby-cluster",
+            node,
+            tr("this is a standby cluster"),
+            tr("a leader that accepts writes"),
+            tr("Read the leader's role in the list."),
+            tr("Make sure that no other site writes, then promote this one."),
+            magic(node, "patronictl edit-config --force -s standby_cluster=null", "--user postgres"),
+        )
+
+
+@check("21.cluster", chapter="21", title=Message("A leader and two streaming replicas"))
+def cluster(lab: Lab) -> Iterator[Finding]:
+    yield from cluster_findings(lab)

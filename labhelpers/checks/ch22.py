@@ -1,0 +1,37 @@
+"""Chapter 22: etcd has no member too many, and the cluster is whole."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from labhelpers.checks.ch04_cluster import cluster_findings
+from labhelpers.checks.probes import magic
+from labhelpers.checks.registry import Finding, check
+from labhelpers.support.i18n import Message, tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+LEAVES_NO_TRACE = True
+
+
+@check("22.members", chapter="22", title=Message("etcd has no member besides the three arbiters"))
+def members(lab: Lab) -> Iterator[Finding]:
+    node = lab.topology.etcd[0]
+    for member in lab.etcd.members():
+        if member.name not in lab.topology.etcd:
+            yield Finding(
+                "member-too-many",
+                node,
+                tr("the member {id} is none of the arbiters", id=member.id),
+                ", ".join(lab.topology.etcd),
+                tr("How many members does etcd list, and how many are a majority?"),
+                tr("Remove the member that never came."),
+                magic(node, f"etcdctl member remove {member.id}"),
+            )
+
+
+@check("22.cluster", chapter="22", title=Message("A leader and two streaming replicas"))
+def cluster(lab: Lab) -> Iterator[Finding]:
+    yield from cluster_findings(lab)

@@ -1,0 +1,62 @@
+"""Chapter 23: none of the faults that a green list hides is in the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from labhelpers.checks.ch04_cluster import cluster_findings
+from labhelpers.checks.ch07 import home_findings
+from labhelpers.checks.probes import magic, selected
+from labhelpers.checks.registry import Finding, check
+from labhelpers.support.i18n import Message, tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+LEAVES_NO_TRACE = True
+
+_DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
+
+
+@check("23.candidates", chapter="23", title=Message("Every member may become leader"))
+def candidates(lab: Lab) -> Iterator[Finding]:
+    for member in lab.patroni.cluster().members:
+        if not member.may_lead:
+            yield Finding(
+                "never-leads",
+                member.node,
+                tr("a tag keeps it from taking over"),
+                "nofailover: false",
+                tr("Read every column of the list."),
+                tr("Remove the tag from the node's own file, and reload Patroni."),
+                magic(member.node, f"grep -A3 ^tags: {lab.topology.patroni_config}"),
+            )
+
+
+@check("23.replay", chapter="23", title=Message("No replica delays its replay"))
+def replay(lab: Lab) -> Iterator[Finding]:
+    for node, delay in selected(lab, lab.topology.postgres, _DELAY):
+        yield Finding(
+            "replay-delayed",
+            node,
+            f"recovery_min_apply_delay: {delay}",
+            "0",
+            tr("Compare what the replica has received with what it has replayed."),
+            tr("Remove the delay from the shared configuration."),
+            magic(
+                node,
+                "patronictl edit-config --force -s postgresql.recovery_conf.recovery_min_apply_delay=null",
+                "--user postgres",
+            ),
+        )
+
+
+@check("23.cluster", chapter="23", title=Message("A leader and two streaming replicas"))
+def cluster(lab: Lab) -> Iterator[Finding]:
+    yield from cluster_findings(lab)
+
+
+@check("23.home", chapter="23", title=Message("pg-1 is the leader, and nothing is paused"))
+def home(lab: Lab) -> Iterator[Finding]:
+    yield from home_findings(lab)

@@ -1,0 +1,33 @@
+"""Wrong states for chapters 18 to 24."""
+
+from __future__ import annotations
+
+from labhelpers.challenges import faults
+from tests.wrong_states.case import WHOLE, Case, Step, faulty, psql, stored, wrong
+
+_PAUSED = stored({"pause": True}, {"pause": None})
+_DROP_SLOT = Step(lambda lab: None, psql("", "select pg_drop_replication_slot('parcels')").undo)
+
+CASES: tuple[Case, ...] = (
+    *(wrong(f"paused after chapter {number}", f"{number}.cluster", "paused", None, _PAUSED, fast=number == 18)
+      for number in range(18, 25)),
+    *(wrong(f"the maintenance of chapter {number} goes on", f"{number}.home", "paused", None, _PAUSED)
+      for number in (20, 23)),
+    wrong("a sequence was forgotten", "19.sequences", "sequence-behind", None,
+          faulty(faults.SEQUENCE_BEHIND, rows="120"), fast=True),
+    wrong("statistics were forgotten", "19.statistics", "no-statistics", None,
+          faulty(faults.NO_STATISTICS, rows="20000"), fast=True),
+    wrong("an update that does not run", "20.running", "not-restarted", "pg-3",
+          faulty(faults.NOT_RESTARTED, node="pg-3"), fast=True),
+    wrong("a standby of nobody", "21.writes", "standby-cluster", None, faulty(faults.STANDBY_CLUSTER, port="5441"),
+          fast=True).given(WHOLE),
+    wrong("a fourth arbiter that never came", "22.members", "member-too-many", None,
+          faulty(faults.FOURTH_ARBITER, port="2380"), fast=True),
+    wrong("a forgotten nofailover", "23.candidates", "never-leads", "pg-2", faulty(faults.NEVER_LEADS, node="pg-2")),
+    wrong("replicas that replay tomorrow", "23.replay", "replay-delayed", None,
+          faulty(faults.DELAYED_REPLAY, delay="1d"), fast=True),
+    wrong("a logical slot on one node", "24.slots", "slot-stays", None, _DROP_SLOT, faulty(faults.SLOT_STAYS),
+          fast=True).given(WHOLE),
+    wrong("a failover slot that nobody copies", "24.slots", "slots-not-copied", None, _DROP_SLOT,
+          faulty(faults.SLOT_NOT_COPIED)).given(WHOLE),
+)  # fmt: skip

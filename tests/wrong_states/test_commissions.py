@@ -1,0 +1,62 @@
+"""Each commission refuses a plausible mistake, and accepts a right solution."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from labhelpers.challenges import acceptance
+from labhelpers.challenges.commissions import COMMISSIONS
+from labhelpers.lab.lab import Lab
+from labhelpers.snapshots import saves
+
+pytestmark = pytest.mark.live
+
+SHORT = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
+SYNCHRONOUS, QUORUM = {"synchronous_mode": True}, {"synchronous_mode": "quorum"}
+RIGHT: list[tuple[str, dict[str, Any]]] = [
+    ("07", SHORT), ("08", {"loop_wait": 2}), ("11", SHORT | SYNCHRONOUS), ("11", {**SHORT, **QUORUM}),
+    ("13", SYNCHRONOUS | {"synchronous_node_count": 2}), ("14", {"failsafe_mode": True}), ("15", QUORUM), ("17", {}),
+]  # fmt: skip
+TOO_SLOW = [("07", {}, 0), ("08", {}, 0), ("13", SYNCHRONOUS, 0), ("14", {}, 0), ("15", SYNCHRONOUS, 1), ("17", {}, 0)]
+"""Each with the number of the trial that shows it."""
+CLOSING = "sed -i '/bind .:5000/a\\    default-server on-marked-down shutdown-sessions' /etc/haproxy/haproxy.cfg"
+
+
+@pytest.fixture(autouse=True)
+def back_afterwards(lab: Lab) -> Iterator[None]:
+    before = saves.keep_to_return(lab)
+    yield
+    saves.goto(lab, before.id, keep=False)
+
+
+def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
+    lab.patroni.patch_config(SHORT)
+    verdict = acceptance.judge(lab, COMMISSIONS["11"], COMMISSIONS["11"].always[0])
+    order = verdict.lost[0]
+    assert not verdict.passed and f"order {order.sequence}," in str(verdict)
+    with lab.postgres.connect(attributes="read-write") as leader:
+        rows = leader.execute("select sequence from commits where client = %s", [order.client]).fetchall()
+    assert (order.sequence - 1,) in rows and (order.sequence,) not in rows
+    acceptance.back_to_the_course(lab)
+    assert lab.patroni.config()["ttl"] == 30
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("chapter", "settings", "trial"), TOO_SLOW)
+def test_too_long_an_outage_is_refused(lab: Lab, chapter: str, settings: dict[str, Any], trial: int) -> None:
+    lab.patroni.patch_config({"ttl": 30, **settings})
+    verdict = acceptance.judge(lab, COMMISSIONS[chapter], COMMISSIONS[chapter].always[trial])
+    assert verdict.is_late and not verdict.passed, str(verdict)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("chapter", "settings"), RIGHT)
+def test_a_right_solution_is_accepted(lab: Lab, chapter: str, settings: dict[str, Any]) -> None:
+    if settings:
+        lab.patroni.patch_config(settings)
+    else:
+        lab.nodes["backup"].run(f"{CLOSING} && systemctl reload haproxy")
+    assert acceptance.accept(lab, COMMISSIONS[chapter], 1, print)
