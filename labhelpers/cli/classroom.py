@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import secrets
 import sys
 import time
 from pathlib import Path
@@ -19,6 +20,7 @@ from labhelpers.cli.class_options import (
     seats_argument,
 )
 from labhelpers.cli.printing import print_table, steps
+from labhelpers.cli.shift import shift_options
 from labhelpers.support.commands import CLASS_COMMANDS
 from labhelpers.support.i18n import duration, megabytes, tr
 
@@ -202,6 +204,21 @@ def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> i
 
     find(name)
     return _everywhere(classroom, seats, "challenge", "--no-wait", "--seed", str(seed), name)
+
+
+@class_.command()
+@class_option
+@seats_argument()
+@shift_options
+def shift(
+    classroom: Classroom, seats: list[str], minutes: int | None, seed: int | None, chapters: str | None, exam: bool
+) -> int:
+    from labhelpers.shift import desk
+
+    taught = ",".join(desk.chapters_in(chapters or desk.FIRST_YEAR))
+    seed = secrets.randbelow(10_000) if seed is None else seed
+    options = f"--minutes {minutes or desk.MINUTES} --seed {seed} --chapters {taught}{' --exam' * exam}"
+    return _everywhere(classroom, seats, "shift", "--no-wait", *options.split())
 
 
 @class_.command()

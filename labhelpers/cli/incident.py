@@ -97,7 +97,8 @@ def _list_incidents() -> None:
 @click.command()
 @lab_option
 @json_option
-def heal(lab: str, as_json: bool) -> int:
+@click.option("--no-wait", is_flag=True, help=tr("Do not wait until the cluster is healthy."))
+def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     from labhelpers import incidents
     from labhelpers.challenges.under_way import require_no_challenge
     from labhelpers.lab.lab import open_lab
@@ -107,7 +108,7 @@ def heal(lab: str, as_json: bool) -> int:
     tell_what_was_cut_off(lab)
     require_no_challenge(opened)
     ensure_up_after_reboot(opened, _say)
-    report = incidents.heal(opened, progress=_say)
+    report = incidents.heal(opened, wait=not no_wait, progress=_say)
     if as_json:
         documents.print_document(documents.Heal(
             lab=lab, undone=report.undone, repaired=report.repaired, unresolved=report.unresolved, notes=report.notes,

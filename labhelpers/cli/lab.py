@@ -167,6 +167,23 @@ def labs(as_json: bool) -> None:
 
 @click.command()
 @lab_option
+@click.argument(
+    "names", nargs=-1, metavar="[PACKAGE]...", type=click.Choice(["postgresql-15", "patroni"]),
+    help=tr("postgresql-15 or patroni; without a name, both."),
+)  # fmt: skip
+def packages(lab: str, names: tuple[str, ...]) -> None:
+    from labhelpers.lab.lab import open_lab
+    from labhelpers.lab.packages import DIRECTORY, RELEASES, provide
+
+    opened = open_lab(lab)
+    for name in names or RELEASES:
+        click.echo(f"… {name}", err=True)
+        size = bytes_text(provide(opened, name))
+        click.echo(tr("{place} is on the databases ({size}).", place=f"{DIRECTORY}/{name}", size=size))
+
+
+@click.command()
+@lab_option
 @json_option
 def status(lab: str, as_json: bool) -> None:
     from labhelpers.challenges.under_way import reminder
@@ -213,18 +230,18 @@ def _print_tables(seen: object, *, causes: bool) -> None:
     console.print(nodes)
     if seen.cluster is None:
         console.print(seen.silence or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
-    else:
-        title = tr("Cluster {scope}", scope=seen.cluster.scope)
+    for cluster in filter(None, (seen.cluster, *seen.others)):
+        title = tr("Cluster {scope}", scope=cluster.scope)
         members = Table(title=title, title_justify="left")
         for column in (tr("Member"), tr("Role"), tr("State"), "TL", tr("Lag")):
             members.add_column(column)
-        for member in seen.cluster.members:
+        for member in cluster.members:
             lag = "" if member.is_leader else "?" if member.lag_bytes is None else bytes_text(member.lag_bytes)
             members.add_row(member.name, member.role, member.state, str(member.timeline or "?"), lag)
         console.print(members)
     for sentence in listed(seen.troubles) if causes else ():
         console.print(sentence, soft_wrap=True, markup=False, highlight=False)
-    for each in seen.incidents:
+    for each in seen.incidents if causes else ():
         console.print(incident_text(each, seen.lab), soft_wrap=True, markup=False, highlight=False)
 
 

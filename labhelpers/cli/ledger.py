@@ -67,6 +67,9 @@ def _print(counted: Tally) -> None:
             map(_challenge_row, counted.challenges),
             right=(2, 3, 4, 5),
         )  # fmt: skip
+    for shift in counted.shifts:
+        points = tr("Points: {points} of {most}.", points=shift.points, most=shift.most)
+        click.echo(f"\n{tr('On call')}, {_moment(shift.at)}. {points}")
 
 
 def _chapter_row(of: ChapterTally) -> tuple[str, ...]:

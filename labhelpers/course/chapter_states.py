@@ -17,6 +17,7 @@ from labhelpers.course.chapters import chapter_files, chapter_names, chapter_num
 from labhelpers.course.dependencies import ChapterCode, all_chapter_code, digest, left_out, required_chapters
 from labhelpers.course.errors import NotebooksMissing, UnknownChapter, UnknownTarget
 from labhelpers.lab.lab_lock import locked, say_waiting
+from labhelpers.lab.on_call import refuse_in_exam
 from labhelpers.lab.provision import Report, silent
 from labhelpers.observe.interactive import in_batch
 from labhelpers.snapshots import saves
@@ -186,6 +187,7 @@ def goto_start(
     missing = chain[length:]
     if not missing:
         return Transition(lab, progress, free).goto(nearest, keep=keep)
+    refuse_in_exam(lab.paths)
     tell(not_there_yet(this.number, [each.number for each in missing]))
     arrival = Arrival(nearest, None, 0.0, {})
     if not _can_build_here(lab, chain[:length]):

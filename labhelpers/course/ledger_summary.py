@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from labhelpers.checks import chapters, checks_of
-from labhelpers.lab.ledger import Answer, Challenge, Check, Hint, Line, Outage, Solution
+from labhelpers.lab.ledger import Answer, Challenge, Check, Hint, Line, Outage, Shift, Solution
 
 SECONDS = "s"
 """The unit of a predicted duration (``%outcome … --unit s``)."""
@@ -65,6 +65,7 @@ class Tally:
     challenges: tuple[Challenge, ...]
     answers: tuple[Answer, ...] = ()
     stuck: Stuck | None = None
+    shifts: tuple[Shift, ...] = ()
 
 
 def tally(lines: Sequence[Line]) -> Tally:
@@ -77,6 +78,7 @@ def tally(lines: Sequence[Line]) -> Tally:
         tuple(line for line in lines if isinstance(line, Challenge)),
         tuple(answers),
         stuck(lines),
+        tuple(line for line in lines if isinstance(line, Shift)),
     )
 
 

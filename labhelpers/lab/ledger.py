@@ -72,7 +72,7 @@ class Check(Entry, frozen=True):
 
 
 class Hint(Entry, frozen=True):
-    """A hint on a check that failed: 2, what to do; 3, the command."""
+    """A hint on a check that failed: 1, where to look; 2, what to do; 3, the command."""
 
     name: str
     level: int
@@ -105,7 +105,18 @@ class Challenge(Entry, frozen=True):
     lost: int | None = None
 
 
-Line = Answer | Check | Hint | Solution | Outage | Challenge
+class Shift(Entry, frozen=True):
+    """A shift on call that ended, with ``points`` of ``most``."""
+
+    seed: int
+    exam: bool
+    points: int
+    most: int
+    outage_seconds: float
+    name: str = "shift"
+
+
+Line = Answer | Check | Hint | Solution | Outage | Challenge | Shift
 
 _person_is_here = False
 _chapter: str | None = None

@@ -7,9 +7,11 @@
     %watch NODE … -- COMMAND        a command again and again, in place, until something holds
     %%predict KEY   %outcome KEY …  think first, then compare
     %check NAME     %hint NAME      is it right, and if not, what now
-    %%solution CHECK                an exercise's answer, while the check fails
+    %task CHECK     %answer TEXT    the trainee's turn
+    %%solution CHECK                a task's solution, while the check fails
     %goto CHAPTER                   start anywhere
     %challenge NAME                 repair a fault from its symptom
+    %commission NN  %shift          meet a customer's wish; be on call
 
 Errors are :class:`labhelpers.support.errors.LabError`, one sentence each, never ``UsageError``, which nbval ignores.
 
@@ -21,8 +23,8 @@ sqlcell      ``%%sql``
 watch        ``%watch``
 predictions  ``%%predict`` and ``%outcome``
 course       ``%chapter``, ``%check``, ``%hint`` and ``%goto``
-exercise     ``%%solution``
-challenge    ``%challenge``
+exercise     ``%task``, ``%answer`` and ``%%solution``
+challenge    ``%challenge``, ``%commission`` and ``%shift``
 
 Their tools:
 
@@ -31,6 +33,7 @@ prompt_answers  answers to a command's prompts, typed as a person would
 sql             SQL on nodes, and one DataFrame of all answers
 conditions      what ``%watch --until`` can wait for
 blocks          what a command prints, one block a node
+task_card       the card that notices when a task is done
 checkview       how the result of checks looks
 
 Shared parts:

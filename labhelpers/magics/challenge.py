@@ -1,4 +1,4 @@
-"""``%challenge``: puts a fault into the lab and describes its symptom."""
+"""``%challenge``, ``%commission`` and ``%shift``: practice without a chapter to follow."""
 
 from __future__ import annotations
 
@@ -7,13 +7,15 @@ from IPython.core.magic import line_magic, magics_class, no_var_expand
 
 from labhelpers.challenges.conversation import answer
 from labhelpers.challenges.under_way import reminder
+from labhelpers.lab import on_call
 from labhelpers.magics.arguments import parse
 from labhelpers.magics.base import WorkshopMagics
+from labhelpers.widgets.output import escape
 
 
 @magics_class
 class ChallengeMagics(WorkshopMagics):
-    """The same challenges as the command line's."""
+    """The same as the command line's."""
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -33,3 +35,42 @@ class ChallengeMagics(WorkshopMagics):
             )  # fmt: skip
         except KeyboardInterrupt:
             print(reminder(self.session.lab()) or "")
+
+    @no_var_expand
+    @magic_arguments.magic_arguments()
+    @magic_arguments.argument("chapter", nargs="?", metavar="NN", help="a chapter; without it they are listed")
+    @magic_arguments.argument("--test", action="store_true", help="break the cluster in three ways, and judge it")
+    @magic_arguments.argument("--seed", type=int, help="draw the same faults as somebody else")
+    @magic_arguments.argument("--reset", action="store_true", help="give Patroni the course's settings again")
+    @line_magic
+    def commission(self, line: str) -> None:
+        """Tell what a customer asks for, or test whether your settings give it."""
+        from labhelpers.challenges import acceptance
+
+        given = parse(self.commission, line)
+        acceptance.answer(self.session.lab, print, given.chapter, test=given.test, reset=given.reset, seed=given.seed)
+
+    @no_var_expand
+    @magic_arguments.magic_arguments()
+    @magic_arguments.argument("--minutes", type=int, choices=range(3, 121), metavar="N", help="how long (default: 45)")
+    @magic_arguments.argument("--seed", type=int, help="draw the same faults as somebody else")
+    @magic_arguments.argument("--chapters", metavar="LIST", help="only their faults (default: 03-17)")
+    @magic_arguments.argument("--exam", action="store_true", help="no hints, no heal and no goto")
+    @line_magic
+    def shift(self, line: str) -> None:
+        """Begin a shift on call, or return to it. This cell is the pager; you work in a terminal."""
+        from IPython.display import HTML, display
+
+        from labhelpers.shift import desk, logbook, report
+
+        given = parse(self.shift, line)
+        taught, lab = desk.chapters_in(given.chapters or desk.FIRST_YEAR), self.session.lab()
+        if not on_call.holder(lab.paths):
+            desk.begin(lab, given.minutes or desk.MINUTES, given.seed, taught, exam=given.exam)
+        try:
+            desk.listen(lab.paths, print)
+        except KeyboardInterrupt:
+            print(on_call.reminder())
+            return
+        page = escape(report.page_of(lab.paths, logbook.read(lab.paths)).read_text(encoding="utf-8"))
+        display(HTML(f'<div><iframe srcdoc="{page}" style="width:100%;height:40em;border:0"></iframe></div>'))

@@ -31,6 +31,7 @@ from labhelpers import incidents
 from labhelpers.cluster.etcd import encode
 from labhelpers.cluster.model import WRITABLE_ROLES
 from labhelpers.lab.lab_lock import locked, say_waiting
+from labhelpers.lab.on_call import refuse_in_exam
 from labhelpers.lab.provision import Report, ensure_network, report_during, silent
 from labhelpers.observe.early_end import end_recording
 from labhelpers.snapshots.arrival import Arrival, naming_kept_save, naming_left_state, tell
@@ -105,6 +106,7 @@ class Transition:
     def goto(self, target: Save, *, keep: bool = True) -> Arrival:
         """Put the lab into that state. The present one is saved first, unless it is unchanged (``keep=False``:
         never)."""
+        refuse_in_exam(self._lab.paths)
         with locked(self._lab.name, say_waiting):
             return self._go("goto", target, self._inspect(target, keep))
 

@@ -133,6 +133,32 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("challenge --hint", tr("a hint for the present one")),
              ("challenge --give-up", tr("put the lab back"))),
         ),
+        "commission": Command(
+            "challenge:commission",
+            tr("Set the cluster up as a customer asks, and have it tested."),
+            (tr("You choose the settings. The lab then breaks the cluster in three ways, and counts what clients "
+                "lose. That takes up to five minutes."),),
+            (("commission 11", tr("what the customer asks")),
+             ("commission 11 --test", tr("have your settings tested")),
+             ("commission --reset", tr("back to the course's settings"))),
+        ),
+        "shift": Command(
+            "shift:shift",
+            tr("Be on call: answer the pager, find the cause, repair it."),
+            (tr("The present state is saved first. A shop writes all the time, and faults come at drawn moments. The "
+                "shift goes on if you close the terminal; the same command returns to it."),
+             tr("During a shift, the commands that you type on the nodes are recorded for its report.")),
+            (("shift", tr("begin one, or return to it")),
+             ("shift --exam --seed 7", tr("the same exam for everybody")),
+             ("shift --cause network", tr("say what it was")),
+             ("shift --give-up", tr("put the lab back"))),
+        ),
+        "packages": Command(
+            "lab:packages",
+            tr("Fetch the packages that chapters 19 and 20 install."),
+            (tr("They come from other releases of Debian. Only the first call needs a network."),),
+            (("packages", ""),),
+        ),
         "progress": Command(
             "ledger:progress",
             tr("Show what you have done and how good your predictions were."),
@@ -338,6 +364,13 @@ CLASS_COMMANDS: dict[str, Command] = {
         tr("Put the same fault into these labs."),
         (tr("Each trainee reads the symptom and goes on with `{program} challenge`.", program=program()),),
         (("class challenge all noon-reboot", ""),),
+    ),
+    "shift": Command(
+        "classroom:shift",
+        tr("Begin the same shift on call in these labs."),
+        (tr("Each trainee gets the pages with `{program} shift`. The results are on the page of `class status`.",
+            program=program()),),
+        (("class shift all --exam --chapters 03-09", ""),),
     ),
     "run": Command(
         "classroom:run",

@@ -1,0 +1,78 @@
+"""``workshop shift``: on call."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import click
+
+from labhelpers.cli.options import lab_option, tell_what_was_cut_off
+from labhelpers.cli.printing import steps
+from labhelpers.support.i18n import tr
+
+
+def complete_causes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    from labhelpers.shift.cases import CAUSES
+
+    return [cause for cause in CAUSES if cause.startswith(incomplete)]
+
+
+def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """What describes a shift, for one trainee or for a class."""
+    for option in (
+        click.option("--exam", is_flag=True, help=tr("No hints, no heal and no goto.")),
+        click.option("--chapters", metavar="LIST", help=tr("Only their faults, such as 03-09,11. Default: 03-17.")),
+        click.option(
+            "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else.")
+        ),
+        click.option("--minutes", metavar="N", type=click.IntRange(3, 120), help=tr("How long it lasts. Default: 45.")),
+    ):
+        command = option(command)
+    return command
+
+
+@click.command()
+@lab_option
+@shift_options
+@click.option("--no-wait", is_flag=True, help=tr("Show the pages so far, and return."))
+@click.option("--ack", "action", flag_value="ack", help=tr("Say that you have seen the page."))
+@click.option("--cause", metavar="WORD", shell_complete=complete_causes, help=tr("Say what it was."))
+@click.option("--hint", "action", flag_value="hint", help=tr("Give the next hint."))
+@click.option("--next", "action", flag_value="next", help=tr("Close the page as it is, and get the next one."))
+@click.option("--report", "action", flag_value="report", help=tr("Show the last shift again."))
+@click.option("--give-up", "action", flag_value="give-up", help=tr("Return the lab to its state before the shift."))
+def shift(
+    lab: str, minutes: int | None, seed: int | None, chapters: str | None, exam: bool, no_wait: bool,
+    cause: str | None, action: str | None,
+) -> None:  # fmt: skip
+    from labhelpers.lab import on_call
+    from labhelpers.lab.lab import open_lab
+    from labhelpers.shift import desk
+
+    taught = desk.chapters_in(chapters or desk.FIRST_YEAR)
+    opened = open_lab(lab)
+    paths = opened.paths
+    tell_what_was_cut_off(lab)
+    if cause is not None:
+        desk.name_cause(paths, cause)
+    if action == "hint":
+        click.echo(desk.hint(paths))
+    elif action == "report":
+        desk.listen(paths, click.echo, wait=False)
+    elif action == "give-up":
+        with steps() as progress:
+            arrival = desk.give_up(opened, progress=progress)
+        click.echo(arrival.describe())
+    elif action or cause:
+        if action:
+            (desk.hurry if action == "next" else desk.acknowledge)(paths)
+        click.echo(tr("Noted."))
+    else:
+        if minutes or chapters or exam or seed is not None or not on_call.holder(paths):
+            with steps() as progress:
+                desk.begin(opened, minutes or desk.MINUTES, seed, taught, exam=exam, progress=progress)
+        try:
+            desk.listen(paths, click.echo, wait=not no_wait)
+        except KeyboardInterrupt:
+            click.echo(f"\n{on_call.reminder()}")

@@ -1,0 +1,77 @@
+"""The packages of other Debian releases that the chapters on upgrades install.
+
+They weigh 50 MB and few chapters need them, so they are not in the nodes' image. A node fetches them once from its own
+mirror, where apt checks their signatures. From then on the lab has them without a network, whatever state it is in.
+"""
+
+from __future__ import annotations
+
+import subprocess
+from typing import TYPE_CHECKING
+
+from labhelpers.nodes.remote_command import for_any_shell, new_mark
+from labhelpers.support.child_environment import as_child, for_python
+from labhelpers.support.errors import LabError
+from labhelpers.support.i18n import tr
+from labhelpers.support.state_files import write_text
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+RELEASES = {"postgresql-15": "bookworm", "patroni": "forky"}
+"""Each package, and the release that it is taken from. What it needs comes from the nodes' own, where that has it."""
+DIRECTORY = "/srv/packages"
+FETCH_SECONDS = 900
+
+_FETCH = """\
+set -e
+work=$(mktemp -d /var/tmp/packages.XXXXXX); trap 'rm -rf $work' EXIT; chmod 755 $work; cd $work
+mkdir -p lists/partial archives/partial
+read -r _ mirror own _ </etc/apt/sources.list
+printf 'deb [check-valid-until=no] %s %s main\\n' $mirror $own $mirror {release} >sources
+printf 'Package: {package}\\nPin: release n={release}\\nPin-Priority: 990\\n\\n' >pins
+printf 'Package: *\\nPin: release n={release}\\nPin-Priority: 50\\n' >>pins
+apt() {{
+  apt-get -qq -o Dir::Etc::SourceList=$work/sources -o Dir::Etc::Preferences=$work/pins -o Dir::Cache=$work \\
+    -o Dir::State::Lists=$work/lists -o Acquire::Languages=none -o Acquire::Retries=3 -o Acquire::http::Timeout=30 \\
+    "$@" >&2
+}}
+apt update --error-on=any
+apt install --download-only {package}
+cd archives && tar -c *.deb
+"""
+
+
+def provide(lab: Lab, package: str) -> int:
+    """Put a package of :data:`RELEASES`, with what it needs, into ``/srv/packages/<package>`` on the databases.
+
+    Returns their size in bytes. Raises :class:`LabError`.
+    """
+    kept, place = lab.paths.root / f"packages-{package}.tar", f"{DIRECTORY}/{package}"
+    if not kept.exists():
+        # An arbiter has none of them installed, so apt leaves nothing out.
+        fetched = _run(lab, lab.topology.etcd[0], _FETCH.format(package=package, release=RELEASES[package]))
+        write_text(kept, fetched)
+    archive = kept.read_bytes()
+    for node in lab.topology.postgres:
+        _run(lab, node, f"mkdir -p {place} && tar -x -C {place}", archive)
+    return len(archive)
+
+
+def _run(lab: Lab, node: str, script: str, sent: bytes = b"") -> bytes:
+    """By OpenSSH, because the lab's own connections carry text."""
+    lab.nodes[node].run("true")  # it says why a node can't be reached, and sends nothing without the lab's network
+    mark = new_mark()
+    argv = ["ssh", "-F", str(lab.paths.ssh_config), node, for_any_shell(script, mark)]
+    try:
+        done = subprocess.run(argv, input=sent, capture_output=True, timeout=FETCH_SECONDS, **as_child(for_python()))
+    except subprocess.TimeoutExpired:
+        reason = tr("no answer within {seconds} s", seconds=FETCH_SECONDS)
+    else:
+        if done.returncode == 0:
+            return done.stdout.partition(mark.encode())[2]
+        reason = done.stderr.decode(errors="replace").rpartition(mark)[2].strip().partition("\n")[0]
+    raise LabError(
+        tr("{node} could not get the packages ({reason}). The first time, this needs a network: connect, then try "
+           "again.", node=node, reason=reason)
+    )  # fmt: skip

@@ -1,0 +1,41 @@
+"""Divides what a call has cost between the fault and its repair.
+
+A page comes only when the fault has had its effect. So an outage that *begins* after the trainee has turned to the
+page is the repair's. A lost commit is the fault's if it was doomed by then: the leader did not have it, or a former
+leader acknowledged it later.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+
+from labhelpers.observe.records import Attempt
+from labhelpers.shift.logbook import Call, Harm
+
+
+@dataclass(frozen=True, slots=True)
+class Count:
+    """The numbers of the commits that the leader of that ``timeline`` lacked, of those up to the number ``last``."""
+
+    lost: frozenset[int] = frozenset()
+    last: int = 0
+    timeline: int = 0
+
+    def dooms(self, commit: Attempt) -> bool:
+        return commit.sequence in self.lost or (commit.sequence > self.last and (commit.timeline or 0) < self.timeline)
+
+
+def divide(
+    call: Call, pauses: Mapping[float, float], lost: Collection[Attempt] | None, at_page: Count
+) -> tuple[Harm, Harm]:
+    """The harm by the fault, and by the repair. ``pauses``: their seconds by their beginning, in the shift's time.
+    ``lost`` None: nobody could count."""
+    since = math.inf if call.noticed_at is None else call.noticed_at
+    own = sum(seconds for at, seconds in pauses.items() if since <= at < (call.closed_at or math.inf))
+    rest = sum(pauses.values()) - own
+    if lost is None:
+        return Harm(rest, None), Harm(own, None)
+    doomed = sum(call.noticed_at is None or at_page.dooms(commit) for commit in lost)
+    return Harm(rest, doomed), Harm(own, len(lost) - doomed)

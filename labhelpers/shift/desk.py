@@ -1,0 +1,193 @@
+"""What the trainee can do in a shift. Each function raises :class:`LabError` if it is not the moment for it."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import signal
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from labhelpers.challenges.under_way import require_no_challenge
+from labhelpers.checks import check_in_order
+from labhelpers.lab import on_call
+from labhelpers.lab.provision import Report, silent
+from labhelpers.observe.recording_lock import take_lock
+from labhelpers.shift import logbook, report
+from labhelpers.shift.cases import CASES, CAUSES
+from labhelpers.shift.logbook import Call, Logbook, changing
+from labhelpers.snapshots import saves
+from labhelpers.snapshots.arrival import Arrival
+from labhelpers.support import state_files
+from labhelpers.support.child_environment import as_child, for_python, python_argv
+from labhelpers.support.errors import LabError, UsageProblem
+from labhelpers.support.i18n import duration, language, tr
+from labhelpers.support.paths import LabPaths
+from labhelpers.support.selected_lab import command
+from labhelpers.support.waiting import wait_until
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+MINUTES, MINUTES_A_CALL = 45, 7.5
+FIRST_YEAR = "03-17"
+ANSWER_SECONDS = 60.0
+LOG = "shift.log"
+
+
+def chapters_in(text: str) -> tuple[str, ...]:
+    """The chapters with cases that ``03-09,11`` names. Raises :class:`UsageProblem`."""
+    known, found = sorted({case.chapter for case in CASES.values()} - {""}), set[str]()
+    for part in text.split(","):
+        first, _, last = part.strip().partition("-")
+        named = {each for each in known if f"{first:0>2}" <= each <= f"{last or first:0>2}"}
+        if not named or not (first + last).isdecimal():
+            raise UsageProblem(tr("{part!r} names no chapter with faults. For example: --chapters 03-09,11", part=part))
+        found |= named
+    return tuple(sorted(found))
+
+
+def begin(
+    lab: Lab, minutes: int, seed: int | None, chapters: Sequence[str], *, exam: bool, progress: Report = silent
+) -> None:
+    """Save the lab's state, and start the process that runs the shift."""
+    if on_call.holder(lab.paths):
+        raise LabError(on_call.reminder())
+    require_no_challenge(lab)
+    _require_no_remains(lab.paths)
+    for result in check_in_order(lab, ("04.cluster", "04.client")):
+        for finding in result.findings:
+            raise LabError(
+                tr("A shift begins on a healthy cluster. {node}: {found}. To get one: {goto}", node=finding.node,
+                   found=finding.found, goto=command("goto 11", lab.name))
+            )  # fmt: skip
+    take_lock(lab.paths.recordings, lab.name).close()
+    back = saves.keep_to_return(lab, progress=progress)
+    seed = secrets.randbelow(10_000) if seed is None else seed
+    book = Logbook(seed, minutes, tuple(chapters), exam, back.id, back.name, max(1, round(minutes / MINUTES_A_CALL)))
+    state_files.write(logbook.path_of(lab.paths), book)
+    with (lab.paths.log / LOG).open("ab") as log:
+        process = subprocess.Popen(
+            python_argv("labhelpers.shift", lab.name), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            start_new_session=True, **as_child({**for_python(), "WORKSHOP_LANGUAGE": language()}),
+        )  # fmt: skip
+    ending = threading.Thread(target=process.wait, daemon=True)
+    ending.start()
+    what = tr("the shift to begin")
+    wait_until(lambda: logbook.read(lab.paths).began or not ending.is_alive(), what=what, within=2 * ANSWER_SECONDS)
+    _require_no_remains(lab.paths)
+    if problem := logbook.read(lab.paths).problem:
+        raise LabError(problem)
+
+
+def _require_no_remains(paths: LabPaths) -> None:
+    book = None if on_call.holder(paths) else state_files.try_read(logbook.path_of(paths), Logbook)
+    if book and not book.is_over:
+        raise LabError(
+            tr("The shift was cut off (see {log}). Put the lab back: {back}", log=paths.log / LOG,
+               back=command("shift --give-up"))
+        )  # fmt: skip
+
+
+def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) -> None:
+    """Say what has happened so far and, with ``wait``, what happens until the shift is over."""
+    said = set()
+    while True:
+        _require_no_remains(paths)
+        book = logbook.read(paths)
+        for news in _news(book):
+            if news not in said:
+                said.add(news)
+                say(news)
+        if book.is_over:
+            say(report.text(paths, book))
+        if book.is_over or not wait:
+            return
+        time.sleep(1.0)
+
+
+def _news(book: Logbook) -> Iterator[str]:
+    yield tr(
+        "You are on call for {minutes} minutes (seed {seed}). Work in another terminal, in new shells: {ssh}. "
+        "What you type on the nodes goes into the report.",
+        minutes=book.minutes, seed=book.seed, ssh=command("ssh NODE"),
+    )  # fmt: skip
+    yield tr("After each page, repair the fault and say what it was: {cause}", cause=command("shift --cause WORD"))
+    yield "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
+    yield tr("To go on without waiting: {next}", next=command("shift --next"))
+    for number, call in enumerate(book.calls, start=1):
+        at, due = (time.strftime("%X", time.localtime(book.began + each)) for each in (call.paged_at, call.due_at))
+        yield "\n" + tr(
+            "{at} PAGE {number}: {page} You have until {due}.", at=at, number=number, page=call.page, due=due
+        )
+        if call.closed_at is not None and call.repaired_at is None:
+            yield tr("Page {number}: a colleague takes over.", number=number) + f" {report.truth(call)}"
+        elif call.closed_at is not None:
+            took = duration(call.closed_at - call.paged_at)
+            yield tr("Page {number}: closed after {took}.", number=number, took=took) + f" {report.truth(call)}"
+
+
+@contextmanager
+def _running(paths: LabPaths) -> Iterator[Logbook]:
+    _require_no_remains(paths)
+    with changing(paths) as book:
+        if book.is_over:
+            raise LabError(tr("The shift is over. Its result: {report}", report=command("shift --report")))
+        yield book
+
+
+def _noticed(book: Logbook) -> Call:
+    call = book.open_call
+    if call is None:
+        raise LabError(tr("The pager is quiet. Wait for the next page: {listen}", listen=command("shift")))
+    call.noticed_at = call.noticed_at or book.now
+    return call
+
+
+def acknowledge(paths: LabPaths) -> None:
+    """The trainee has seen the page. The first command on a node says the same."""
+    with _running(paths) as book:
+        _noticed(book)
+
+
+def name_cause(paths: LabPaths, cause: str) -> None:
+    """Note the answer to "What was it?". The last one before the call is closed counts."""
+    if cause not in CAUSES:
+        raise UsageProblem(tr("{cause!r} is not among the causes: {listed}.", cause=cause, listed=", ".join(CAUSES)))
+    with _running(paths) as book:
+        call = _noticed(book)
+        call.answer, call.named_at = cause, book.now
+
+
+def hurry(paths: LabPaths) -> None:
+    """Close the open call as it is, and have the next fault come at once."""
+    with _running(paths) as book:
+        book.hurry = True
+
+
+def hint(paths: LabPaths) -> str:
+    """The next hint for the open call. Only the shift's process knows the fault, so it is asked."""
+    on_call.refuse_in_exam(paths)
+    with _running(paths) as book:
+        _noticed(book).hints += 1
+
+    def given() -> str:
+        call = logbook.read(paths).calls[len(book.calls) - 1]
+        return call.hint if call.hints_given == call.hints else ""
+
+    return wait_until(given, what=tr("a hint"), within=ANSWER_SECONDS, every=0.5)
+
+
+def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
+    """End the shift, and return the lab to its state before it."""
+    book = logbook.read(lab.paths)
+    if (holder := on_call.holder(lab.paths)) and holder.process.alive:
+        os.kill(holder.process.pid, signal.SIGTERM)
+        wait_until(lambda: not on_call.holder(lab.paths), what=tr("the shift to end"), within=2 * ANSWER_SECONDS)
+    logbook.path_of(lab.paths).unlink()
+    # Without its process the shift may be long over, and the lab may hold newer work.
+    return saves.goto(lab, book.back, progress=progress, keep=holder is None)

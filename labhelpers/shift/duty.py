@@ -1,0 +1,187 @@
+"""Runs a shift. Each call has an equal share of its time: some quiet, the fault, the page, the trainee's work.
+
+What is not repaired when the share ends, a colleague repairs, so that the next fault meets a healthy cluster.
+"""
+
+from __future__ import annotations
+
+import random
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from labhelpers import incidents, observe
+from labhelpers.challenges.catalogue import CHALLENGES
+from labhelpers.challenges.declaration import carry_out
+from labhelpers.checks import Finding, run_check
+from labhelpers.incidents.engine import LONGEST_MINUTES
+from labhelpers.lab import ledger, on_call
+from labhelpers.observe.cost import await_commit, pauses_of
+from labhelpers.observe.session import Session
+from labhelpers.shift import logbook, report, typed
+from labhelpers.shift.bill import Count, divide
+from labhelpers.shift.cases import CASES, FALSE_ALARM, Case, draw
+from labhelpers.shift.logbook import POINTS, Call, changing
+from labhelpers.support.errors import LabError, WaitTimeout
+from labhelpers.support.i18n import tr
+from labhelpers.support.waiting import wait_until
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+QUIET_SHARE = (0.02, 0.15)
+"""The part of a call's time that passes before its fault."""
+LOOK_EVERY_SECONDS = 3.0
+SHOWS_SECONDS = 60.0
+ELECTION_SECONDS = 10.0
+"""After the lease."""
+
+
+def serve(lab: Lab) -> None:
+    """Run the shift that the lab's logbook describes, and write its report. What ends it early is in the logbook."""
+    session, problem = None, ""
+    with on_call.serving(lab.paths, exam=logbook.read(lab.paths).exam):
+        try:
+            typed.begin(lab)
+            with observe.recording(lab, "shift") as session:
+                await_commit(session)
+                Duty(lab, session).run()
+        except LabError as error:
+            problem = str(error)
+        typed.end(lab)
+        with changing(lab.paths) as book:
+            book.is_over, book.problem = True, problem
+            if session:
+                report.write(lab.paths, book, session.recording)
+        ledger.begin()
+        ledger.write(
+            lab.paths, ledger.Shift(book.seed, book.exam, book.points, POINTS * book.planned, book.outage_seconds)
+        )
+
+
+class Duty:
+    """The calls of one shift, while its client writes."""
+
+    def __init__(self, lab: Lab, session: Session) -> None:
+        self._lab, self._session = lab, session
+        self._billed_until, self._billed = 0.0, frozenset[int]()
+        with changing(lab.paths) as book:
+            book.began, book.recording = session.header.wall, str(session.path)
+
+    @property
+    def _book(self) -> logbook.Logbook:
+        return logbook.read(self._lab.paths)
+
+    def run(self) -> None:
+        """Raises :class:`LabError` if the shift can't go on."""
+        book = self._book
+        dice, share = random.Random(book.seed), 60 * book.minutes / book.planned
+        due = 0.0
+        for cases in draw(book.seed, book.planned, book.chapters):
+            quiet = share * dice.uniform(*QUIET_SHARE)
+            self._rest(max(due, book.now) + quiet)
+            due = self._call(self._choose(cases), share - quiet)
+
+    def _rest(self, until: float) -> None:
+        while (book := self._book).now < until and not book.hurry:
+            self._session.check()
+            time.sleep(1.0)
+
+    def _choose(self, cases: Sequence[Case]) -> Case:
+        had = {call.case for call in self._book.calls}
+        fit = (case for case in cases if case.name not in had and self._wrong(case) is None)
+        return next(fit, CASES[FALSE_ALARM])
+
+    def _wrong(self, case: Case) -> Finding | None:
+        self._session.check()
+        return next((found for name in case.checks for found in run_check(self._lab, name).findings), None)
+
+    def _call(self, case: Case, seconds: float) -> float:
+        """One case from its fault to its bill. Returns when its time is up."""
+        fault_at = self._book.now
+        values, found = self._break(case)
+        at_page = self._count() or Count()
+        with changing(self._lab.paths) as book:
+            due = max(fault_at + seconds, book.now + seconds / 2)
+            book.calls.append(Call(case.page.told(**values), fault_at, book.now, due))
+            book.hurry = False
+        while not self._look(case, found):
+            time.sleep(LOOK_EVERY_SECONDS)
+        try:
+            self._tidy_up(case, values)
+        finally:
+            self._bill(at_page)
+        return due
+
+    def _break(self, case: Case) -> tuple[dict[str, str], str]:
+        """Make the fault and wait for its effect. Returns the drawn values, and what is wrong in words."""
+        lab = self._lab
+        if case.name == FALSE_ALARM:
+            return {}, ""
+        if challenge := CHALLENGES.get(case.name):
+            values = challenge.draw(self._book.seed, lab.topology, lab.patroni.known_leader())
+            carry_out(lab, challenge.wrong, values)
+            finding = wait_until(lambda: self._wrong(case), what=case.name, within=SHOWS_SECONDS, every=1.0)
+            return values, tr("{node}: {message}", node=finding.node, message=finding.found)
+        incident = incidents.inject(lab, case.name, minutes=LONGEST_MINUTES)
+        # As a pager does, it leaves the cluster the time to help itself.
+        time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
+        return {}, tr("{title}: {where}", title=incidents.kind_of(case.name).title, where=incident.where)
+
+    def _look(self, case: Case, found: str) -> bool:
+        """Bring the open call up to date; whether that has closed it."""
+        before = self._book  # a wish to go on counts only for a look that began after it
+        wrong, commands = self._wrong(case), typed.so_far(self._lab, before.began)
+        with changing(self._lab.paths) as book:
+            call = book.calls[-1]
+            book.commands = sorted({*book.commands, *commands}, key=lambda each: each.at)
+            signs = [each.at for each in book.commands if each.at > call.paged_at]
+            call.noticed_at = min(filter(None, (call.noticed_at, *signs)), default=None)
+            call.repaired_at = None if wrong else call.repaired_at or book.now
+            if call.hints > call.hints_given:
+                call.hint, call.hints_given = _hint(wrong, call.hints), call.hints
+            if before.hurry or book.now > call.due_at or (before.calls[-1].answer and not wrong):
+                call.closed_at, call.case, call.causes, call.found = book.now, case.name, case.causes, found
+        return call.closed_at is not None
+
+    def _tidy_up(self, case: Case, values: dict[str, str]) -> None:
+        if case.name in CHALLENGES and self._wrong(case):
+            for script in CHALLENGES[case.name].solution:
+                with suppress(LabError):  # the trainee may have done this step; the checks below decide
+                    carry_out(self._lab, [script], values)
+        incidents.heal(self._lab)
+        try:
+            wait_until(lambda: not self._wrong(case), what=case.name, within=SHOWS_SECONDS, every=LOOK_EVERY_SECONDS)
+            await_commit(self._session, SHOWS_SECONDS)
+        except WaitTimeout:
+            raise LabError(tr("Your colleague could not repair the cluster either.")) from None
+
+    def _count(self) -> Count | None:
+        """None without a leader that answers."""
+        last = max(each.sequence for each in self._session.recording.attempts)
+        with suppress(LabError):
+            if (leader := self._lab.patroni.cluster().leader) and (accounts := self._session.account((), leader.node)):
+                return Count(frozenset(accounts[0].lost), last, leader.timeline or 0)
+        return None
+
+    def _bill(self, at_page: Count) -> None:
+        session, count, now, lost = self._session, self._count(), time.monotonic(), None
+        if count:
+            new, self._billed = count.lost - self._billed, count.lost
+            commits = (each for each in session.recording.attempts if each.outcome == "acknowledged")
+            lost = [each for each in commits if each.sequence in new]
+        pauses = {at: seconds for at, seconds in pauses_of(session, now).items() if at > self._billed_until}
+        self._billed_until = max(pauses, default=self._billed_until)
+        with changing(self._lab.paths) as book:
+            call, zero = book.calls[-1], now - book.now
+            since_begin = {at - zero: seconds for at, seconds in pauses.items()}
+            call.by_fault, call.by_repair = divide(call, since_begin, lost, at_page)
+            call.points = call.earned()
+
+
+def _hint(wrong: Finding | None, number: int) -> str:
+    if wrong is None:
+        return tr("Everything looks right now.")
+    steps = (wrong.hint, wrong.second, f"{wrong.found}\n{wrong.command}")
+    return f"{wrong.node}: {steps[min(number, len(steps)) - 1]}"

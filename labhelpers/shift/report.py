@@ -1,0 +1,102 @@
+"""The result of a shift: for the terminal, as JSON, and as a page that needs no other file."""
+
+from __future__ import annotations
+
+import json
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from labhelpers.course.html_pages import environment
+from labhelpers.observe.records import Mark
+from labhelpers.shift.cases import CAUSES
+from labhelpers.shift.logbook import BUDGET_SECONDS, POINTS, Call, Command, Harm, Logbook
+from labhelpers.support import state_files
+from labhelpers.support.i18n import duration, language, tr
+from labhelpers.support.paths import LabPaths
+from labhelpers.support.selected_lab import command
+
+if TYPE_CHECKING:
+    from labhelpers.observe.recordings import Recording
+
+AROUND_SECONDS = 15.0
+"""A chart shows so much before the fault and after the call."""
+
+
+def truth(call: Call) -> str:
+    """What a closed call was about."""
+    causes = "; ".join(str(CAUSES.get(cause, cause)) for cause in call.causes)
+    return tr("The cause: {causes}.", causes=f"{causes} ({call.found})" if call.found else causes)
+
+
+def verdict(book: Logbook) -> str:
+    points = tr("Points: {points} of {most}.", points=book.points, most=POINTS * book.planned)
+    outage = duration(book.outage_seconds)
+    if book.outage_seconds <= BUDGET_SECONDS:
+        return f"{points} " + tr("Outage: {outage}. The budget of five minutes is kept.", outage=outage)
+    return f"{points} " + tr("Outage: {outage}. The budget of five minutes is spent.", outage=outage)
+
+
+def figures(call: Call) -> dict[str, str]:
+    """By their names. The times count from the page."""
+
+    def after(moment: float | None) -> str:
+        return "—" if moment is None else duration(moment - call.paged_at)
+
+    def harm(done: Harm) -> str:
+        lost = "?" if done.lost is None else done.lost
+        return tr("{outage} without writes, commits lost: {lost}", outage=duration(done.seconds), lost=lost)
+
+    answer = f" ({call.answer} {'✓' if call.answer in call.causes else '✗'})" if call.answer else ""
+    return {
+        tr("noticed after"): after(call.noticed_at),
+        tr("named after"): after(call.named_at) + answer,
+        tr("repaired after"): after(call.repaired_at),
+        tr("by the fault"): harm(call.by_fault),
+        tr("by the repair"): harm(call.by_repair),
+        tr("points earned"): f"{call.points}/{POINTS}",
+    }
+
+
+def text(paths: LabPaths, book: Logbook) -> str:
+    lines = []
+    for number, call in enumerate(book.calls, start=1):
+        lines += ["", f"{number}. {truth(call)}", *(f"   {name:20}{value}" for name, value in figures(call).items())]
+    page = tr("The report: {page}", page=page_of(paths, book))
+    back = tr("Return the lab to its state before the shift: {back}", back=command(f"goto {book.kept_as}"))
+    return "\n".join([*lines, "", *filter(None, (book.problem, verdict(book), page, back))])
+
+
+def page_of(paths: LabPaths, book: Logbook) -> Path:
+    """The same as JSON lies beside it."""
+    return paths.log / time.strftime("shift-%Y%m%d-%H%M%S.html", time.localtime(book.began))
+
+
+def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
+    """Write the page and the JSON. The recording gets a mark for each page and each command."""
+    labels = {each.at: str(number) for number, each in enumerate(book.commands, start=1)}
+    for at, label in (labels | {call.paged_at: tr("pager") for call in book.calls}).items():
+        moment = recording.begin + at
+        recording.add(Mark(moment, f"shift-{at}", "shift", (), label, label, is_incident=False))
+    ends = [*(call.fault_at for call in book.calls[1:]), book.now]
+    calls = [
+        (call, _picture(recording, call, end), _commands(book, call.fault_at, end))
+        for call, end in zip(book.calls, ends, strict=False)
+    ]
+    template = environment(language(), "labhelpers.shift").get_template("shift.html.j2")
+    page = template.render(book=book, calls=calls, verdict=verdict(book), truth=truth, figures=figures)
+    state_files.write_text(page_of(paths, book), page)
+    state_files.write(page_of(paths, book).with_suffix(".json"), book)
+
+
+def _commands(book: Logbook, begin: float, end: float) -> list[tuple[int, Command]]:
+    return [(number, each) for number, each in enumerate(book.commands, start=1) if begin <= each.at < end]
+
+
+def _picture(recording: Recording, call: Call, latest: float) -> str:
+    from labhelpers.charts.incident import incident_figure
+    from labhelpers.charts.svg import picture
+
+    end = min(latest, (call.closed_at or latest) + AROUND_SECONDS)
+    figure = incident_figure(recording, title="", begin=max(0.0, call.fault_at - AROUND_SECONDS), end=end)
+    return picture(json.loads(figure.to_json()), f"call-{call.paged_at:.0f}")

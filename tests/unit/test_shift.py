@@ -1,0 +1,74 @@
+"""A shift without a lab: what is drawn, who pays, and what it earns."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from labhelpers.challenges.catalogue import CHALLENGES
+from labhelpers.challenges.commissions import COMMISSIONS
+from labhelpers.checks import find_check
+from labhelpers.incidents import CATALOGUE
+from labhelpers.observe.records import Attempt
+from labhelpers.shift.bill import Count, divide
+from labhelpers.shift.cases import CASES, CAUSES, FALSE_ALARM, draw
+from labhelpers.shift.desk import FIRST_YEAR, chapters_in
+from labhelpers.shift.logbook import Call, Harm
+from labhelpers.support.errors import UsageProblem
+
+WELL_DONE = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
+
+
+def commit(number: int, timeline: int) -> Attempt:
+    return Attempt(0.0, 0.0, "app", number, 1, "acknowledged", timeline=timeline)
+
+
+def test_each_case_can_be_made_judged_and_named() -> None:
+    assert set(CHALLENGES) < set(CASES) <= {*CHALLENGES, *CATALOGUE, FALSE_ALARM}
+    assert {cause for case in CASES.values() for cause in case.causes} == set(CAUSES)
+    assert all(find_check(name) for case in CASES.values() for name in case.checks)
+
+
+def test_a_seed_draws_the_same_shift_of_the_chapters_taught() -> None:
+    taught = chapters_in("3-05,11")
+    assert taught == ("03", "04", "05", "11")
+    assert draw(1, 6, taught) == draw(1, 6, taught) != draw(2, 6, taught)
+    assert {case.chapter for call in draw(1, 6, taught) for case in call} == {"", *taught}
+    assert [call[0].name for call in draw(1, 6, chapters_in(FIRST_YEAR))].count(FALSE_ALARM) == 1
+
+
+@pytest.mark.parametrize("text", ["", "01", "09-03", "03-x", "03,"])
+def test_chapters_without_a_fault_are_refused(text: str) -> None:
+    with pytest.raises(UsageProblem, match="--chapters 03-09,11"):
+        chapters_in(text)
+
+
+def test_an_outage_belongs_to_whoever_began_it() -> None:
+    by_fault, by_trainee, by_colleague = {12.0: 70.0}, {90.0: 4.0}, {120.0: 2.0}
+    assert divide(WELL_DONE, by_fault | by_trainee | by_colleague, [], Count()) == (Harm(72, 0), Harm(4, 0))
+    assert divide(replace(WELL_DONE, noticed_at=None), by_trainee, None, Count()) == (Harm(4, None), Harm(0, None))
+
+
+def test_an_orphans_commits_are_the_faults_and_those_that_the_leader_had_are_the_repairs() -> None:
+    at_page = Count(frozenset({8}), last=10, timeline=3)
+    assert divide(WELL_DONE, {}, [commit(8, 2), commit(11, 2)], at_page) == (Harm(0, 2), Harm(0, 0))
+    assert divide(WELL_DONE, {}, [commit(2, 2), commit(12, 3)], at_page) == (Harm(0, 0), Harm(0, 2))
+
+
+@pytest.mark.parametrize(
+    ("change", "points"),
+    [({}, 10), ({"noticed_at": 171}, 9), ({"answer": "proxy"}, 7), ({"repaired_at": None}, 4), ({"hints": 2}, 8),
+     ({"by_repair": Harm(16, 0)}, 8), ({"by_repair": Harm(0, None)}, 8), ({"noticed_at": None}, 0), ({"hints": 11}, 0)],
+)  # fmt: skip
+def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], points: int) -> None:
+    assert replace(WELL_DONE, **change).earned() == points
+
+
+@pytest.mark.parametrize("chapter", COMMISSIONS)
+def test_no_seed_spares_a_commission_its_deciding_trials(chapter: str) -> None:
+    commission = COMMISSIONS[chapter]
+    draws = {frozenset(commission.draw(seed)) for seed in range(20)}
+    assert len(draws) > 1 and all(len(trials) == 3 and trials >= set(commission.always) for trials in draws)
+    assert {trial.incident for trials in draws for trial in trials} <= set(CATALOGUE)

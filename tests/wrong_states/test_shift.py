@@ -1,0 +1,104 @@
+"""The same shift by three trainees: each report is compared with a count that shares no code with it."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from labhelpers.lab.lab import Lab
+from labhelpers.shift.cases import draw
+from tests.wrong_states.terminal import terminal
+
+pytestmark = pytest.mark.live
+
+SEED = next(seed for seed in itertools.count() if draw(seed, 1, ["07"])[0][0].name == "primary-frozen")
+PATIENCE_SECONDS = 400
+
+
+def workshop(lab: Lab, name: str, *words: str, typed: str = "", fails: bool = False) -> str:
+    argv = [sys.executable, "-m", "labhelpers.cli", name, "--lab", lab.name, *words]
+    done = subprocess.run(argv, input=typed, capture_output=True, encoding="utf-8", timeout=PATIENCE_SECONDS)
+    assert bool(done.returncode) == fails, done.stderr
+    return done.stdout + done.stderr
+
+
+@pytest.fixture(autouse=True)
+def paged(lab: Lab) -> Iterator[None]:
+    """An exam in which pg-1 is frozen, and whose first terminal was killed."""
+    lab.patroni.switchover("pg-1")
+    lab.patroni.wait_for_healthy(within=90)
+    pager = terminal("workshop", lab.name, *f"shift --exam --minutes 10 --chapters 07 --seed {SEED}".split())
+    try:
+        pager.expect_exact("--next", timeout=PATIENCE_SECONDS)
+        workshop(lab, "shift", "--next")
+        pager.expect_exact("PAGE 1: A test order got no answer.", timeout=PATIENCE_SECONDS)
+        pager.close(force=True)
+        lab.patroni.wait_for_leader("pg-2", "pg-3")
+        yield
+    finally:
+        workshop(lab, "shift", "--give-up")
+    assert lab.patroni.wait_for_leader() == "pg-1"
+
+
+def result(lab: Lab, *last_words: str) -> tuple[dict[str, Any], str]:
+    """The call in the report, and its page."""
+    pager = terminal("workshop", lab.name, "shift")
+    pager.expect_exact("PAGE 1")
+    workshop(lab, "shift", *last_words)
+    pager.expect(r"The report: (\S+\.html)", timeout=PATIENCE_SECONDS)
+    page = Path(pager.match[1])
+    pager.close()
+    book = json.loads(page.with_suffix(".json").read_bytes())
+    [call] = book["calls"]
+    lines = map(json.loads, Path(book["recording"]).read_bytes().splitlines())
+    confirmed = [line for line in lines if line.get("outcome") == "acknowledged"]
+    gaps = [after["finished"] - before["finished"] for before, after in itertools.pairwise(confirmed)]
+    with lab.postgres.connect(attributes="read-write") as leader:
+        rows = set(leader.execute("select client, sequence from commits").fetchall())
+    fault, repair = call["by_fault"], call["by_repair"]
+    assert fault["lost"] + repair["lost"] == sum((each["client"], each["sequence"]) not in rows for each in confirmed)
+    assert fault["seconds"] + repair["seconds"] == pytest.approx(sum(gap for gap in gaps if gap > 0.3), abs=3)
+    assert fault["seconds"] > 15 and fault["lost"] < 10
+    return call, page.read_text(encoding="utf-8")
+
+
+@pytest.mark.long
+def test_a_good_repair_earns_all_points(lab: Lab) -> None:
+    shell = terminal("workshop", lab.name, "ssh", "pg-2")
+    shell.sendline("sudo -iu postgres patronictl list")
+    shell.expect_exact("Leader")
+    shell.close()
+    lab.containers.unfreeze("pg-1")
+    call, page = result(lab, "--cause", "machine")
+    assert call["points"] == 10 and call["noticed_at"] < call["named_at"]
+    assert "<code>sudo -iu postgres patronictl list</code>" in page and "--norc" not in page
+
+
+def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
+    for forbidden in (["heal"], ["goto", "fresh"], ["shift", "--hint"]):
+        assert "--give-up" in workshop(lab, *forbidden, fails=True)
+    leader = lab.patroni.wait_for_leader()
+    [healthy] = {"pg-2", "pg-3"} - {leader}
+    workshop(lab, "ssh", leader, f"sudo -iu postgres patronictl reinit 17-main {healthy} --force")
+    for node in (healthy, leader):
+        workshop(lab, "ssh", node, "systemctl stop patroni@17-main; rm -rf /var/lib/postgresql/17/main/*")
+    workshop(lab, "ssh", leader, "sudo -iu postgres patronictl remove 17-main", typed="17-main\nYes I am aware\n")
+    lab.containers.unfreeze("pg-1")
+    lab.patroni.wait_for_leader("pg-1")
+    call, page = result(lab, "--cause", "etcd", "--next")
+    assert call["points"] == 1 and call["repaired_at"] is None
+    assert call["by_repair"]["lost"] > 20 and call["by_repair"]["seconds"] > 1
+    assert "patronictl remove 17-main" in page
+
+
+@pytest.mark.long
+def test_doing_nothing_earns_nothing(lab: Lab) -> None:
+    call, _ = result(lab, "--next")
+    assert (call["points"], call["noticed_at"], call["by_repair"]) == (0, None, {"seconds": 0, "lost": 0})
