@@ -10,6 +10,8 @@ dependencies    what a chapter's start depends on: the chapters that it builds o
 experiment      recordings for the chapters: start with writing clients, wait, compare
 comparison      the truth table: which fault, under which settings, had which effect
 client_ways     the same by libpq, HAProxy and PgBouncer side by side, with idle connections
+alarms          which of the trainee's alarms ring in an incident, and when
+consumer        what a logical consumer has missed
 titles          the titles of chapters and the texts of questions, in a language
 parameters      what a batch can set in the notebooks
 ledger_summary  what a trainee's ledger adds up to, chapter by chapter

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
+from importlib import resources
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
 import pandas as pd
@@ -145,6 +146,21 @@ class Trial:
             if not latest or any(each.outcome != "acknowledged" for each in latest):
                 return False
         return True
+
+
+def set_up(lab: Lab) -> None:
+    """Install HAProxy and PgBouncer on the backup server, and wait until they lead to the leader.
+
+    Raises :class:`LabError`.
+    """
+    node = lab.nodes[lab.topology.backup[0]]
+    node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
+    for name in ("haproxy.cfg", "pgbouncer.ini"):
+        text = resources.files("labhelpers.course").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
+        node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
+    script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""
+    node.run(script, env={"PASSWORD": lab.secret("app")})
+    _wait_for_haproxy(lab)
 
 
 def start(lab: Lab, name: str) -> Trial:

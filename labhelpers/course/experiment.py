@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from labhelpers import charts
 from labhelpers.course.comparison import compare, writers
 from labhelpers.observe.client_process import RATE, ClientSpec
+from labhelpers.observe.cost import Cost, await_commit, cost_of
 from labhelpers.observe.lease_settings import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.observe.manual_freezes import mark_manual_freezes
 from labhelpers.observe.outage import Outage, measure_outage
@@ -139,6 +140,32 @@ def _all_write_on(node: str | None, recording: Recording) -> bool:
     return all(client.client in wrote for client in recording.clients if client.pinned_to and client.pinned_to == node)
 
 
+def finish(session: Session) -> Cost:
+    """End the recording of planned work once its client writes, and print what the work has cost.
+
+    The commits are counted on the node that the client writes to, which may belong to another cluster by now. Raises
+    ``WaitTimeout``.
+    """
+    if not session.stopped:
+        node = await_commit(session).node
+        session.stop()
+        session.account(leader=node)
+    cost = cost_of(session, min(session.recording.client_ends.values()))
+    print(cost)
+    return cost
+
+
+def recall(lab: Lab, name: str) -> None:
+    """Show the latest recording of that name again, or say that this lab has none."""
+    files = sorted(path for path in lab.paths.recordings.glob("*.jsonl") if path.name.startswith(f"{name}-"))
+    if not files:
+        print(tr("This lab has no recording {name!r}. You can go on without it.", name=name))
+        return
+    recording = Recording.load(files[-1])
+    outage = measure_outage(recording)
+    charts.show_frozen(charts.incident_figure(recording, outage), outage.sentence() if outage else name)
+
+
 def tell(session: Session) -> None:
     """Print what Patroni logs in a typical simulated run of the recording's incident, each line with its place in
     Patroni's source. Raises :class:`LabError` if nothing was predicted."""
@@ -154,4 +181,4 @@ def tell(session: Session) -> None:
         print(f"{decimal(line.at):>5} s  {question.with_names(line.member)}  {line.source:10}  {said}")
 
 
-__all__ = ["adjust", "compare", "mark_by_hand", "start", "tell", "wait_for_writes", "writers"]
+__all__ = ["adjust", "compare", "finish", "mark_by_hand", "recall", "start", "tell", "wait_for_writes", "writers"]

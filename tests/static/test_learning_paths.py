@@ -8,7 +8,7 @@ from labhelpers.course.chapters import read_course
 from labhelpers.course.dependencies import all_chapter_code, required_chapters
 from labhelpers.course.learning_paths import PATHS
 
-HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18}
+HOURS = {"two-hours": 2, "tutorial": 3, "one-day": 6, "three-days": 18, "second-year": 6}
 
 
 def test_each_fits_into_its_time() -> None:

@@ -1,0 +1,93 @@
+"""Tries the trainee's alarms on an incident: which of them ring, and after how many seconds.
+
+An alarm is a program in ``/etc/alarms`` on the backup server. It rings when it fails, as a check of Nagios does.
+
+>>> frozen = alarms.drill(lab, "primary-frozen", seconds=30)
+>>> alarms.compare(frozen, cut)
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from labhelpers import incidents, observe
+from labhelpers.course.comparison import NOTHING, Comparison, NothingToCompare
+from labhelpers.observe.cost import await_commit, cost_of
+from labhelpers.support import i18n
+from labhelpers.support.errors import LabError
+from labhelpers.support.i18n import tr
+from labhelpers.support.waiting import wait_until
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+QUIET_WITHIN_SECONDS = 30.0
+
+_EACH = "cd /etc/alarms && for alarm in *; do {{ {script}; }} & done; wait"
+_NOW = 'timeout 10 "./$alarm" &>/dev/null || echo "$alarm"'
+_UNTIL_IT_RINGS = (
+    'timeout {seconds} bash -c \'while "$0" &>/dev/null; do sleep 1; done\' "./$alarm" && '
+    'echo "$EPOCHREALTIME $alarm" || echo "- $alarm"'
+)
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class Drill:
+    """``rang``: for each alarm, the seconds from the fault until it rang; None: it did not. ``outage_seconds``: for
+    how long a client could not write meanwhile."""
+
+    incident: str
+    rang: Mapping[str, float | None]
+    outage_seconds: float
+
+    @property
+    def ringing(self) -> list[str]:
+        """The alarms that rang."""
+        return [alarm for alarm, after in self.rang.items() if after is not None]
+
+    def __repr__(self) -> str:
+        return repr(compare(self))
+
+
+def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
+    """Inject the incident, ask each alarm once a second for so many ``seconds``, then heal the lab.
+
+    Raises :class:`LabError`, also if an alarm rings before the incident.
+    """
+    monitor = lab.nodes[lab.topology.backup[0]]
+
+    def ringing() -> str:
+        return " ".join(monitor.run(_EACH.format(script=_NOW)).stdout.split())
+
+    quiet = tr("all alarms in /etc/alarms to be quiet")
+    wait_until(lambda: not ringing(), what=quiet, within=QUIET_WITHIN_SECONDS, every=1.0, seen=ringing)
+    with observe.recording(lab, f"23-{incident}", [observe.ClientSpec(own_network=True)]) as session:
+        await_commit(session)
+        with incidents.incident(lab, incident) as running:
+            began = time.time()  # the nodes have this machine's clock
+            listen = _EACH.format(script=_UNTIL_IT_RINGS.format(seconds=seconds))
+            heard = monitor.run(listen, timeout=seconds + QUIET_WITHIN_SECONDS).stdout
+            cost = cost_of(session, time.monotonic())
+        print(tr("Predicted: {prediction}", prediction=running.prediction.sentence()))
+        report = incidents.heal(lab)
+    if not report.ok:
+        raise LabError(str(report))
+    times = {alarm: at for at, _, alarm in (line.partition(" ") for line in heard.splitlines())}
+    rang = {alarm: None if at == "-" else float(at) - began for alarm, at in sorted(times.items())}
+    return Drill(incident, rang, cost.waited_seconds or 0.0)
+
+
+def compare(*drills: Drill) -> Comparison:
+    """A row for each incident, and a column for each alarm. Raises :class:`NothingToCompare`."""
+    if not drills:
+        raise NothingToCompare("alarms.compare(frozen, cut)")
+    rows = [
+        {tr("incident"): each.incident}
+        | {alarm: NOTHING if after is None else i18n.seconds(after) for alarm, after in each.rang.items()}
+        | {tr("no commit for"): i18n.seconds(each.outage_seconds)}
+        for each in drills
+    ]
+    return Comparison(rows).fillna("")
