@@ -14,7 +14,6 @@ standing    what a seat's documents say: how far it is, and since when somebody 
 figures     adds up the class: progress, everybody's outage, predictions
 page        ``class.html``: the class at a glance
 cards       the login cards, to print
-page_words  the messages of both pages
 login       how a person comes to a seat
 cloud_init  user data for a machine that sets itself up
 errors      what a trainer can cause or meet

@@ -6,7 +6,6 @@ from pathlib import Path
 
 from labhelpers.classroom.inventory import Classroom
 from labhelpers.classroom.login import CLONE, ssh_line
-from labhelpers.classroom.page_words import CARDS
 from labhelpers.course import html_pages
 from labhelpers.support.i18n import language
 from labhelpers.support.state_files import write_text
@@ -24,7 +23,6 @@ def cards_page(classroom: Classroom) -> str:
         .get_template("cards.html.j2")
         .render(
             seats=classroom.seats,
-            say=lambda name, seat=None: CARDS[name].told(seat.language if seat else None),
             ssh_line=ssh_line,
             clone=CLONE,
         )

@@ -15,7 +15,6 @@ from labhelpers.checks import find_check
 from labhelpers.checks.registry import UnknownCheck
 from labhelpers.classroom import figures
 from labhelpers.classroom.login import ssh_line
-from labhelpers.classroom.page_words import PAGE
 from labhelpers.classroom.selection import class_command
 from labhelpers.classroom.standing import STUCK_AFTER, standing
 from labhelpers.classroom.status import SeatStatus
@@ -88,7 +87,6 @@ def _latest(chapters: Sequence[str], until: str) -> str:
 def _environment(of: Language) -> Environment:
     made = html_pages.environment(of, "labhelpers.classroom")
     made.globals.update(
-        say=lambda name, **fields: PAGE[name].told(of, **fields),
         check_title=_check_title,
         ssh_line=ssh_line,
         ticks=_ticks,

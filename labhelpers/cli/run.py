@@ -12,7 +12,7 @@ import click
 
 from labhelpers.cli.options import chapters_argument, lab_option, language_option
 from labhelpers.course.learning_paths import PATHS
-from labhelpers.support.i18n import Language, duration, language, tr
+from labhelpers.support.i18n import Language, Message, duration, language, tr
 from labhelpers.support.selected_lab import program, selecting
 
 if TYPE_CHECKING:
@@ -196,14 +196,13 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     from rich.table import Table
 
     from labhelpers.course.report import counts
-    from labhelpers.course.report_words import OUTCOMES, WORDS
+    from labhelpers.course.report_words import OUTCOMES
 
-    words = WORDS[record.language]
     table = Table(box=None, pad_edge=False, header_style="bold")
-    table.add_column(words["chapter"])
-    table.add_column(words["outcome"])
-    table.add_column(words["cells"], justify="right")
-    table.add_column(words["duration"], justify="right")
+    table.add_column(Message("Chapter").told(record.language))
+    table.add_column(Message("Result").told(record.language))
+    table.add_column(Message("Cells").told(record.language), justify="right")
+    table.add_column(Message("Duration").told(record.language), justify="right")
     for chapter in record.chapters:
         passed = sum(cell.outcome == "passed" for cell in chapter.cells)
         table.add_row(
@@ -215,6 +214,5 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     console = Console(highlight=False, soft_wrap=True)
     console.print()
     console.print(table)
-    console.print(
-        f"\n{counts(record)}, {duration(record.seconds, record.language)}. {words['report']}: {directory}/report.html"
-    )
+    took, report = duration(record.seconds, record.language), Message("Report").told(record.language)
+    console.print(f"\n{counts(record)}, {took}. {report}: {directory}/report.html")

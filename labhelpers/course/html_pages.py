@@ -23,7 +23,7 @@ def environment(language: Language, package: str = "labhelpers.course") -> Envir
     )  # fmt: skip
     made.globals.update(
         language=language,
-        tr=lambda english, **fields: Message(english).told(language, **fields),
+        tr=lambda english, of=language, /, **fields: Message(english).told(of, **fields),
         duration=partial(duration, of=language),
         short=lambda seconds: f"{decimal(seconds, of=language)} s",
         decimal=lambda value, digits: decimal(value, digits, language),

@@ -17,7 +17,7 @@ from labhelpers.course import html_pages
 from labhelpers.course.overhead import HIGHEST_OVERHEAD
 from labhelpers.course.records import ChapterRecord, RunRecord
 from labhelpers.course.report_charts import charts_of, plotly_js
-from labhelpers.course.report_words import MARKS, OUTCOMES, WORDS
+from labhelpers.course.report_words import LANGUAGE_NAMES, MARKS, OUTCOMES
 from labhelpers.course.run_request import REPORT, RunRequest
 from labhelpers.support.i18n import Language
 from labhelpers.support.state_files import write, write_text
@@ -111,7 +111,8 @@ def counts(record: RunRecord) -> str:
 def _environment(language: Language) -> Environment:
     made = html_pages.environment(language)
     made.globals.update(
-        words=WORDS[language],
+        outcomes=OUTCOMES[language],
+        languages=LANGUAGE_NAMES[language],
         highest_overhead=HIGHEST_OVERHEAD,
         reached=lambda overhead: "✓" if overhead <= HIGHEST_OVERHEAD else "✗",
     )

@@ -37,21 +37,12 @@ def write_page(path: Path, described: Description, known: Understood, results: S
     longest = max((one.outage_seconds or 0.0 for result in results for one in result.outcomes), default=0.0)
     template = environment(language(), "labhelpers.rehearsal").get_template("rehearsal.html.j2")
     page = template.render(
-        described=described, known=known, results=results, words=words, texts=_texts(), strip_width=STRIP_WIDTH,
+        described=described, known=known, results=results, words=words, strip_width=STRIP_WIDTH,
         surprises=list(surprises(results, known.synchronous)), scale=STRIP_WIDTH / max(longest, 1.0), longest=longest,
         pictures={result.trouble.name: _picture(described, result.trouble, result.typical)
                   for result in results if result.typical},
     )  # fmt: skip
     path.write_text(page, encoding="utf-8")
-
-
-def _texts() -> dict[str, str]:
-    return {
-        "title": tr("What this cluster does when …"), "fault": tr("Fault"), "writes": tr("Who writes then"),
-        "outage": tr("Outage"), "lost": tr("Lost commits"), "runs": tr("Each run"), "no_end": tr("no end"),
-        "why": tr("What Patroni's members say"), "typical": tr("A typical run of each fault"),
-        "how": tr("Patroni's own code ran on virtual time, with the settings above. A dot is one run."),
-    }  # fmt: skip
 
 
 def _picture(described: Description, trouble: Trouble, story: Story) -> str:
