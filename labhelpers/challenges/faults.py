@@ -574,7 +574,8 @@ def _copying(value: str) -> list[str]:
 
 SLOT_STAYS = RepairableFault(
     cause="postgresql",
-    wrong=_logical_slot("false", "on"),
+    draws={"on": ("on", "true", "yes")},
+    wrong=_logical_slot("false", "$on"),
     repair=(
         Script(
             "leader",
@@ -585,5 +586,8 @@ SLOT_STAYS = RepairableFault(
 )
 
 SLOT_NOT_COPIED = RepairableFault(
-    cause="configuration", wrong=_logical_slot("true", "off"), repair=(_stored(*_copying("on")),)
+    cause="configuration",
+    draws={"off": ("off", "false", "null")},
+    wrong=_logical_slot("true", "$off"),
+    repair=(_stored(*_copying("on")),),
 )

@@ -75,17 +75,9 @@ def _say(sentence: str) -> None:
 
 def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
+    from labhelpers.incidents.situation import AIMS
 
-    targets = {
-        "leader": tr("the leader"),
-        "postgres": tr("the leader"),
-        "replica": tr("a replica"),
-        "etcd-all": "etcd",
-        "etcd-majority": tr("two etcd nodes"),
-        "etcd-follower": tr("one etcd node"),
-        "etcd-leader": tr("etcd's leader"),
-        "groups": tr("two groups"),
-    }
+    targets = {aim: str(target.words) for aim, target in AIMS.items()} | {"groups": tr("two groups")}
     print_table(
         (tr("Incident"), tr("What it does"), tr("Where")),
         [(name, str(kind.title), targets[kind.aim]) for name, kind in CATALOGUE.items()],

@@ -141,8 +141,6 @@ def ensure(lab: Lab, kernel_pid: int | None = None) -> None:
     kernel = Owner.of(kernel_pid) if kernel_pid is not None else None
     if kernel is not None:
         journal.open_notebook(kernel)
-    if is_locked(journal.former_lock):
-        _end(journal.former_lock)
     if not is_locked(journal.auto_undo_lock):
         start(lab.name, lab.paths.log)
 
@@ -198,13 +196,7 @@ def stop(lab: Lab, within_seconds: float = 10) -> None:
 
     One that can't be identified for certain is left alone: it ends by itself when the lab is gone.
     """
-    journal = Journal(lab.paths.journal)
-    for lock in (journal.former_lock, journal.auto_undo_lock):
-        _end(lock, within_seconds)
-
-
-def _end(lock: Path, within_seconds: float = 10) -> None:
-    """End the lock's holder, and wait until the lock is free."""
+    lock = Journal(lab.paths.journal).auto_undo_lock
     number = _pid(lock)
     if number is None:
         return

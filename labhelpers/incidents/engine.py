@@ -160,9 +160,10 @@ class Engine:
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
 
     def _driver_of(self, entry: Incident) -> LabDriver:
-        if entry.instance is None:
+        own = self.driver.topology
+        if entry.instance is None or entry.instance == (own.instance, own.port):
             return self.driver
-        return replace(self.driver, topology=self.driver.topology.beside(*entry.instance))
+        return replace(self.driver, topology=own.beside(*entry.instance))
 
     def _try_undo(self, entry: Incident) -> bool:
         """Undo an incident whose injection failed, unless it is not in the journal: then it had not begun."""

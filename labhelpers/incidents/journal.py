@@ -145,12 +145,6 @@ class Journal:
     def auto_undo_lock(self) -> Path:
         return self.directory / "auto_undo.lock"
 
-    @property
-    def former_lock(self) -> Path:
-        """The lock of the automatic undo under its former name. Such a process, in a lab that has been up for long,
-        does not know newer acts."""
-        return self.directory / "watchman.lock"
-
     def entries(self) -> list[Incident]:
         """The entries, oldest first. A damaged one is set aside: ``heal`` finds its incident's effects without it."""
         found = [try_read(path, Incident) for path in self._glob("*.json")]

@@ -7,7 +7,7 @@ is a sentence, the same on the panel's card, in the terminal and in the exceptio
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal, TypeAlias
 
@@ -15,12 +15,12 @@ from labhelpers.cluster.model import Cluster
 from labhelpers.incidents.errors import IncidentNotPossible
 from labhelpers.incidents.journal import Group, Incident
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.nodes.topology import Topology
+from labhelpers.nodes.topology import Role, Topology
 from labhelpers.prediction import InitialState, Settings
 from labhelpers.prediction.state import LONG_AGO_SECONDS
 from labhelpers.simulation import Fault
 from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import state_text, tr
+from labhelpers.support.i18n import Message, state_text, tr
 from labhelpers.support.selected_lab import command
 
 Aim: TypeAlias = Literal[
@@ -120,21 +120,25 @@ def choose(kind: str, aim: Aim, situation: Situation, asked: Sequence[Group] = (
         groups = tuple(asked) or _leaders_side(kind, situation)
         _refuse_wrong_groups(kind, groups)
     else:
-        groups = (_chosen(kind, aim, situation, situation.topology.expand(node for group in asked for node in group)),)
+        groups = (
+            _chosen(kind, AIMS[aim], situation, situation.topology.expand(node for group in asked for node in group)),
+        )
     for group in groups:
         for node in group:
             _refuse_taken(kind, node, situation)
     return groups
 
 
-def _chosen(kind: str, aim: Aim, situation: Situation, asked: Sequence[str]) -> Group:
-    if not asked:
-        _refuse_incomplete_etcd(kind, aim, situation)
-        return _sensible(kind, aim, situation)
-    _refuse_wrong_nodes(kind, aim, situation, asked)
-    _refuse_incomplete_etcd(kind, aim, situation)
-    _refuse_wrong_role(kind, aim, situation, tuple(asked))
-    return tuple(asked)
+def _chosen(kind: str, target: Target, situation: Situation, asked: Sequence[str]) -> Group:
+    allowed = situation.topology.expand([target.role])
+    if asked and (not set(asked) <= set(allowed) or len(asked) != target.count(len(allowed))):
+        raise UsageProblem(
+            tr("{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.", kind=kind,
+               count=target.count(len(allowed)), among=", ".join(allowed), nodes=" ".join(asked))
+        )  # fmt: skip
+    if target.needs_whole_etcd:
+        _refuse_incomplete_etcd(kind, situation)
+    return target.pick(kind, situation, tuple(asked))
 
 
 def _leaders_side(kind: str, situation: Situation) -> tuple[Group, ...]:
@@ -158,16 +162,6 @@ def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
         )
 
 
-def candidates(aim: Aim, topology: Topology) -> tuple[str, ...]:
-    return topology.postgres if aim in ("leader", "replica", "postgres") else topology.etcd
-
-
-def count(aim: Aim, topology: Topology) -> int:
-    """How many nodes the incident strikes."""
-    whole = len(topology.etcd)
-    return {"etcd-all": whole, "etcd-majority": whole // 2 + 1}.get(aim, 1)
-
-
 def _refuse_dead_lab(kind: str, situation: Situation) -> None:
     if any(state in ("running", "frozen") for state in situation.states.values()):
         return
@@ -179,26 +173,8 @@ def _refuse_dead_lab(kind: str, situation: Situation) -> None:
     )
 
 
-def _refuse_wrong_nodes(kind: str, aim: Aim, situation: Situation, asked: Sequence[str]) -> None:
-    allowed = candidates(aim, situation.topology)
-    number = count(aim, situation.topology)
-    if not set(asked) <= set(allowed) or len(set(asked)) != number:
-        nodes, among = " ".join(asked), ", ".join(allowed)
-        raise UsageProblem(
-            tr(
-                "{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.",
-                kind=kind,
-                count=number,
-                among=among,
-                nodes=nodes,
-            )
-        )
-
-
-def _refuse_incomplete_etcd(kind: str, aim: Aim, situation: Situation) -> None:
+def _refuse_incomplete_etcd(kind: str, situation: Situation) -> None:
     """Refuse an incident on etcd if a member is already lost: its description assumes three."""
-    if aim not in ("etcd-majority", "etcd-follower", "etcd-leader"):
-        return
     if not situation.has_quorum:
         raise _quorum_lost(kind, situation)
     lost = _lost_of_etcd(situation)
@@ -207,30 +183,6 @@ def _refuse_incomplete_etcd(kind: str, aim: Aim, situation: Situation) -> None:
             kind,
             tr("etcd already lacks {lost}, so this would do more than it says", lost=lost),
             _bring_back(situation),
-        )
-
-
-def _refuse_wrong_role(kind: str, aim: Aim, situation: Situation, nodes: tuple[str, ...]) -> None:
-    [node] = nodes if len(nodes) == 1 else [None]
-    if aim == "leader":
-        leader = _leader(kind, situation)
-        if node != leader:
-            raise IncidentNotPossible(
-                kind,
-                tr("{node} is not the leader, {leader} is", node=node, leader=leader),
-                tr("Name that one, or none."),
-            )
-    elif aim == "replica" and node == situation.leader:
-        raise IncidentNotPossible(
-            kind,
-            tr("{node} is the leader", node=node),
-            tr("Name a replica, or none."),
-        )
-    elif aim == "etcd-leader" and node != situation.etcd_leader:
-        raise IncidentNotPossible(
-            kind,
-            tr("etcd's leader is {etcd_leader}, not {node}", etcd_leader=situation.etcd_leader, node=node),
-            tr("Name that one, or none."),
         )
 
 
@@ -253,25 +205,65 @@ def _refuse_taken(kind: str, node: str, situation: Situation) -> None:
         raise IncidentNotPossible(kind, said, _bring_back(situation))
 
 
-def _sensible(kind: str, aim: Aim, situation: Situation) -> tuple[str, ...]:
-    topology = situation.topology
-    if aim in ("leader", "postgres"):
-        return (_leader(kind, situation),)
-    if aim == "replica":
-        return (_replica(kind, situation),)
-    if aim == "etcd-all":
-        return topology.etcd
-    if aim == "etcd-leader":
-        if situation.etcd_leader is None:
-            raise IncidentNotPossible(kind, tr("etcd has no leader"), _see(situation))
-        return (situation.etcd_leader,)
-    free = situation.free(topology.etcd)
-    followers = [node for node in free if node != situation.etcd_leader]
-    if aim == "etcd-follower":
-        return ((followers or list(topology.etcd))[-1:][0],)
-    number = count(aim, topology)
-    picked = (free if len(free) >= number else list(topology.etcd))[-number:]
-    return tuple(picked)
+def _the_leader(kind: str, situation: Situation, asked: Group) -> Group:
+    leader = _leader(kind, situation)
+    if asked not in ((), (leader,)):
+        said = tr("{node} is not the leader, {leader} is", node=asked[0], leader=leader)
+        raise IncidentNotPossible(kind, said, tr("Name that one, or none."))
+    return (leader,)
+
+
+def _a_replica(kind: str, situation: Situation, asked: Group) -> Group:
+    if situation.leader in asked:
+        raise IncidentNotPossible(kind, tr("{node} is the leader", node=asked[0]), tr("Name a replica, or none."))
+    return asked or (_replica(kind, situation),)
+
+
+def _etcds_leader(kind: str, situation: Situation, asked: Group) -> Group:
+    leader = situation.etcd_leader
+    if leader is None:
+        raise IncidentNotPossible(kind, tr("etcd has no leader"), _see(situation))
+    if asked not in ((), (leader,)):
+        said = tr("etcd's leader is {etcd_leader}, not {node}", etcd_leader=leader, node=asked[0])
+        raise IncidentNotPossible(kind, said, tr("Name that one, or none."))
+    return (leader,)
+
+
+def _a_follower(kind: str, situation: Situation, asked: Group) -> Group:
+    etcd = situation.topology.etcd
+    return asked or (tuple(node for node in situation.free(etcd) if node != situation.etcd_leader) or etcd)[-1:]
+
+
+def _a_majority(kind: str, situation: Situation, asked: Group) -> Group:
+    etcd = situation.topology.etcd
+    free, number = tuple(situation.free(etcd)), len(etcd) // 2 + 1
+    return asked or (free if len(free) >= number else etcd)[-number:]
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """Whom an aim strikes: ``count`` of all nodes of that ``role``. ``pick`` accepts those that were asked for, or
+    chooses some."""
+
+    words: Message
+    role: Role
+    pick: Callable[[str, Situation, Group], Group]
+    count: Callable[[int], int] = lambda _: 1
+    needs_whole_etcd: bool = False
+
+
+AIMS: Mapping[Aim, Target] = {
+    "leader": Target(Message("the leader"), "postgres", _the_leader),
+    "postgres": Target(Message("the leader"), "postgres", lambda kind, now, asked: asked or (_leader(kind, now),)),
+    "replica": Target(Message("a replica"), "postgres", _a_replica),
+    "etcd-all": Target(Message("all etcd nodes"), "etcd", lambda _, now, asked: now.topology.etcd, lambda of: of),
+    "etcd-majority": Target(
+        Message("two etcd nodes"), "etcd", _a_majority, lambda of: of // 2 + 1, needs_whole_etcd=True
+    ),
+    "etcd-follower": Target(Message("one etcd node"), "etcd", _a_follower, needs_whole_etcd=True),
+    "etcd-leader": Target(Message("etcd's leader"), "etcd", _etcds_leader, needs_whole_etcd=True),
+}
+"""All but ``groups``, which has several sides."""
 
 
 def _leader(kind: str, situation: Situation) -> str:

@@ -81,7 +81,7 @@ POLL_SECONDS = 0.1
 
 
 @dataclass(frozen=True, slots=True)
-class Kept:
+class NewSave:
     """The new save of the present disks: its record, the layer with the nodes' changes, and the layers to merge if
     there are too many."""
 
@@ -115,20 +115,20 @@ class Transition:
         with locked(self._lab.name, say_waiting):
             self.resume()
             require_room(self._lab, self._free)
-            kept = _kept(new_save(self._lab, name, kind, expectations(self._lab), state=state), longest_chain)
-            return self._go("save", kept.save, kept)
+            new = _merged_if_long(new_save(self._lab, name, kind, expectations(self._lab), state=state), longest_chain)
+            return self._go("save", new.save, new)
 
-    def _go(self, action: str, target: Save, kept: Kept | None) -> Arrival:
+    def _go(self, action: str, target: Save, new: NewSave | None) -> Arrival:
         """The phases after the inspection."""
         paths = self._lab.paths
-        automatic = kept.save if kept and kept.save is not target else None
+        automatic = new.save if new and new.save is not target else None
         with naming_kept_save(paths, automatic) if automatic and not self.broken else naming_left_state(paths):
-            self._commit(self._plan(action, target, kept))
+            self._commit(self._plan(action, target, new))
             with self._failure_is_final():
                 self._start()
                 self._confirm()
         # Nothing is saved if an abandoned plan had already begun to replace the disks.
-        made = kept.save if kept and record_path(paths, kept.save).exists() else None
+        made = new.save if new and record_path(paths, new.save).exists() else None
         if made and made.kind == "automatic":
             _prune(self._lab)
         call(paths, "collect", {})
@@ -174,7 +174,7 @@ class Transition:
 
     # --- the phases ---------------------------------------------------------------------------------------------------
 
-    def _inspect(self, target: Save, keep: bool) -> Kept | None:
+    def _inspect(self, target: Save, keep: bool) -> NewSave | None:
         """Decide whether and how to save the present state. Raises :class:`LabError` if the target can't be used,
         or the disk is nearly full."""
         lab = self._lab
@@ -186,14 +186,14 @@ class Transition:
         require_room(lab, self._free)
         end_recording(lab.paths.recordings, "goto")
         self._report(tr("Looking at the present state"), lab.containers.states())
-        kept = None
+        new = None
         if keep and (self.broken or not is_kept(lab)):
             name = automatic_name(save.name for save in read_saves(lab.paths))
-            kept = _kept(new_save(lab, name, "automatic", expectations(lab), before=target.name))
+            new = _merged_if_long(new_save(lab, name, "automatic", expectations(lab), before=target.name))
         self._parts["look"] = round(time.monotonic() - self._began, 3)
-        return kept
+        return new
 
-    def _plan(self, action: str, target: Save, kept: Kept | None) -> dict[str, Any]:
+    def _plan(self, action: str, target: Save, new: NewSave | None) -> dict[str, Any]:
         """The complete plan for root, who needs nothing more from this process."""
         lab, topology, about = self._lab, self._lab.topology, description(self._lab)
         image = image_for(lab, target)
@@ -204,9 +204,9 @@ class Transition:
             "lab": lab.name, "lxc_path": str(topology.lxc_path), "group": topology.group, "id_base": about.id_base,
             "image_root": str(STATE / "images" / image / "root"),
             "nodes": {node.name: node.address for node in topology.nodes},
-            "layers": list(target.layers), "keep": kept.layer if kept else None,
-            "save": asdict(kept.save) if kept else None,
-            "merge": {"into": kept.save.layers[0], "layers": kept.merged} if kept and kept.merged else None,
+            "layers": list(target.layers), "keep": new.layer if new else None,
+            "save": asdict(new.save) if new else None,
+            "merge": {"into": new.save.layers[0], "layers": new.merged} if new and new.merged else None,
             "order": _stop_order(lab) if action == "save" else None, "secrets": target.secrets,
             "first": _started_first(lab, target.expected.first), "state": asdict(there),
             "release": {
@@ -294,10 +294,10 @@ class Transition:
         self._parts[part] = round(time.monotonic() - began, 3)
 
 
-def _kept(save: Save, longest_chain: int = LONGEST_CHAIN) -> Kept:
+def _merged_if_long(save: Save, longest_chain: int = LONGEST_CHAIN) -> NewSave:
     if len(save.layers) <= longest_chain:
-        return Kept(save, save.layers[0])
-    return Kept(replace(save, layers=(new_id(),)), save.layers[0], save.layers)
+        return NewSave(save, save.layers[0])
+    return NewSave(replace(save, layers=(new_id(),)), save.layers[0], save.layers)
 
 
 def _stop_order(lab: Lab) -> list[list[str]]:

@@ -44,6 +44,9 @@ class Progress:
     """By lab, the chapters that were executed on it since it was new, or put at the start of the first of them."""
 
 
+ON_THEIR_OWN = {*map(str, range(18, 25)), "90"}
+"""They are taken in any order, so each starts as in ``workshop run``."""
+
 PROGRESS = pytest.StashKey[Progress]()
 
 
@@ -112,7 +115,7 @@ def _lab_at_its_start(item: pytest.Item, language: Language, progress: Progress)
             course_labs.make_up(lab)
         else:
             course_labs.make_fresh(lab)
-    if not follows(chapter, needed, progress.executed.get(lab, [])):
+    if chapter in ON_THEIR_OWN or not follows(chapter, needed, progress.executed.get(lab, [])):
         _put_at_start(item, lab, chapter)
         progress.executed[lab] = sorted(needed)
     progress.executed.setdefault(lab, []).append(chapter)

@@ -186,24 +186,23 @@ HOLD = """
 import sys, time
 from pathlib import Path
 from labhelpers.support import locks
-with locks.held(Path(sys.argv[1]), "watchman"):
+with locks.held(Path(sys.argv[1]), "auto_undo"):
     print("held", flush=True)
     time.sleep(60)
 """
 
 
-def test_the_process_under_its_former_name_is_ended_too(tmp_path: Path) -> None:
-    """In a lab that was up before the name changed."""
-    lock = Journal(tmp_path).former_lock
-    former = subprocess.Popen([sys.executable, "-c", HOLD, str(lock)], stdout=subprocess.PIPE)
+def test_the_holder_of_the_lock_is_ended(tmp_path: Path) -> None:
+    lock = Journal(tmp_path).auto_undo_lock
+    holder = subprocess.Popen([sys.executable, "-c", HOLD, str(lock)], stdout=subprocess.PIPE)
     try:
-        assert former.stdout is not None and former.stdout.readline() == b"held\n"
+        assert holder.stdout is not None and holder.stdout.readline() == b"held\n"
         auto_undo.stop(lab_with(tmp_path))
         assert not locks.is_locked(lock)
-        assert former.wait(5) != 0
+        assert holder.wait(5) != 0
     finally:
-        former.kill()
-        former.wait()
+        holder.kill()
+        holder.wait()
 
 
 def test_a_second_auto_undo_leaves_at_once_and_one_after_a_dead_one_watches(tmp_path: Path) -> None:

@@ -26,8 +26,8 @@ CASES: tuple[Case, ...] = (
     wrong("a forgotten nofailover", "23.candidates", "never-leads", "pg-2", faulty(faults.NEVER_LEADS, node="pg-2")),
     wrong("replicas that replay tomorrow", "23.replay", "replay-delayed", None,
           faulty(faults.DELAYED_REPLAY, delay="1d"), fast=True),
-    wrong("a logical slot on one node", "24.slots", "slot-stays", None, _DROP_SLOT, faulty(faults.SLOT_STAYS),
-          fast=True).given(WHOLE),
+    wrong("a logical slot on one node", "24.slots", "slot-stays", None, _DROP_SLOT,
+          faulty(faults.SLOT_STAYS, on="on"), fast=True).given(WHOLE),
     wrong("a failover slot that nobody copies", "24.slots", "slots-not-copied", None, _DROP_SLOT,
-          faulty(faults.SLOT_NOT_COPIED)).given(WHOLE),
+          faulty(faults.SLOT_NOT_COPIED, off="off")).given(WHOLE),
 )  # fmt: skip
