@@ -85,7 +85,7 @@ def begin(
 
 
 def _require_no_remains(paths: LabPaths) -> None:
-    book = None if on_call.holder(paths) else state_files.try_read(logbook.path_of(paths), Logbook)
+    book = None if on_call.holder(paths) else logbook.last(paths)
     if book and not book.is_over:
         raise LabError(
             tr("The shift was cut off (see {log}). Put the lab back: {back}", log=paths.log / LOG,

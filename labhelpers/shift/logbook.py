@@ -118,9 +118,14 @@ def path_of(paths: LabPaths) -> Path:
     return paths.root / "shift.json"
 
 
+def last(paths: LabPaths) -> Logbook | None:
+    """The present shift, or the last one, if there is any."""
+    return state_files.try_read(path_of(paths), Logbook)
+
+
 def read(paths: LabPaths) -> Logbook:
     """The present shift, or the last one. Raises :class:`LabError` if there is none."""
-    book = state_files.try_read(path_of(paths), Logbook)
+    book = last(paths)
     if book is None:
         raise LabError(tr("No shift is under way. Begin one: {begin}", begin=command("shift")))
     return book

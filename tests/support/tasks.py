@@ -11,11 +11,14 @@ from typing import Any
 from labhelpers.checks import find_check
 from labhelpers.checks.tasks import QUESTIONS
 
+BY_CHANCE = "%task task.pg-1-follows"
+"""A thawed leader does not always diverge, as chapter 07 says."""
+
 
 def complaint(source: str, outputs: Sequence[Mapping[str, Any]]) -> str:
     """What is wrong with this cell; "" if nothing is."""
     texts = [text for output in outputs if (text := output.get("data", output).get("text/plain"))]
-    if source.startswith("%task task.") and not texts[-1].startswith("○"):
+    if source.startswith("%task task.") and source != BY_CHANCE and not texts[-1].startswith("○"):
         return f"{source} passes before anybody has done it"
     if source.startswith("%%solution") and find_check(source.split()[1]).name in QUESTIONS:
         answer = texts[-1].split()[-1]

@@ -57,7 +57,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 def test_each_chapter_from_03_on_has_two_and_three_of_them_end_with_one_that_spans_chapters() -> None:
     counted = Counter(each.chapter for each in CHALLENGES.values())
-    assert {chapter for chapter, count in counted.items() if count >= 2} == {f"{n:02d}" for n in range(3, 18)}
+    assert {chapter for chapter, count in counted.items() if count >= 2} == {f"{n:02d}" for n in range(3, 25)}
     assert set(counted) <= set(chapters())
     last = {each.chapter: each for each in CHALLENGES.values()}
     assert {number for number, each in last.items() if len(each.faults) > 2} == SPANNING
@@ -148,7 +148,9 @@ def test_an_application_that_never_could_write_waited_from_its_first_attempt() -
 
 def test_what_could_not_be_measured_is_unknown() -> None:
     assert Meter(None).cost() == Cost(None, None)
-    uncounted = SimpleNamespace(stop=Recording, accounts=[])
+    uncounted = SimpleNamespace(
+        stop=Recording, recording=Recording(), clients=[SimpleNamespace(name="app")], accounts=[]
+    )
     assert Meter(cast(Session, uncounted)).cost() == Cost(0.0, None)
 
 

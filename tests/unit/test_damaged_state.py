@@ -28,6 +28,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.nodes.topology import Description, DescriptionDamaged, load_topology, read_description
 from labhelpers.observe.early_end import LabChange, LabChangeWatch
 from labhelpers.playbook.files import preflight
+from labhelpers.shift import logbook
 from labhelpers.snapshots import compatibility
 from labhelpers.snapshots.disks.pending import Intent, read_intent
 from labhelpers.snapshots.disks.survey import collect, keep_named
@@ -149,6 +150,7 @@ FILES = [
     Kept("plan.said", Intent("0a1b2c3d", "goto", "mine"), read_intent),
     Kept("saves/0a1b2c3d.json", SAVE, read_saves, [SAVE], []),
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
+    Kept("shift.json", logbook.Logbook(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), logbook.last),
     Kept("challenge.json", CHALLENGE, read_under_way),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
