@@ -66,7 +66,7 @@
 - issue: 1699
   belief: in synchronous mode, a failover to any healthy replica needs nobody's consent
   chapter: "15"
-  cell: ["%%on $other", "patronictl failover --candidate", "--force"]
+  cell: ["%%on pg-3", "patronictl failover --candidate", "--force"]
 - issue: 1738
   belief: the DCS needs no attention after pg_upgrade
   chapter: "19"

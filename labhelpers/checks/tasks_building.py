@@ -10,28 +10,28 @@ question(
     Message("Find the name of the nodes' Debian release"),
     Question("pg-1", ". /etc/os-release; echo $VERSION_CODENAME"),
     Message("It is in the file /etc/os-release."),
-    "workshop ssh pg-1 cat /etc/os-release",
+    "ssh pg-1 cat /etc/os-release",
 )
 question(
     "first-address",
     Message("Find the address of pg-1"),
     Question("pg-1", "hostname -I | xargs"),
     Message("SSH calls it HostName."),
-    "workshop ssh-config",
+    "ssh -G pg-1",
 )
 question(
     "kernel",
     Message("Find the version of the kernel on e1"),
     Question("e1", "uname -r"),
     Message("Log in there first."),
-    "workshop ssh e1 uname -r",
+    "ssh e1 uname -r",
 )
 question(
     "backup-address",
     Message("Find the address of backup"),
     Question("pg-1", "getent hosts backup | cut -d ' ' -f 1"),
     Message("It is in /etc/hosts on each node."),
-    "workshop ssh pg-1 cat /etc/hosts",
+    "ssh pg-1 cat /etc/hosts",
 )
 task(
     "etcd-installed",

@@ -6,7 +6,7 @@ import datetime
 from functools import partial
 from typing import TYPE_CHECKING
 
-from labhelpers.support.i18n import Language, Message, decimal, duration
+from labhelpers.support.i18n import Language, decimal, duration, translator
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -23,7 +23,7 @@ def environment(language: Language, package: str = "labhelpers.course") -> Envir
     )  # fmt: skip
     made.globals.update(
         language=language,
-        tr=lambda english, of=language, /, **fields: Message(english).told(of, **fields),
+        tr=translator(language),
         duration=partial(duration, of=language),
         short=lambda seconds: f"{decimal(seconds, of=language)} s",
         decimal=lambda value, digits: decimal(value, digits, language),

@@ -10,7 +10,7 @@ from __future__ import annotations
 import gettext
 import math
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -78,6 +78,11 @@ class Message:
     def told(self, of: Language | None = None, /, **fields: object) -> str:
         """In the reader's language, or in the language ``of``."""
         return _told(_catalogue(of or language()).gettext(self.english), fields)
+
+
+def translator(default: Language) -> Callable[..., str]:
+    """``tr`` for the templates of a page in that language. A second argument names another one."""
+    return lambda message, of=default, /, **fields: _told(_catalogue(of or default).gettext(message), fields)
 
 
 def in_each_language(messages: Mapping[Name, Message]) -> dict[Language, dict[Name, str]]:

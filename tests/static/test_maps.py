@@ -14,7 +14,7 @@ PACKAGE = Path(labhelpers.__file__).parent
 
 MAPPED = [
     "challenges", "charts", "checks", "classroom", "cluster", "course", "diagnosis", "incidents", "lab", "magics",
-    "nodes", "observe", "prediction", "rehearsal", "simulation", "snapshots", "support", "widgets",
+    "nodes", "observe", "prediction", "rehearsal", "simulation", "shift", "snapshots", "support", "widgets",
 ]  # fmt: skip
 
 LINE = re.compile(r"^([a-z]\w*) {2,}\S", re.M)

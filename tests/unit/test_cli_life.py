@@ -191,7 +191,16 @@ def test_the_images_steps_are_a_persons_not_the_package_managers() -> None:
 
 
 def test_a_chapter_that_leaves_no_trace_is_known_as_such() -> None:
-    assert [chapter for chapter in chapters() if leaves_no_trace(chapter)] == ["00", "06", "11", "13", "14", "15", "16"]
+    assert [chapter for chapter in chapters() if leaves_no_trace(chapter)] == [
+        "00",
+        "06",
+        "11",
+        "13",
+        "14",
+        "15",
+        "16",
+        *map(str, range(18, 25)),
+    ]
     assert not leaves_no_trace("99")
     assert checks_of("06")
 
