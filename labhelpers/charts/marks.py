@@ -138,7 +138,8 @@ def shapes(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]
     found: list[dict[str, Any]] = []
     for mark in digest.shown_marks():
         start = mark.at - begin
-        end = mark.until - begin if mark.until is not None else start + FOR_EVER_SECONDS
+        lasts = FOR_EVER_SECONDS if mark.is_incident else 0.0  # any other mark without an end is a moment
+        end = mark.until - begin if mark.until is not None else start + lasts
         if end < window.begin or start > window.end:
             continue
         found.append(

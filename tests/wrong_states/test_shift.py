@@ -12,8 +12,10 @@ from typing import Any
 
 import pytest
 
+from labhelpers.course import chapter_states
 from labhelpers.lab.lab import Lab
 from labhelpers.shift.cases import draw
+from labhelpers.snapshots import saves
 from tests.wrong_states.terminal import terminal
 
 pytestmark = pytest.mark.live
@@ -27,6 +29,15 @@ def workshop(lab: Lab, name: str, *words: str, typed: str = "", fails: bool = Fa
     done = subprocess.run(argv, input=typed, capture_output=True, encoding="utf-8", timeout=PATIENCE_SECONDS)
     assert bool(done.returncode) == fails, done.stderr
     return done.stdout + done.stderr
+
+
+@pytest.fixture(scope="module", autouse=True)
+def without_an_archive(lab: Lab) -> Iterator[None]:
+    """With one, the colleague does not get the cluster back within minutes after the bad repair."""
+    before = saves.keep_to_return(lab)
+    chapter_states.goto(lab, "11", keep=False)
+    yield
+    saves.goto(lab, before.id, keep=False)
 
 
 @pytest.fixture(autouse=True)
