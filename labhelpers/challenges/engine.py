@@ -14,7 +14,7 @@ from labhelpers.challenges.declaration import Challenge, carry_out
 from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
 from labhelpers.challenges.meter import Meter, metered
 from labhelpers.challenges.under_way import UnderWay, current, forget, mark, note, read_under_way, unmark
-from labhelpers.checks import CheckResult, run_check
+from labhelpers.checks import CheckResult, Finding, run_check
 from labhelpers.checks.probes import NODE_AWAY
 from labhelpers.lab import ledger, on_call
 from labhelpers.lab.provision import Report, silent
@@ -173,6 +173,11 @@ def hint(lab: Lab) -> str:
     finding = result.findings[0]
     given = this.hints.get(finding.key, 0)
     note(lab.paths, replace(this, hints={**this.hints, finding.key: given + 1}))
+    return next_hint(finding, given)
+
+
+def next_hint(finding: Finding, given: int) -> str:
+    """The hint for somebody who has had so many on that finding. The last one is repeated."""
     steps = (finding.hint, finding.second, f"{finding.found}\n{finding.command}")
     return f"{finding.node}: {steps[min(given, len(steps) - 1)]}"
 

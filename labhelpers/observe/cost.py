@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
 
 from labhelpers.observe.accounting import lost_commits
+from labhelpers.observe.client_process import RATE
+from labhelpers.observe.outage import least_gap_seconds
 from labhelpers.observe.records import Attempt
 from labhelpers.observe.standstills import Standstill, running_seconds
 from labhelpers.support.i18n import duration, plural, tr
@@ -17,7 +19,7 @@ from labhelpers.support.waiting import wait_until
 if TYPE_CHECKING:
     from labhelpers.observe.session import Session
 
-LEAST_SECONDS = 0.3
+LEAST_SECONDS = least_gap_seconds(RATE)
 """A shorter pause between two commits is the client's pace."""
 
 Number = TypeVar("Number", int, float)

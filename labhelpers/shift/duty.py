@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from labhelpers import incidents, observe
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.declaration import carry_out
+from labhelpers.challenges.engine import next_hint
 from labhelpers.checks import Finding, run_check
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import ledger, on_call
@@ -140,7 +141,8 @@ class Duty:
             call.noticed_at = min(filter(None, (call.noticed_at, *signs)), default=None)
             call.repaired_at = None if wrong else call.repaired_at or book.now
             if call.hints > call.hints_given:
-                call.hint, call.hints_given = _hint(wrong, call.hints), call.hints
+                call.hint = next_hint(wrong, call.hints - 1) if wrong else tr("Everything looks right now.")
+                call.hints_given = call.hints
             if before.hurry or book.now > call.due_at or (before.calls[-1].answer and not wrong):
                 call.closed_at, call.case, call.causes, call.found = book.now, case.name, case.causes, found
         return call.closed_at is not None
@@ -178,10 +180,3 @@ class Duty:
             since_begin = {at - zero: seconds for at, seconds in pauses.items()}
             call.by_fault, call.by_repair = divide(call, since_begin, lost, at_page)
             call.points = call.earned()
-
-
-def _hint(wrong: Finding | None, number: int) -> str:
-    if wrong is None:
-        return tr("Everything looks right now.")
-    steps = (wrong.hint, wrong.second, f"{wrong.found}\n{wrong.command}")
-    return f"{wrong.node}: {steps[min(number, len(steps)) - 1]}"
