@@ -75,7 +75,7 @@ def save(lab: str, name: str, force: bool) -> None:
     )
 
 
-@click.command()
+@click.command("saves")
 @lab_option
 @click.option(
     "--delete",
@@ -99,25 +99,24 @@ def save(lab: str, name: str, force: bool) -> None:
     help=tr("Take a save from a file, such as a trainer's."),
 )
 @json_option
-def saves(
+def list_saves(
     lab: str, deleted: str | None, exported: tuple[str, str] | None, imported: Path | None, as_json: bool
 ) -> None:
-    from labhelpers.snapshots import archive
-    from labhelpers.snapshots import saves as course_saves
+    from labhelpers.snapshots import archive, saves
     from labhelpers.snapshots.records import read_saves
     from labhelpers.support.errors import LabAbsent
     from labhelpers.support.paths import LabPaths
 
     paths, done = LabPaths(lab), documents.Saves(saves=[])
     if deleted:
-        course_saves.find_in(paths, deleted)
+        saves.find_in(paths, deleted)
         with steps() as report:
             report(tr("Removing what only this save needs"), {})
-            course_saves.delete(lab, deleted)
+            saves.delete(lab, deleted)
         click.echo(tr("The save {deleted!r} is deleted.", deleted=deleted), err=as_json)
     if exported:
         with steps() as report:
-            chosen = course_saves.find_in(paths, exported[0])
+            chosen = saves.find_in(paths, exported[0])
             file = archive.export(chosen, paths, Path(exported[1]), progress=report)
         size = megabytes(file.stat().st_size)
         click.echo(tr("{file}: the save {chosen!r} ({size}).", file=file, chosen=chosen.name, size=size), err=as_json)
@@ -135,7 +134,7 @@ def saves(
     found = read_saves(paths)
     if not (found or paths.exists or as_json):
         raise LabAbsent(lab)
-    sizes = course_saves.sizes(paths)
+    sizes = saves.sizes(paths)
     done["saves"] = [_row(save, found, sizes) for save in found]
     if as_json:
         documents.print_document(done)

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -179,6 +180,13 @@ class Etcd:
                 return True
             raise
         return False
+
+    def release_leader_key(self, via: Iterable[str]) -> None:
+        """Delete the leader key through the first of these nodes that does so within a second, if any does."""
+        for node in via:
+            with suppress(EtcdUnreachable):
+                self._ask(node, "kv/deleterange", {"key": encode(self.leader_key_path)}, timeout=1)
+                return
 
     def make_room(self) -> None:
         """End the alarm NOSPACE: remove the old revisions of all keys, free their space, and accept writes again.

@@ -16,7 +16,7 @@ from labhelpers.support.paths import LabPaths
 from labhelpers.support.state_files import write_text
 
 ROOTS_OWN = (
-    "nodes", "lxc", "saves", "lab.json", "plan.json", "hosts", "resolv.conf", "serial", "mount-node", "seccomp",
+    "nodes", "lxc", "saves", "lab.json", "hosts", "resolv.conf", "serial", "mount-node", "seccomp",
 )  # fmt: skip
 """The parts of a lab's directory that always belong to root."""
 

@@ -13,9 +13,9 @@ from labhelpers import incidents
 from labhelpers.lab.lab_lock import locked, say_waiting
 from labhelpers.lab.provision import Report, report_during, silent
 from labhelpers.observe.early_end import end_recording
-from labhelpers.snapshots.disks.plan import STOP_SECONDS
 from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.saves import resume
+from labhelpers.snapshots.transition import STOP_SECONDS
 from labhelpers.support.i18n import tr
 
 if TYPE_CHECKING:

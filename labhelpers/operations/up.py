@@ -11,7 +11,7 @@ from labhelpers.lab.ownership import hand_over, is_mine
 from labhelpers.lab.provision import Report, image_is_there, is_up, play, silent, warm_up
 from labhelpers.nodes.host import network_is_up
 from labhelpers.nodes.topology import DescriptionDamaged, Topology, load_topology, read_description
-from labhelpers.snapshots.interrupted import is_cut_off, withdraw_plan
+from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.saves import resume
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import LabPaths
@@ -67,7 +67,6 @@ def _finish_what_was_interrupted(lab: str, report: Report) -> bool:
     """
     opened = open_lab(lab)
     try:
-        withdraw_plan(opened.paths)
         if not is_cut_off(opened.paths):
             return False
         resume(opened, report)

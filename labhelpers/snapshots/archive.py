@@ -24,10 +24,9 @@ from labhelpers.nodes.host import RootCommandFailed, as_root
 from labhelpers.snapshots.compatibility import FreeBytes, description, free_bytes, require_room, require_usable
 from labhelpers.snapshots.disks import DiskProblem, call
 from labhelpers.snapshots.disks.idshift import ID_RANGE
-from labhelpers.snapshots.disks.plan_check import ID, are_secrets
 from labhelpers.snapshots.disks.survey import IMPORT
 from labhelpers.snapshots.errors import BadArchive, SaveExists
-from labhelpers.snapshots.records import NAME, Save, new_id, read_saves, record_path
+from labhelpers.snapshots.records import ID, NAME, Save, are_secrets, new_id, read_saves, record_path
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import megabytes, tr
 from labhelpers.support.paths import LabPaths
@@ -93,7 +92,7 @@ def export(
     part = file.resolve().with_name(f"{file.name}.part")
     with tempfile.TemporaryDirectory() as directory, locked(paths.lab, say_waiting):
         write(Path(directory, "save.json"), save)
-        layers = [f"layers/{layer}" for layer in sent]
+        layers = [f"layers/{layer}/{node}" for layer in sent for node in save.nodes]  # a layer may be a link
         argv = [
             "tar", *ATTRIBUTES, "--sparse", "--format=posix", "--sort=name", "-I", "gzip -1", "-cf", "-",
             "-C", directory, "save.json", "-C", str(paths.saves), *layers,

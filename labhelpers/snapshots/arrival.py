@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from labhelpers.snapshots.disks.plan import plan_file
+from labhelpers.snapshots.generations import current
 from labhelpers.snapshots.records import FRESH, Save, read_position, record_path
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import in_seconds, tr
@@ -27,7 +27,7 @@ class Arrival:
     ready_seconds: float
     """The time from the call until the lab was as healthy as when it was saved."""
     parts: dict[str, float]
-    """The seconds of its parts: look, stop, switch, start, leader, others, etcd, streaming, listed."""
+    """The seconds of its parts: look, build, stop, start, leader, others, etcd, streaming, listed."""
 
     def __str__(self) -> str:
         return self.describe()
@@ -59,7 +59,7 @@ def naming_kept_save(paths: LabPaths, kept: Save | None) -> Iterator[None]:
     try:
         yield
     except BaseException:
-        if kept and (record_path(paths, kept).exists() or plan_file(paths.root).exists()):
+        if kept and record_path(paths, kept).exists() and kept.id != current(paths.root):
             tell(_kept_text(kept, paths.lab))
         raise
 

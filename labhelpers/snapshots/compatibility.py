@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import hashlib
 import shutil
-from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
@@ -20,9 +19,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.nodes.host import as_root
 from labhelpers.nodes.topology import Description, read_description
-from labhelpers.snapshots.disks import node
-from labhelpers.snapshots.disks.plan_check import are_secrets
-from labhelpers.snapshots.records import FORMAT, FRESH, NOTHING_EXPECTED, Expected, Kind, Save, new_id, now
+from labhelpers.snapshots import generations
+from labhelpers.snapshots.records import FORMAT, FRESH, NOTHING_EXPECTED, Expected, Kind, Save, are_secrets, new_id, now
 from labhelpers.support.errors import LabAbsent, LabError
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import STATE, LabPaths
@@ -59,19 +57,12 @@ def packages_of(image: str) -> str:
 
 def present_layers(lab: Lab) -> tuple[str, ...]:
     """The layers below the nodes' disks and above their image, the uppermost first."""
-    return _all_layers(lab)[:-1]
+    return generations.below(lab.paths.root)[0]
 
 
 def present_image(lab: Lab) -> str:
     """The image on which the nodes are."""
-    return _all_layers(lab)[-1]
-
-
-def _all_layers(lab: Lab) -> tuple[str, ...]:
-    """All nodes have the same ones, so the majority corrects a damaged file."""
-    nodes = [lab.paths.nodes / name for name in lab.topology.names]
-    chains = Counter(tuple(layer.parent.name for layer in node.all_layers(each)) for each in nodes)
-    return chains.most_common(1)[0][0]
+    return generations.below(lab.paths.root)[1]
 
 
 def image_for(lab: Lab, save: Save) -> str | None:
@@ -109,7 +100,8 @@ def new_save(
     if layers is None:
         layers, image = (new_id(), *present_layers(lab)), present_image(lab)
     return Save(
-        id=new_id(), name=name, kind=kind, created_at=now(), network=lab.topology.network, image=image,
+        id=generations.current(lab.paths.root), name=name, kind=kind, created_at=now(),
+        network=lab.topology.network, image=image,
         packages=packages_of(image), nodes=lab.topology.names, layers=layers, expected=expected,
         secrets=_secrets(lab.paths), state=state, before=before, id_base=about.id_base,
     )  # fmt: skip

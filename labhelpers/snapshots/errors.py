@@ -66,27 +66,6 @@ class SaveExists(UsageProblem):
         super().__init__(tr("There is a save {name!r} already. {way_on}", name=name, way_on=way_on))
 
 
-class TransitionUnfinished(LabError):
-    """An interrupted ``goto`` or ``save`` can't be finished. The lab can be put into another state instead."""
-
-    def __init__(self, what: str, problem: object, lab: str | None = None) -> None:
-        self.what, self.problem = what, problem
-        fresh = command("goto fresh", lab)
-        super().__init__(
-            tr(
-                "`{what}` was interrupted and can't be finished: {problem} Go to any save instead, or to new nodes: "
-                "{fresh}. The state that it was keeping is still kept.", what=what, problem=problem, fresh=fresh)
-        )  # fmt: skip
-
-    def given_up(self) -> str:
-        """The message for a person who has put the lab into another state."""
-        return tr(
-            "`{what}` was interrupted and can't be finished: it is given up. {problem}",
-            what=self.what,
-            problem=self.problem,
-        )
-
-
 class BadArchive(LabError):
     """The file is not a save."""
 

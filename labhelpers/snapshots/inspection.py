@@ -18,8 +18,9 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.cluster.model import health
+from labhelpers.snapshots.compatibility import present_layers
 from labhelpers.snapshots.disks import DiskProblem, call
-from labhelpers.snapshots.disks.node import present_layers
+from labhelpers.snapshots.generations import is_from_earlier_version
 from labhelpers.snapshots.records import FRESH, Expected, read_position, read_saves
 from labhelpers.support.errors import EtcdUnreachable, LabError
 
@@ -83,7 +84,7 @@ def has_unreadable_data(files: Mapping[str, Mapping[str, Any]], expected: Expect
 
 def is_fresh(lab: Lab) -> bool:
     """Whether nobody has changed any node since the lab was built."""
-    if any(present_layers(lab.paths.nodes / name) for name in lab.topology.names):
+    if is_from_earlier_version(lab.paths.root) or present_layers(lab):
         return False
     try:
         found = call(lab.paths, "scan", {"nodes": list(lab.topology.names)})

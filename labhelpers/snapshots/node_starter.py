@@ -40,6 +40,11 @@ class NodeStarter:
     def __exit__(self, *_: object) -> None:
         self._pool.shutdown()
 
+    def start(self, nodes: Sequence[str]) -> None:
+        """Start those that are stopped, once."""
+        self._start_each(nodes)
+        self._require_none_refused()
+
     def hold(self, nodes: Sequence[str]) -> None:
         """Start the nodes without their services, so that their kernels refuse connections.
 
@@ -54,7 +59,7 @@ class NodeStarter:
         ``what``."""
 
         def started() -> bool:
-            self._start_stopped(nodes)
+            self.start(nodes)
             return holds()
 
         wait_until(started, what=what, within=READY_SECONDS, every=POLL_SECONDS, seen=lambda: self._said)
@@ -66,7 +71,7 @@ class NodeStarter:
 
         def all_answer() -> bool:
             self._said = ""
-            self._start_stopped(silent)
+            self.start(silent)
             answers = list(self._pool.map(lambda node: ssh_answers(address(node).address), silent))
             silent[:] = [node for node, answer in zip(silent, answers, strict=True) if not answer]
             listed = ", ".join(silent)
@@ -74,10 +79,6 @@ class NodeStarter:
             return not silent
 
         self.start_until((), all_answer, tr("SSH on all nodes"))
-
-    def _start_stopped(self, nodes: Sequence[str]) -> None:
-        self._start_each(nodes)
-        self._require_none_refused()
 
     def _require_none_refused(self) -> None:
         if self._refusals:

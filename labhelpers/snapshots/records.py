@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Literal
 
 from labhelpers.snapshots.errors import BadSaveName, ReservedSaveName, SaveExists
+from labhelpers.snapshots.generations import current
 from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
+from labhelpers.support.paths import SECRET_NAME, LabPaths
 from labhelpers.support.selected_lab import command
 from labhelpers.support.state_files import try_read, write
 
@@ -32,6 +33,11 @@ RESERVED = ("auto-", "after-", FRESH)
 """Prefixes and names of the workshop's own saves."""
 
 AUTOMATIC_KEPT = 5
+
+ID = re.compile(r"[0-9a-f]{8}")
+"""The id of a layer or a generation."""
+SECRET = re.compile(r"[!-~]{1,256}")
+"""A secret's value, which is one line in a file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +61,7 @@ class Save:
     """A saved state of all nodes: their layers, and the conditions for using it."""
 
     id: str
+    """That of the generation which it keeps; a new one after an import."""
     name: str
     kind: Kind
     created_at: str
@@ -94,19 +101,31 @@ class Position:
     fingerprint: str | None
     """The lab's fingerprint there (:mod:`labhelpers.snapshots.inspection`); None: unknown, which counts as changed."""
     expected: Expected
+    command: str = "goto"
+    """While the lab is not settled, what is under way, such as ``save mine``."""
+    leaving: bool = False
+    """Whether that command is still stopping the nodes."""
 
 
 def read_position(paths: LabPaths) -> Position | None:
     """The lab's position. None: the lab is as it was built, or the position is unknown."""
-    return try_read(paths.root / "state.json", Position)
+    return try_read(paths.root / "current" / "state.json", Position)
 
 
 def write_position(paths: LabPaths, position: Position) -> None:
-    write(paths.root / "state.json", position)
+    write(paths.root / "current" / "state.json", position)
 
 
 def new_id() -> str:
     return secrets.token_hex(4)
+
+
+def are_secrets(found: object) -> bool:
+    """Whether the names are valid file names and the values are single lines."""
+    return isinstance(found, dict) and all(
+        isinstance(name, str) and isinstance(value, str) and SECRET_NAME.fullmatch(name) and SECRET.fullmatch(value)
+        for name, value in found.items()
+    )
 
 
 def now() -> str:
@@ -125,8 +144,12 @@ def free_name(base: str, taken: Iterable[str]) -> str:
 
 
 def read_saves(paths: LabPaths) -> list[Save]:
-    """All saves of a lab, the oldest first; a damaged record is reported and skipped."""
-    found = [try_read(path, Save) for path in sorted(paths.saves.glob("*.json"))]
+    """All saves of a lab, the oldest first; a damaged record is reported and skipped.
+
+    The record of the generation in use does not count yet, because the nodes may still change its disks.
+    """
+    in_use = current(paths.root)
+    found = [try_read(path, Save) for path in sorted(paths.saves.glob("*.json")) if path.stem != in_use]
     return sorted(filter(None, found), key=lambda save: (save.created_at, save.name))
 
 

@@ -4,7 +4,7 @@
     saves.goto(lab, "before-my-idea")         # return; the present state becomes an automatic save
 
 Nothing is copied (:mod:`labhelpers.snapshots.disks`). After an interruption at any moment, the lab is in the old state
-or in the new one. Every function first calls :func:`resume`, which finishes the interrupted command. How a lab goes
+or in the new one. Every function first calls :func:`resume`, which starts the nodes again. How a lab goes
 from one state to another is in :mod:`labhelpers.snapshots.transition`.
 """
 
@@ -18,7 +18,6 @@ from labhelpers.lab.provision import Report, is_up, silent
 from labhelpers.snapshots.arrival import Arrival
 from labhelpers.snapshots.compatibility import FreeBytes, free_bytes, fresh
 from labhelpers.snapshots.disks import call
-from labhelpers.snapshots.disks.pending import read_intent
 from labhelpers.snapshots.errors import UnknownSave
 from labhelpers.snapshots.inspection import is_kept
 from labhelpers.snapshots.records import (
@@ -75,7 +74,7 @@ def save(
     arrival = (
         Arrival(finished, None, time.monotonic() - began, {})
         if finished
-        else Transition(lab, progress, free).save(name, "named", longest_chain=longest_chain)
+        else Transition(lab, progress, free, longest_chain).save(name, "named")
     )
     for replaced in _all_named(lab.paths, name)[:-1]:
         _delete(lab.paths, replaced)
@@ -85,8 +84,14 @@ def save(
 def _finish(lab: Lab, name: str, progress: Report) -> Save | None:
     """Finish what an interrupted command left; returns its save if it was making the one of that name and the lab is up
     again."""
-    left = read_intent(lab.paths) if resume(lab, progress) else None
-    if left is None or (left.action, left.name) != ("save", name) or not is_up(lab.topology):
+    left = read_position(lab.paths)
+    if (
+        not resume(lab, progress)
+        or left is None
+        or left.leaving
+        or left.command != f"save {name}"
+        or not is_up(lab.topology)
+    ):
         return None
     return next(reversed(_all_named(lab.paths, name)), None)
 
@@ -134,7 +139,7 @@ def resume(lab: Lab, progress: Report = silent) -> str | None:
     """Finish what an interrupted command left; returns the message, or None if nothing was left. After a reboot of this
     machine, the lab's network is brought up first.
 
-    The caller holds the lab's lock. Raises :class:`TransitionUnfinished` if that can't be finished.
+    The caller holds the lab's lock.
     """
     return Transition(lab, progress).resume()
 

@@ -1,39 +1,39 @@
 """Puts a lab into another state, or saves its present one, with disks, DCS and data.
 
-What always holds:
+The nodes' disks come in generations, and the link ``current`` names the one in use (:mod:`.generations`). A ``goto``:
 
-- **A lab is never a mixture of two states.** Until the plan is on the disk, nothing has changed. From then on it is
-  carried out, by this command or by the next (:mod:`labhelpers.snapshots.disks.plan`).
-- **Nothing is lost.** Before a ``goto`` changes anything, its plan says under which name the present state is kept.
-- **The former leader becomes leader again.** Its replicas may lack its last commits, so they start after it holds the
-  key.
-- **A failed plan stays.** If a plan can't be carried out, every command refuses to continue, with the same error. Only
-  a ``goto`` abandons it; the state that it was saving stays saved.
+look     checks the target, and finds out whether the present state is saved already
+build    lets root make the next generation: empty disks above the target's layers. The nodes still run
+stop     stops the nodes
+switch   renames the link. The old disks are now a save if one was recorded for them, and rubbish otherwise
+start    starts etcd, the leader, its replicas, and waits until the lab is as healthy as when it was saved
 
-The phases, in the order in which :class:`Transition` has them:
+A ``save`` is a ``goto`` to the save that it makes. It builds after the stop, since its layer changes until then.
 
-inspect   finish an interrupted command; check the target; find out whether the present state is already saved
-plan      write down the steps for root; nothing has changed yet
-commit    root stops the nodes and replaces their disks
-start     etcd, the leader, its replicas
-confirm   wait until the lab is as healthy as when it was saved
+Before the switch the lab is wholly in the old state, and after it wholly in the new one. So after an interruption the
+nodes only have to be started. The former leader starts first, because its replicas may lack its last commits.
 """
 
 from __future__ import annotations
 
+import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from dataclasses import asdict, dataclass, replace
-from typing import TYPE_CHECKING, Any
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING
 
 from labhelpers import incidents
-from labhelpers.cluster.etcd import encode
 from labhelpers.cluster.model import WRITABLE_ROLES
 from labhelpers.lab.lab_lock import locked, say_waiting
 from labhelpers.lab.on_call import refuse_in_exam
-from labhelpers.lab.provision import Report, ensure_network, report_during, silent
+from labhelpers.lab.provision import Report, ensure_network, silent
+from labhelpers.nodes.host import RootCommandFailed, as_root
+from labhelpers.nodes.topology import PLAYBOOK
 from labhelpers.observe.early_end import end_recording
+from labhelpers.snapshots import generations
 from labhelpers.snapshots.arrival import Arrival, naming_kept_save, naming_left_state, tell
 from labhelpers.snapshots.compatibility import (
     FreeBytes,
@@ -44,13 +44,11 @@ from labhelpers.snapshots.compatibility import (
     require_room,
     require_usable,
 )
-from labhelpers.snapshots.disks import DiskProblem, call
-from labhelpers.snapshots.disks.pending import Intent, write_intent
-from labhelpers.snapshots.errors import TransitionUnfinished
+from labhelpers.snapshots.disks import call
 from labhelpers.snapshots.inspection import expectations, fingerprint, is_kept
-from labhelpers.snapshots.interrupted import unfinished, withdraw_plan
 from labhelpers.snapshots.node_starter import READY_SECONDS, NodeStarter
 from labhelpers.snapshots.records import (
+    FRESH,
     NOTHING_EXPECTED,
     Expected,
     Kind,
@@ -67,7 +65,7 @@ from labhelpers.snapshots.records import (
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import STATE
-from labhelpers.support.selected_lab import command
+from labhelpers.support.state_files import write
 from labhelpers.support.waiting import wait_until
 
 if TYPE_CHECKING:
@@ -78,16 +76,8 @@ LONGEST_CHAIN = 30
 mount allows 87 (``playbook/files/mount-node.sh``)."""
 
 POLL_SECONDS = 0.1
-
-
-@dataclass(frozen=True, slots=True)
-class NewSave:
-    """The new save of the present disks: its record, the layer with the nodes' changes, and the layers to merge if
-    there are too many."""
-
-    save: Save
-    layer: str
-    merged: tuple[str, ...] = ()
+STOP_SECONDS = 40
+"""How long a node may take for a clean stop before it is killed."""
 
 
 class Transition:
@@ -96,140 +86,139 @@ class Transition:
     >>> Transition(lab).goto(find(lab, "before-my-idea"))
     """
 
-    def __init__(self, lab: Lab, report: Report = silent, free: FreeBytes = free_bytes) -> None:
-        self._lab, self._report, self._free = lab, report, free
+    def __init__(
+        self, lab: Lab, report: Report = silent, free: FreeBytes = free_bytes, longest_chain: int = LONGEST_CHAIN
+    ) -> None:
+        self._lab, self._report, self._free, self._longest_chain = lab, report, free, longest_chain
         self._began = self._ready = time.monotonic()
         self._parts: dict[str, float] = {}
-        self.broken: TransitionUnfinished | None = None
-        """Why an earlier transition can't be finished."""
 
     def goto(self, target: Save, *, keep: bool = True) -> Arrival:
         """Put the lab into that state. The present one is saved first, unless it is unchanged (``keep=False``:
         never)."""
-        refuse_in_exam(self._lab.paths)
-        with locked(self._lab.name, say_waiting):
-            return self._go("goto", target, self._inspect(target, keep))
-
-    def save(self, name: str, kind: Kind, *, state: str | None = None, longest_chain: int = LONGEST_CHAIN) -> Arrival:
-        """Save the present state and continue from it. The nodes stop in order: replicas, leader, then etcd."""
-        with locked(self._lab.name, say_waiting):
+        lab, what = self._lab, f"goto {target.name}"
+        refuse_in_exam(lab.paths)
+        with locked(lab.name, say_waiting):
             self.resume()
-            require_room(self._lab, self._free)
-            new = _merged_if_long(new_save(self._lab, name, kind, expectations(self._lab), state=state), longest_chain)
-            return self._go("save", new.save, new)
+            automatic = self._look(target, keep)
+            self._report(tr("Going to {name}", name=target.name), lab.containers.states())
+            generation = self._build(what, target, automatic)
+            with naming_kept_save(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
+                self._stop(what, automatic.expected if automatic else expectations(lab), _kill)
+                self._switch_and_start(generation, automatic)
+        return Arrival(target, automatic, self._ready - self._began, self._parts)
 
-    def _go(self, action: str, target: Save, new: NewSave | None) -> Arrival:
-        """The phases after the inspection."""
-        paths = self._lab.paths
-        automatic = new.save if new and new.save is not target else None
-        with naming_kept_save(paths, automatic) if automatic and not self.broken else naming_left_state(paths):
-            self._commit(self._plan(action, target, new))
-            with self._failure_is_final():
-                self._start()
-                self._confirm()
-        # Nothing is saved if an abandoned plan had already begun to replace the disks.
-        made = new.save if new and record_path(paths, new.save).exists() else None
-        if made and made.kind == "automatic":
-            _prune(self._lab)
-        call(paths, "collect", {})
-        return Arrival(target, made if automatic else None, self._ready - self._began, self._parts)
+    def save(self, name: str, kind: Kind, *, state: str | None = None) -> Arrival:
+        """Save the present state and continue from it. The nodes stop in order: replicas, leader, then etcd."""
+        lab, what = self._lab, f"save {name}"
+        with locked(lab.name, say_waiting):
+            self.resume()
+            require_room(lab, self._free)
+            new = new_save(lab, name, kind, expectations(lab), state=state)
+            self._stop(what, new.expected, partial(self._shut_down, tr("Saving {name}", name=name)))
+            try:
+                generation = self._build(what, new, new)
+            except LabError:
+                self.resume()
+                raise
+            with naming_left_state(lab.paths):
+                self._switch_and_start(generation, new)
+        return Arrival(new, None, self._ready - self._began, self._parts)
 
     def resume(self) -> str | None:
-        """Finish what an interrupted command left; returns the message, or None if nothing was left. After a reboot of
-        this machine, the lab's network is brought up first, because no node starts without it.
+        """Start the nodes that an interrupted command left; returns the message, or None if nothing was left. After a
+        reboot of this machine, the lab's network is brought up first, because no node starts without it.
 
-        The caller holds the lab's lock. Raises :class:`TransitionUnfinished` if that can't be finished.
+        The caller holds the lab's lock.
         """
         lab = self._lab
-        withdraw_plan(lab.paths)
         lab.nodes.close()
+        if generations.is_from_earlier_version(lab.paths.root):
+            as_root(["bash", str(PLAYBOOK / "files" / "first-generation.sh"), str(lab.paths.root)])
         ensure_network(lab.topology, self._report)
-        left, where = unfinished(lab.paths), read_position(lab.paths)
-        if left:
-            try:
-                call(lab.paths, "finish", {})
-            except DiskProblem as problem:
-                self.broken = TransitionUnfinished(f"{left.action} {left.name}", problem, lab.name)
-                raise self.broken from problem
-            said = (
-                tr("An interrupted save of {left!r} is finished.", left=left.name)
-                if left.action == "save"
-                else tr("A goto was interrupted: the lab is at {left!r} now.", left=left.name)
-            )
-            tell(said)
-        elif where is not None and not where.settled:
-            said = tr("The lab had been put at {where!r} and was not ready yet.", where=where.name)
-            tell(said)
-            call(lab.paths, "finish", {})
-        else:
+        where = read_position(lab.paths)
+        if where is None or where.settled:
             return None
+        if where.leaving:
+            tell(said := tr("`{what}` did not finish: the lab returns to the state that it had.", what=where.command))
+            holder = _key_holder(lab)  # another may have taken over since
+            first = holder if holder in lab.topology.postgres else where.expected.first
+            self._stop(where.command, replace(where.expected, first=first), _kill)
+        else:
+            tell(said := tr("The lab had been put at {where!r} and was not ready yet.", where=where.name))
         # If a state does not become healthy, it must still be possible to leave it.
         with suppress(LabError), self._failure_is_final():
             self._start()
             self._confirm()
-        if left is None:  # the nodes ran since the interruption: somebody may have changed them
-            self._note_settled(None)
+        self._note_settled(None)  # somebody may have changed the nodes since the interruption
         self._parts.clear()
         return said
 
     # --- the phases ---------------------------------------------------------------------------------------------------
 
-    def _inspect(self, target: Save, keep: bool) -> NewSave | None:
-        """Decide whether and how to save the present state. Raises :class:`LabError` if the target can't be used,
-        or the disk is nearly full."""
+    def _look(self, target: Save, keep: bool) -> Save | None:
+        """The automatic save to make, if any. Raises :class:`LabError` if the target can't be used, or the disk is
+        nearly full."""
         lab = self._lab
-        try:
-            self.resume()
-        except TransitionUnfinished as problem:
-            tell(problem.given_up())
-        require_usable(lab, target)
-        require_room(lab, self._free)
-        end_recording(lab.paths.recordings, "goto")
-        self._report(tr("Looking at the present state"), lab.containers.states())
-        new = None
-        if keep and (self.broken or not is_kept(lab)):
+        with self._timed("look"):
+            require_usable(lab, target)
+            require_room(lab, self._free)
+            end_recording(lab.paths.recordings, "goto")
+            self._report(tr("Looking at the present state"), lab.containers.states())
+            if not keep or is_kept(lab):
+                return None
             name = automatic_name(save.name for save in read_saves(lab.paths))
-            new = _merged_if_long(new_save(lab, name, "automatic", expectations(lab), before=target.name))
-        self._parts["look"] = round(time.monotonic() - self._began, 3)
-        return new
+            return new_save(lab, name, "automatic", expectations(lab), before=target.name)
 
-    def _plan(self, action: str, target: Save, new: NewSave | None) -> dict[str, Any]:
-        """The complete plan for root, who needs nothing more from this process."""
-        lab, topology, about = self._lab, self._lab.topology, description(self._lab)
+    def _build(self, what: str, target: Save, new: Save | None) -> str:
+        """Make the next generation and return its id. The save ``new`` counts from the switch on."""
+        lab, paths, generation = self._lab, self._lab.paths, new_id()
         image = image_for(lab, target)
         assert image is not None
-        there = Position(target.id, target.name, target.state, False, None, target.expected)
-        return {
-            "id": new_id(), "abandon": self.broken is not None, "action": action, "name": target.name,
-            "lab": lab.name, "lxc_path": str(topology.lxc_path), "group": topology.group, "id_base": about.id_base,
-            "image_root": str(STATE / "images" / image / "root"),
-            "nodes": {node.name: node.address for node in topology.nodes},
-            "layers": list(target.layers), "keep": new.layer if new else None,
-            "save": asdict(new.save) if new else None,
-            "merge": {"into": new.save.layers[0], "layers": new.merged} if new and new.merged else None,
-            "order": _stop_order(lab) if action == "save" else None, "secrets": target.secrets,
-            "first": _started_first(lab, target.expected.first), "state": asdict(there),
-            "release": {
-                "freeze": list(topology.postgres), "key": encode(lab.etcd.leader_key_path),
-                "urls": [lab.etcd.url(node) for node in topology.etcd],
-            },
-        }  # fmt: skip
+        with self._timed("build"):
+            record = paths.saves / f"{generations.current(paths.root)}.json"
+            record.unlink(missing_ok=True)  # of an interrupted command
+            if new:
+                write(record, new, mode=0o600, owner=paths.saves.stat() if os.geteuid() == 0 else None)
+            there = Position(target.id, target.name, target.state, False, None, target.expected, what)
+            write(generations.begin(paths.root, generation) / "state.json", there)
+            order = {
+                "generation": generation, "name": target.name, "layers": target.layers, "secrets": target.secrets,
+                "image_root": str(STATE / "images" / image / "root"), "id_base": description(lab).id_base,
+                "nodes": {node.name: node.address for node in lab.topology.nodes},
+                "merge": len(target.layers) > self._longest_chain, "new_layers": {new.layers[0]: new.id} if new else {},
+            }  # fmt: skip
+            call(paths, "build", order)
+        return generation
 
-    def _commit(self, plan: dict[str, Any]) -> None:
-        """Let root carry the plan out, up to the start of the first nodes. Incidents end with their nodes."""
-        lab, name = self._lab, plan["name"]
-        step = tr("Saving {name}", name=name) if plan["action"] == "save" else tr("Going to {name}", name=name)
+    def _stop(self, what: str, working: Expected, how: Callable[[Lab], None]) -> None:
+        """Note what works now, for a start after an interruption, and stop the nodes. Incidents end with them."""
+        lab = self._lab
         incidents.forget(lab, keep_data=True)
+        where = read_position(lab.paths) or Position(FRESH, FRESH, None, False, None, working)
+        write_position(lab.paths, replace(where, settled=False, expected=working, command=what, leaving=True))
+        with self._timed("stop"):
+            how(lab)
         lab.nodes.close()
-        write_intent(lab.paths, Intent(plan["id"], plan["action"], name))
-        done = report_during(
-            lambda: call(lab.paths, "commit", plan), lambda: self._report(step, lab.containers.states())
-        )
-        _tell_given_up(done.pop("given_up", None), lab.name)
-        self._parts |= {part: float(seconds) for part, seconds in done.items()}
+
+    def _shut_down(self, step: str, lab: Lab) -> None:
+        lab.containers.unfreeze(*(node for node, state in lab.containers.states().items() if state == "frozen"))
+        for group in _stop_order(lab):
+            self._report(step, lab.containers.states())
+            lab.containers.stop(*group, timeout=STOP_SECONDS)
+
+    def _switch_and_start(self, generation: str, new: Save | None) -> None:
+        generations.switch(self._lab.paths.root, generation)
+        with self._failure_is_final():
+            self._start()
+            self._confirm()
+        self._note_settled(fingerprint(self._lab))
+        if new and new.kind == "automatic":
+            _prune(self._lab)
+        call(self._lab.paths, "collect", {})
 
     def _start(self) -> None:
-        """Start the remaining nodes, and wait until SSH answers on each.
+        """Start the nodes, and wait until SSH answers on each.
 
         Raises :class:`WaitTimeout`, and :class:`NodesRefused` at once if a node can't start.
         """
@@ -238,6 +227,8 @@ class Transition:
         leader = self._expected().first
         replicas = lab.topology.replicas(leader) if leader else ()
         with NodeStarter(lab) as nodes:
+            with self._timed("start"):
+                nodes.start(_started_first(lab, leader))
             if leader and lab.containers.state(leader) == "stopped":
                 nodes.hold(replicas)
             if self._expected().etcd:
@@ -255,7 +246,7 @@ class Transition:
                 nodes.start_until_ssh_answers()
 
     def _confirm(self) -> None:
-        """Wait until the lab is as healthy as when it was saved, and record its state."""
+        """Wait until the lab is as healthy as when it was saved."""
         lab, wanted = self._lab, self._expected().replicas
         if wanted is not None:
             what = tr("{wanted} replicas that the leader sees streaming", wanted=wanted)
@@ -264,7 +255,6 @@ class Transition:
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
                 lab.patroni.wait_for_healthy(within=READY_SECONDS, replicas=wanted)
         self._ready = time.monotonic()
-        self._note_settled(fingerprint(lab))
 
     # --- what the phases share ----------------------------------------------------------------------------------------
 
@@ -275,7 +265,7 @@ class Transition:
     def _note_settled(self, seen: str | None) -> None:
         where = read_position(self._lab.paths)
         if where:
-            write_position(self._lab.paths, replace(where, settled=True, fingerprint=seen))
+            write_position(self._lab.paths, replace(where, settled=True, fingerprint=seen, leaving=False))
 
     @contextmanager
     def _failure_is_final(self) -> Iterator[None]:
@@ -294,10 +284,19 @@ class Transition:
         self._parts[part] = round(time.monotonic() - began, 3)
 
 
-def _merged_if_long(save: Save, longest_chain: int = LONGEST_CHAIN) -> NewSave:
-    if len(save.layers) <= longest_chain:
-        return NewSave(save, save.layers[0])
-    return NewSave(replace(save, layers=(new_id(),)), save.layers[0], save.layers)
+def _kill(lab: Lab) -> None:
+    """End all nodes at once. First the databases are frozen and the leader key is released: otherwise a return to this
+    state would have to wait for the ttl."""
+    containers = lab.containers
+
+    def freeze(node: str) -> None:
+        with suppress(RootCommandFailed):  # it is stopped
+            containers.freeze(node)
+
+    with ThreadPoolExecutor(len(lab.topology.names)) as pool:
+        list(pool.map(freeze, lab.topology.postgres))
+        lab.etcd.release_leader_key(node for node in lab.topology.etcd if containers.state(node) == "running")
+        list(pool.map(containers.kill, lab.topology.names))
 
 
 def _stop_order(lab: Lab) -> list[list[str]]:
@@ -328,17 +327,6 @@ def _streaming(lab: Lab) -> int:
         if status and status.get("role") in WRITABLE_ROLES and status.get("state") == "running":
             return sum(each.get("state") == "streaming" for each in status.get("replication", ()))
     return -1
-
-
-def _tell_given_up(given_up: dict[str, str | None] | None, lab: str) -> None:
-    if not given_up:
-        return
-    kept, aside = given_up["kept"], given_up["aside"]
-    if kept:
-        back = command(f"goto {kept}", lab)
-        tell(tr("The state that it was keeping is saved as {kept!r}; go to it: {back}", kept=kept, back=back))
-    if aside:
-        tell(tr("The damaged plan was put aside: {aside}", aside=aside))
 
 
 def _prune(lab: Lab) -> None:

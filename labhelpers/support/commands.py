@@ -188,7 +188,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("goto before-lunch", tr("return to it"))),
         ),
         "saves": Command(
-            "saves:saves",
+            "saves:list_saves",
             tr("List the saves; delete, export or import one."),
             (),
             (("saves", ""),

@@ -12,7 +12,7 @@ LabError: what a person can cause or meet
     lab         LedgerUnwritable
     incidents   AutoUndoAbsent HealIncomplete IncidentNotPossible JournalBusy JournalUnwritable
     observe     NoLeaderToCountOn NotARecording RecordingEnded RecordingNotWritten RecordingUnderWay
-    snapshots   BadArchive DiskProblem TransitionUnfinished
+    snapshots   BadArchive DiskProblem
     checks      CheckFailed
     course      NotebooksMissing SourceError SourceErrors
     challenges  ChallengeInProgress NoChallenge

@@ -7,9 +7,9 @@ followed, a pipe never waited for), is too large, is not UTF-8 or JSON, or does 
 renamed and reported once, and the program continues. A file whose ``format`` is above the type's own is not damaged but
 from a later version: it stays where it is.
 
->>> write(path, Intent("5f0c1a2b", "goto", "after-03"))
->>> try_read(path, Intent)
-Intent(plan='5f0c1a2b', action='goto', name='after-03')
+>>> write(path, LabChange("goto"))
+>>> try_read(path, LabChange) == LabChange("goto")
+True
 """
 
 from __future__ import annotations

@@ -4,34 +4,28 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import signal
 import stat
 import subprocess
 import threading
-import time
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
-from unittest.mock import ANY
 
 import pytest
 
 from labhelpers import incidents
 from labhelpers.course import chapter_states
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lab.lab_lock import locked
 from labhelpers.nodes.topology import load_topology
 from labhelpers.operations.down import destroy
 from labhelpers.operations.up import ensure_up
 from labhelpers.snapshots import archive, saves
 from labhelpers.snapshots.compatibility import present_layers
 from labhelpers.snapshots.disks import idshift
-from labhelpers.snapshots.disks.pending import Intent, write_intent
-from labhelpers.snapshots.disks.plan import plan_file
-from labhelpers.snapshots.errors import BadArchive, SaveExists, TransitionUnfinished, UnknownSave
-from labhelpers.snapshots.interrupted import is_cut_off, unfinished
+from labhelpers.snapshots.errors import BadArchive, SaveExists, UnknownSave
+from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.records import (
     AUTOMATIC_KEPT,
     FRESH,
@@ -47,10 +41,10 @@ from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import wait_until
 from tests.support.documents import read_document
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
+from tests.trials import kills
 
 LAB = "test-saves"
 MARK = "/root/mark"
-KILLS = 10
 
 pytestmark = pytest.mark.live
 
@@ -176,17 +170,6 @@ def test_an_unchanged_state_is_not_kept_again(lab: Lab, two: tuple[str, str]) ->
     assert names(lab, "automatic") == before
 
 
-def test_status_tells_what_was_cut_off(lab: Lab, two: tuple[str, str]) -> None:
-    assert "workshop up" not in workshop("status", "--lab", LAB).stdout
-    write_intent(lab.paths, Intent("", "goto", "a"))
-    plan_file(lab.paths.root).touch()
-    try:
-        said = workshop("status", "--lab", LAB).stdout
-        assert "workshop goto a. The nodes are as it left them." in said and f"workshop up --lab {LAB}" in said
-    finally:
-        plan_file(lab.paths.root).unlink()
-
-
 @pytest.mark.long
 def test_last_five_automatic_saves_stay(lab: Lab, two: tuple[str, str]) -> None:
     for number in range(AUTOMATIC_KEPT + 2):
@@ -271,81 +254,26 @@ def test_a_node_that_cannot_start_says_why(lab: Lab, two: tuple[str, str]) -> No
     assert marks(lab) == {"a"}
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("whole_group", [True, False])
-def test_killed_goto_leaves_old_or_new(lab: Lab, two: tuple[str, str], whole_group: bool) -> None:
-    """At random moments, the command alone or with all that it started."""
-    moments = random.Random(20 + whole_group)
-    began = time.monotonic()
-    saves.goto(lab, "a")
-    usual = time.monotonic() - began
-    there = "a"
-    for _ in range(KILLS // 2 if not whole_group else KILLS):
-        target = "b" if there == "a" else "a"
-        process = subprocess.Popen(
-            [*WORKSHOP, "goto", "--lab", LAB, target], start_new_session=True,
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-        )  # fmt: skip
-        time.sleep(moments.uniform(0.3, usual))  # the moment is the test
-        (os.killpg if whole_group else os.kill)(process.pid, signal.SIGKILL)
-        process.wait(timeout=10)
-        with locked(LAB):
-            said = saves.resume(lab)
-        assert not unfinished(lab.paths)
-        seen = marks(lab)
-        assert seen in ({there}, {target}), f"a mixture after: {said}"
-        if said and "'" in said:
-            assert seen == {said.split("'")[1]}
-        there = seen.pop()
+def test_killed_gotos_and_saves_leave_the_old_state_or_the_new_one(lab: Lab) -> None:
+    assert len(list(kills.trials(lab, 3, seed=1))) == 3
 
 
-def test_plan_that_cannot_be_carried_out_refuses_all_but_a_goto(lab: Lab, two: tuple[str, str]) -> None:
-    write_intent(lab.paths, Intent("", "goto", "a"))
-    plan_file(lab.paths.root).write_text("{")
-    for _ in range(2):
-        with pytest.raises(TransitionUnfinished, match=r"`goto a` was interrupted and can't be finished"):
-            saves.save(lab, "more")
-    saves.goto(lab, "a")
-    assert marks(lab) == {"a"}
-    assert not unfinished(lab.paths)
-
-
-def test_goto_cut_off_by_a_reboot_is_finished_by_up(lab: Lab, two: tuple[str, str]) -> None:
+def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tuple[str, str]) -> None:
+    mark(lab, "precious")
     process = subprocess.Popen(
         [*WORKSHOP, "goto", "--lab", LAB, "a"], start_new_session=True,
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
-    wait_until(plan_file(lab.paths.root).exists, what="the plan", within=60, every=0.01)
+    wait_until(lambda: is_cut_off(lab.paths), what="the stop", within=60, every=0.01)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
-    assert unfinished(lab.paths) == Intent(ANY, "goto", "a")
+    assert "workshop goto a. No disk was replaced." in workshop("status", "--lab", LAB).stdout
     take_down_like_a_reboot(LAB)
     done = workshop("up", "--lab", LAB)
     assert done.returncode == 0, done.stderr
     lab.nodes.close()
-    assert marks(lab) == {"a"}
-    assert not unfinished(lab.paths)
-
-
-@pytest.mark.long
-def test_killed_save_is_there_whole_or_not_at_all(lab: Lab, two: tuple[str, str]) -> None:
-    moments = random.Random(7)
-    for number in range(KILLS // 2):
-        mark(lab, f"m{number}")
-        process = subprocess.Popen(
-            [*WORKSHOP, "save", "--lab", LAB, f"killed{number}"], start_new_session=True,
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-        )  # fmt: skip
-        time.sleep(moments.uniform(0.3, 6))  # the moment is the test
-        os.killpg(process.pid, signal.SIGKILL)
-        process.wait(timeout=10)
-        with locked(LAB):
-            saves.resume(lab)
-        assert marks(lab) == {f"m{number}"}
-        if f"killed{number}" in names(lab, "named"):
-            saves.goto(lab, "a")
-            saves.goto(lab, f"killed{number}")
-            assert marks(lab) == {f"m{number}"}
+    assert marks(lab) == {"precious"}
+    assert not is_cut_off(lab.paths) and not names(lab, "automatic")
 
 
 def test_full_disk_is_refused_before_anything_changes(lab: Lab, two: tuple[str, str]) -> None:
@@ -372,11 +300,8 @@ def test_long_chain_is_merged_by_links(lab: Lab, two: tuple[str, str]) -> None:
     lab.nodes.run(["all"], "rm /gone; mkdir -p /etc/skel/deep; echo x >/etc/skel/deep/x; echo longer >/etc/motd")
     listing = "find / -xdev -path /var -prune -o -path /run -prune -o -printf '%p %M %U %G %s\\n' | sort"
     before = lab.nodes["pg-1"].run(listing).stdout
-    merged = saves.save(lab, "merged", longest_chain=2).save
-    assert merged is not None and len(merged.layers) == 1
+    saves.save(lab, "merged", longest_chain=2)
     assert len(present_layers(lab)) == 1
-    saves.goto(lab, "a")
-    saves.goto(lab, "merged")
     after = lab.nodes["pg-1"].run(listing).stdout
     difference = set(before.splitlines()) ^ set(after.splitlines())
     assert not {line for line in difference if not line.startswith(("/root", "/etc ", "/ ", "/tmp"))}

@@ -21,7 +21,7 @@ from labhelpers.snapshots.archive import ATTRIBUTES
 from labhelpers.snapshots.disks.hardlinks import keep_together
 from labhelpers.snapshots.disks.merge import merge
 from labhelpers.snapshots.disks.nofollow import is_directory
-from labhelpers.snapshots.disks.plan import HOOK
+from tests.support import disk_lab
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts")
 
@@ -35,28 +35,29 @@ class Disk:
     def __init__(self, node: Path, image: Path) -> None:
         self.node, self.image, self.root = node, image, node / "root"
         self.layers: list[Path] = []
+        self.upper = disk_lab.disk(node.parents[1], "n")
         self.root.mkdir(parents=True)
         self.mount()
 
     def mount(self) -> None:
-        if not (upper := self.node / "upper").exists():
-            upper.mkdir()
+        if not self.upper.exists():
+            self.upper.mkdir(parents=True)
             if self.layers:
-                keep_together(self.layers[0], upper)
-        (self.node / "layers").write_text("".join(f"{layer}\n" for layer in [*self.layers, self.image]))
+                keep_together(self.layers[0], self.upper)
+        disk_lab.in_use(self.node.parents[1], *(layer.parent for layer in self.layers), self.image)
         self.hook("pre-start")
 
     def hook(self, when: str) -> None:
         environment = {**os.environ, "LXC_NAME": "n", "LXC_ROOTFS_PATH": str(self.root), "LXC_HOOK_TYPE": when}
-        subprocess.run(["bash", str(HOOK)], env=environment, check=True, timeout=60)
+        subprocess.run(["bash", str(disk_lab.HOOK)], env=environment, check=True, timeout=60)
 
     def new_layer(self) -> Path:
-        return self.node.parent / f"layer-{len(list(self.node.parent.iterdir()))}"
+        (layer := self.node.parent / f"layer-{len(list(self.node.parent.iterdir()))}").mkdir()
+        return layer / "n"
 
     def save(self) -> None:
         self.hook("post-stop")
-        self.layers.insert(0, (self.node / "upper").rename(self.new_layer()))
-        shutil.rmtree(self.node / "work")
+        self.layers.insert(0, self.upper.rename(self.new_layer()))
         self.mount()
 
     def merge(self) -> None:
@@ -98,6 +99,15 @@ def disk(tmp_path: Path, image: Path) -> Iterator[Disk]:
     disk = Disk(tmp_path / "lab" / "nodes" / "n", image)
     yield disk
     disk.hook("post-stop")
+
+
+def test_the_disk_of_an_earlier_generation_is_not_started_again(disk: Disk) -> None:
+    """It is still mounted, because the hook of its stop was killed."""
+    lab = disk.node.parents[1]
+    disk_lab.put(disk_lab.disk(lab, "n", disk_lab.NEW) / "new", "")
+    disk_lab.in_use(lab, disk.image, generation=disk_lab.NEW)
+    disk.hook("pre-start")
+    assert (disk.root / "new").exists()
 
 
 def seen(directory: Path) -> dict[str, object]:

@@ -1,7 +1,4 @@
-"""A lab's directory with seven nodes, and the program that moves their disks, run as it is run for a real lab.
-
-LXC's commands are replaced by scripts that only record their calls, because only the disks are tested.
-"""
+"""A lab's directory with seven nodes, and the program that works on their disks, run as it is run for a real lab."""
 
 from __future__ import annotations
 
@@ -12,63 +9,67 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from labhelpers.nodes.topology import PLAYBOOK
+from labhelpers.snapshots import generations
+
+HOOK = PLAYBOOK / "files" / "mount-node.sh"
 NODES = [f"n{number}" for number in range(7)]
+OLD, NEW = "00000001", "00000002"
+"""The generation in use, and the one that is built."""
+
+
+def put(file: Path, text: str) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(text)
+
+
+def disk(lab: Path, node: str, generation: str = OLD) -> Path:
+    return lab / "saves" / "disks" / generation / node
+
+
+def in_use(lab: Path, *layers: Path | str, generation: str = OLD) -> None:
+    """Give the lab a generation with these layers, of which the last is the image."""
+    put(lab / "generations" / generation / "layers", "".join(f"{layer}\n" for layer in layers))
+    generations.switch(lab, generation)
 
 
 def make_lab(tmp_path: Path) -> Path:
-    lab, tools = tmp_path / "lab", tmp_path / "tools"
-    tools.mkdir()
-    for name in ("lxc-start", "lxc-stop", "lxc-wait", "lxc-freeze", "lxc-unfreeze"):
-        (tools / name).write_text("#!/bin/sh\nexit 0\n")
-        (tools / name).chmod(0o755)
+    """Its nodes have written "old", and the layer ``bbbbbbbb`` says "new"."""
+    lab = tmp_path / "lab"
+    in_use(lab, "/image/root")
+    put(lab / "current" / "keys" / "id_ed25519.pub", "ssh-ed25519 AAAA lab\n")
+    (lab / "keys").symlink_to("current/keys")
     for node in NODES:
-        (lab / "nodes" / node / "upper").mkdir(parents=True)
-        (lab / "nodes" / node / "upper" / "state").write_text("old")
-        (lab / "nodes" / node / "work").mkdir()
-        (lab / "nodes" / node / "root").mkdir()
-        (lab / "nodes" / node / "layers").write_text("/image/root\n")
-        (lab / "lxc" / node).mkdir(parents=True)
-        (lab / "lxc" / node / "config").write_text("lxc.group = workshop-x\n")
-        (lab / "keys" / "host").mkdir(parents=True, exist_ok=True)
+        put(disk(lab, node) / "state", "old")
+        (lab / "nodes" / node / "root").mkdir(parents=True)
         for suffix in ("", ".pub"):
-            (lab / "keys" / "host" / f"{node}{suffix}").write_text("ssh-ed25519 AAAAHOST\n")
+            put(lab / "keys" / "host" / f"{node}{suffix}", "ssh-ed25519 AAAAHOST\n")
         layer = lab / "saves" / "layers" / "bbbbbbbb" / node
-        (layer / "root" / ".ssh").mkdir(parents=True)
-        (layer / "root" / ".ssh" / "authorized_keys").write_text("ssh-ed25519 AAAA lab\n")
-        (layer / "state").write_text("new")
-    (lab / "keys" / "id_ed25519.pub").write_text("ssh-ed25519 AAAA lab\n")
-    (lab / "keys" / "known_hosts").write_text("")
-    (lab / "resolv.conf").write_text("nameserver 192.0.2.1\n")
-    (lab / "log").mkdir()
-    (lab / "plan.said").write_text(json.dumps({"plan": "00000001", "action": "goto", "name": "b"}))
+        put(layer / "root" / ".ssh" / "authorized_keys", "ssh-ed25519 AAAA lab\n")
+        put(layer / "state", "new")
+    for name in ("resolv.conf", "hosts", "serial", "lab.json"):
+        put(lab / name, "x\n")
     return lab
 
 
-def plan(lab: Path) -> dict[str, Any]:
-    return {
-        "id": "00000001", "action": "goto", "name": "b", "lab": "x", "lab_dir": str(lab), "lxc_path": str(lab / "lxc"),
-        "group": "workshop-x", "id_base": os.getuid(), "image_root": "/image/root", "order": None, "merge": None,
-        "nodes": dict.fromkeys(NODES, "192.0.2.9"), "layers": ["bbbbbbbb"], "keep": "aaaaaaaa", "secrets": {},
-        "save": {"id": "0a0a0a0a", "name": "auto-1", "kind": "automatic", "layers": ["aaaaaaaa"]},
-        "state": {"name": "b"}, "release": None, "first": NODES,
+def run(lab: Path, verb: str, **document: Any) -> tuple[int, str, str]:
+    """The program's exit status, standard output and standard error."""
+    argv, asked = (
+        [sys.executable, "-m", "labhelpers.snapshots.disks", verb],
+        json.dumps({**document, "lab_dir": str(lab)}),
+    )
+    done = subprocess.run(argv, input=asked, capture_output=True, text=True, check=False, timeout=60)
+    return done.returncode, done.stdout, done.stderr
+
+
+def go(lab: Path, generation: str = NEW, **otherwise: Any) -> tuple[int, str, str]:
+    """Build a generation above ``bbbbbbbb``, and switch to it if that worked. The old disks become ``aaaaaaaa``."""
+    order = {
+        "name": "b", "id_base": os.getuid(), "image_root": "/image/root", "merge": False, "secrets": {},
+        "nodes": dict.fromkeys(NODES, "192.0.2.9"), "layers": ["bbbbbbbb"], "new_layers": {"aaaaaaaa": OLD},
     }  # fmt: skip
-
-
-def start(lab: Path, verb: str, **otherwise: Any) -> subprocess.Popen[str]:
-    environment = {**os.environ, "PATH": f"{lab.parent / 'tools'}:{os.environ['PATH']}"}
-    process = subprocess.Popen(
-        [sys.executable, "-m", "labhelpers.snapshots.disks", verb], stdin=subprocess.PIPE, text=True,
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, start_new_session=True,
-    )  # fmt: skip
-    assert process.stdin
-    process.stdin.write(json.dumps({**plan(lab), **otherwise}))
-    process.stdin.close()
-    process.stdin = None
-    return process
-
-
-def run(lab: Path, verb: str, **otherwise: Any) -> tuple[int, str, str]:
-    """Exit status, standard output and standard error of a whole run; ``otherwise`` is what the plan says instead."""
-    process = start(lab, verb, **otherwise)
-    said, complained = process.communicate(timeout=60)
-    return process.returncode, said, complained
+    generations.begin(lab, generation)
+    done = run(lab, "build", generation=generation, **order | otherwise)
+    if done[0] == 0:
+        generations.switch(lab, generation)
+    return done

@@ -29,9 +29,8 @@ from labhelpers.incidents import eventlog
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.snapshots import saves
-from labhelpers.snapshots.disks.plan import plan_file
 from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.records import Save, read_saves
+from labhelpers.snapshots.records import Save, read_position, read_saves
 from labhelpers.support.waiting import wait_until
 from tests.support import course_labs
 from tests.support.dice import dice
@@ -147,6 +146,10 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
         assert done.returncode == 0, done.stderr
         assert target.name in done.stderr
         assert not is_cut_off(lab.paths)
+        if not switched:
+            lab.nodes.close()
+            lab.nodes["pg-1"].run("test -e /root/before-the-goto")
+            saves.goto(lab, target.name)
         assert lab.patroni.wait_for_leader() == "pg-2"
         assert streaming_by_postgresql(lab) == len(lab.topology.postgres) - 1
         lab.nodes["pg-2"].run('psql -Xc "select n from there"', user="postgres")
@@ -190,14 +193,14 @@ def removed(lab: Lab, save: Save | None) -> Iterator[Save]:
 
 
 def kill_goto(lab: Lab, target: Save, *, switched: bool) -> None:
-    """A goto in a process of its own, killed with all that it started once its plan is there, or carried out."""
+    """A goto in a process of its own, killed with all that it started before the switch or after it."""
     quiet = subprocess.DEVNULL
     command = [*WORKSHOP, "goto", "--lab", LAB, target.name]
     process = subprocess.Popen(command, start_new_session=True, stdout=quiet, stderr=quiet)
 
     def has_come_there() -> bool:
-        planned = plan_file(lab.paths.root).exists()
-        return (is_cut_off(lab.paths) and not planned) if switched else planned
+        where = read_position(lab.paths)
+        return where is not None and not where.settled and where.leaving != switched
 
     wait_until(has_come_there, what="the moment to kill it", within=120, every=0.005)
     os.killpg(process.pid, signal.SIGKILL)

@@ -81,7 +81,17 @@ def fresh_lab() -> Iterator[Lab]:
 def test_a_sequence_of_cells_out_of_order_leaves_a_lab_that_goto_brings_back(fresh_lab: Lab) -> None:
     """Before there is an etcd: its restart and its checks. Then its packages, a stop in the middle, and its members."""
     assert arrive(fresh_lab, "03") == ""
-    done = run_sequence(fresh_lab, code_cells(), "03", [("03", place, CELL_SECONDS) for place in (10, 3, 1, 3, 12, 16)])
+    cells = code_cells()
+    words = [
+        "systemctl restart etcd",
+        "%check 03.packages",
+        "apt-get install",
+        "%check 03.packages",
+        "systemctl stop etcd",
+        "member list",
+    ]
+    places = [next(place for place, cell in enumerate(cells["03"]) if word in cell) for word in words]
+    done = run_sequence(fresh_lab, cells, "03", [("03", place, CELL_SECONDS) for place in places])
     assert done.passed, done
-    assert [one.ended for one in done.ran[1:3]] == ["sentence", "sentence"]
+    assert [one.ended for one in done.ran[1:5]] == ["sentence", "sentence", "result", "result"]
     assert arrive(fresh_lab, "03") == ""

@@ -30,7 +30,6 @@ from labhelpers.observe.early_end import LabChange, LabChangeWatch
 from labhelpers.playbook.files import preflight
 from labhelpers.shift import logbook
 from labhelpers.snapshots import compatibility
-from labhelpers.snapshots.disks.pending import Intent, read_intent
 from labhelpers.snapshots.disks.survey import collect, keep_named
 from labhelpers.snapshots.records import NOTHING_EXPECTED, Position, Save, read_position, read_saves
 from labhelpers.support import state_files
@@ -39,7 +38,7 @@ from labhelpers.support.locks import Holder
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.process_identity import Owner
 from labhelpers.support.state_files import set_aside_of, write, write_text
-from tests.support.disk_lab import make_lab, run
+from tests.support.disk_lab import go, make_lab
 
 PACKAGE = Path(labhelpers.__file__).parent
 LAB = "test-x"
@@ -146,8 +145,7 @@ def change_seen(paths: LabPaths) -> LabChange | None:
 
 
 FILES = [
-    Kept("state.json", Position("0a1b2c3d", "mine", None, True, "f" * 64, NOTHING_EXPECTED), read_position),
-    Kept("plan.said", Intent("0a1b2c3d", "goto", "mine"), read_intent),
+    Kept("current/state.json", Position("0a1b2c3d", "mine", None, True, "f" * 64, NOTHING_EXPECTED), read_position),
     Kept("saves/0a1b2c3d.json", SAVE, read_saves, [SAVE], []),
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
     Kept("shift.json", logbook.Logbook(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), logbook.last),
@@ -243,29 +241,19 @@ def test_a_damaged_run_is_a_sentence_and_another_one_is_resumed(tmp_path: Path, 
     assert last_cut_off(tmp_path) == tmp_path / "one"
 
 
-@pytest.mark.parametrize(
-    "name", ["keys/known_hosts", "keys/app.secret", "serial", "hosts", "resolv.conf", "nodes/n3/layers"]
-)
+@pytest.mark.parametrize("name", ["keys/known_hosts", "keys/app.secret", "serial", "hosts", "resolv.conf"])
 def test_disks_are_replaced_though_a_file_of_the_lab_is_no_text(tmp_path: Path, name: str) -> None:
-    """What fails once the plan is written leaves a lab between two states."""
     lab = make_lab(tmp_path)
-    for file in ("serial", "hosts"):
-        (lab / file).write_text("x\n")
     (lab / name).write_bytes(b"\xff\xfe{{[")
-    otherwise: dict[str, Any]
-    for otherwise in ({"secrets": {"app": "s"}}, {"layers": [], "keep": None, "save": None}):
-        (lab / "plan.said").write_text(json.dumps({"plan": "00000001", "action": "goto", "name": "b"}))
-        status, _, said = run(lab, "commit", **otherwise)
-        assert status == 0, said
-    assert not (lab / "plan.json").exists()
+    status, _, said = go(lab, secrets={"app": "s"}, layers=[])
+    assert status == 0, said
 
 
-def test_a_save_has_the_layers_that_the_nodes_agree_on(state: Path) -> None:
+def test_a_damaged_list_of_layers_is_a_sentence_and_in_no_save(state: Path) -> None:
     lab = Lab(load_topology(LAB))
-    for node in lab.topology.names:
-        write_text(lab.paths.nodes / node / "layers", f"/saves/layers/11111111/{node}\n/image/root\n")
-    (lab.paths.nodes / "e1" / "layers").write_bytes(b"\xff\xfe{{[")
-    assert compatibility.present_layers(lab) == ("11111111",)
+    write_text(lab.paths.root / "current" / "layers", b"\xff\xfe{{[")
+    with pytest.raises(LabError, match="layers is damaged"):
+        compatibility.present_layers(lab)
 
 
 def test_a_damaged_secret_is_a_sentence_and_in_no_save(state: Path) -> None:

@@ -8,9 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.snapshots.disks.plan import HOOK
 from labhelpers.snapshots.transition import LONGEST_CHAIN
-from tests.support.disk_lab import make_lab, run
+from tests.support.disk_lab import HOOK, in_use
 
 LONGEST_OPTION = 255
 """What fsconfig(2) takes: util-linux mounts by it from 2.39 on, Debian 13 has 2.41."""
@@ -26,17 +25,21 @@ realpath -e "${layers[@]}" >"$SAID.layers"
 """Stands in for mount: notes its options, one a line, and where the layers' names lead from where it was called."""
 
 
+def chain(node: Path) -> list[Path]:
+    lab = node.parents[1]
+    return [*(lab / "saves" / "layers" / f"{number:08x}" / node.name for number in range(LONGEST_CHAIN)), lab / "image"]
+
+
 @pytest.fixture
 def node(tmp_path: Path) -> Path:
     """A node in a state directory with a long path, below the longest chain of layers."""
     lab = tmp_path / ("a-long-name" * 8)
     node = lab / "nodes" / "pg-1"
-    for name in ("upper", "root"):
-        (node / name).mkdir(parents=True)
-    layers = [lab / "saves" / "layers" / f"{number:08x}" / "pg-1" for number in range(LONGEST_CHAIN + 1)]
-    for layer in layers:
+    (node / "root").mkdir(parents=True)
+    *layers, image = chain(node)
+    for layer in chain(node):
         layer.mkdir(parents=True)
-    (node / "layers").write_text("".join(f"{layer}\n" for layer in layers))
+    in_use(lab, *(layer.parent for layer in layers), image)
     tools = tmp_path / "tools"
     tools.mkdir()
     (tools / "mount").write_text(MOUNT)
@@ -57,19 +60,19 @@ def test_the_longest_chain_fits_into_what_a_mount_takes_wherever_the_state_lies(
     assert start(node) == 0
     options = (node / "said").read_text().splitlines()
     assert max(len(option.split("=")[1]) for option in options) <= LONGEST_OPTION
-    assert (node / "said.layers").read_text() == (node / "layers").read_text()
+    assert (node / "said.layers").read_text().splitlines() == list(map(str, chain(node)))
 
 
 def test_another_chain_is_what_the_next_start_has(node: Path) -> None:
     assert start(node) == 0
-    chain = (node / "layers").read_text().splitlines()[3:5]
-    (node / "layers").write_text("\n".join(chain) + "\n")
+    layer, image = chain(node)[3:5]
+    in_use(node.parents[1], layer.parent, image)
     assert start(node) == 0
-    assert (node / "said.layers").read_text().splitlines() == chain
+    assert (node / "said.layers").read_text().splitlines() == [str(layer), str(image)]
 
 
 def test_what_was_refused_is_told_until_the_node_starts(node: Path) -> None:
-    layer = Path((node / "layers").read_text().splitlines()[2])
+    layer = chain(node)[2]
     layer.rename(f"{layer}.away")
     assert start(node) != 0
     assert (node / "refusal").read_text() == f"its layer {layer} is not there\n"
@@ -82,15 +85,3 @@ def test_mounts_own_error_is_the_refusal(node: Path) -> None:
     (node.parents[2] / "tools" / "mount").write_text("#!/bin/sh\necho 'mount: wrong fs type' >&2\nexit 32\n")
     assert start(node) == 32
     assert (node / "refusal").read_text() == "mount: wrong fs type\n"
-
-
-@pytest.mark.parametrize("verb", ["commit", "finish"])
-def test_a_lab_that_an_older_version_built_gets_this_hook(tmp_path: Path, verb: str) -> None:
-    """Whether its disks are about to change, or a change was finished that nobody waited for."""
-    lab = make_lab(tmp_path)
-    hook = lab / "mount-node"
-    hook.write_text("an older one")
-    status, _, complained = run(lab, verb)
-    assert status == 0, complained
-    assert hook.read_text() == HOOK.read_text()
-    assert os.access(hook, os.X_OK)

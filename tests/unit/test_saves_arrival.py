@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.saves import saves as saves_command
+from labhelpers.cli.saves import list_saves
 from labhelpers.snapshots.arrival import Arrival, naming_kept_save
 from labhelpers.snapshots.records import record_path
 from labhelpers.support.errors import LabAbsent
@@ -47,6 +47,6 @@ def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
 
 
 def test_saves_of_a_lab_that_is_absent_name_the_way_to_it() -> None:
-    done = CliRunner().invoke(saves_command, ["--lab", "test-absent"])
+    done = CliRunner().invoke(list_saves, ["--lab", "test-absent"])
     assert isinstance(done.exception, LabAbsent)
     assert done.exception.exit_code != 0

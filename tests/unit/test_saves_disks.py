@@ -1,4 +1,4 @@
-"""A node's disk is replaced in steps that may be repeated: after any interruption, the result is the same."""
+"""Which layers are collected, what counts as a change of a disk, and how layers are merged."""
 
 from __future__ import annotations
 
@@ -9,92 +9,12 @@ from typing import Any
 import pytest
 
 from labhelpers.snapshots.disks.merge import merge
-from labhelpers.snapshots.disks.node import renew_disk, store_upper, write_own_file
 from labhelpers.snapshots.disks.overlay import OPAQUE, REDIRECT
 from labhelpers.snapshots.disks.survey import collect, keep_named, scan, sizes
-from tests.support.disk_lab import run
+from tests.support.disk_lab import disk, in_use, run
 
 NODE = "e1"
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="whiteouts and trusted attributes are root's")
-
-
-@pytest.fixture
-def plan(tmp_path: Path) -> dict[str, Any]:
-    node = tmp_path / "nodes" / NODE
-    for name in ("upper", "work/work", "root"):
-        (node / name).mkdir(parents=True)
-    (node / "upper" / "written").write_text("by the node")
-    (node / "layers").write_text("/image/root\n")
-    (tmp_path / "keys").mkdir()
-    (tmp_path / "keys" / "id_ed25519.pub").write_text("ssh-ed25519 AAAA lab\n")
-    (tmp_path / "resolv.conf").write_text("nameserver 192.0.2.1\n")
-    (tmp_path / "saves" / "layers").mkdir(parents=True)
-    return {
-        "id": "p", "lab": "x", "lab_dir": str(tmp_path), "keep": "aaaaaaaa", "layers": ["aaaaaaaa"],
-        "image_root": "/image/root", "id_base": os.getuid(), "nodes": {NODE: "192.0.2.9"},
-    }  # fmt: skip
-
-
-def state(plan: dict[str, Any]) -> tuple[str, list[str], str]:
-    lab = Path(plan["lab_dir"])
-    node = lab / "nodes" / NODE
-    kept = lab / "saves" / "layers" / "aaaaaaaa" / NODE / "written"
-    return kept.read_text(), sorted(p.name for p in (node / "upper").iterdir()), (node / "layers").read_text()
-
-
-def test_upper_becomes_a_layer_and_an_empty_one_lies_on_it(plan: dict[str, Any]) -> None:
-    store_upper(plan, NODE)
-    renew_disk(plan, NODE)
-    written, upper, layers = state(plan)
-    assert written == "by the node"
-    assert upper == ["etc", "root"]  # the lab's key and resolver, which this layer lacks
-    assert layers == f"{plan['lab_dir']}/saves/layers/aaaaaaaa/{NODE}\n/image/root\n"
-
-
-@pytest.mark.parametrize("times", [1, 2, 3])
-def test_repeating_a_step_changes_nothing(plan: dict[str, Any], times: int) -> None:
-    for _ in range(times):
-        store_upper(plan, NODE)
-    for _ in range(times):
-        renew_disk(plan, NODE)
-    before = state(plan)
-    store_upper(plan, NODE)
-    renew_disk(plan, NODE)
-    assert state(plan) == before
-
-
-def test_half_made_upper_is_made_again(plan: dict[str, Any]) -> None:
-    store_upper(plan, NODE)
-    half = Path(plan["lab_dir"]) / "nodes" / NODE / "upper.new"
-    half.mkdir()
-    (half / "rest").touch()
-    renew_disk(plan, NODE)
-    assert state(plan)[1] == ["etc", "root"]
-    assert not half.exists()
-
-
-def test_layer_that_knows_the_key_gets_nothing(plan: dict[str, Any]) -> None:
-    upper = Path(plan["lab_dir"]) / "nodes" / NODE / "upper"
-    write_own_file(plan, upper, "root/.ssh/authorized_keys", b"ssh-ed25519 AAAA another comment\n", 0o600)
-    store_upper(plan, NODE)
-    renew_disk(plan, NODE)
-    assert state(plan)[1] == []
-
-
-def test_dropped_upper_goes_to_the_trash(plan: dict[str, Any]) -> None:
-    plan["keep"], plan["layers"] = None, []
-    lab = Path(plan["lab_dir"])
-    for name in ("hosts", "serial"):
-        (lab / name).write_text("x\n")
-    (lab / "keys" / "host").mkdir()
-    for name in (NODE, f"{NODE}.pub"):
-        (lab / "keys" / "host" / name).write_text("k\n")
-    store_upper(plan, NODE)
-    renew_disk(plan, NODE)
-    assert (lab / "saves" / "trash" / "p" / NODE / "written").exists()
-    assert (lab / "nodes" / NODE / "upper" / "etc" / "hostname").read_text() == f"{NODE}\n"
-    collect({"lab_dir": str(lab)})
-    assert not (lab / "saves" / "trash").exists()
 
 
 def test_needed_layers_stay(tmp_path: Path) -> None:
@@ -103,12 +23,8 @@ def test_needed_layers_stay(tmp_path: Path) -> None:
         (tmp_path / "saves" / "layers" / layer / NODE).mkdir(parents=True)
     (tmp_path / "saves" / "1.json").write_text('{"layers": ["named"], "kind": "named"}')
     (tmp_path / "saves" / "2.json").write_text('{"layers": ["automatic"], "kind": "automatic"}')
-    (tmp_path / "nodes" / NODE).mkdir(parents=True)
-    (tmp_path / "nodes" / NODE / "layers").write_text(f"{tmp_path}/saves/layers/under/{NODE}\n/image/root\n")
+    in_use(tmp_path, tmp_path / "saves/layers/under", "/image/root")
     assert collect({"lab_dir": str(tmp_path)}) == {"removed": ["unknown"]}
-    (tmp_path / "plan.json").touch()
-    (tmp_path / "saves" / "2.json").unlink()
-    assert collect({"lab_dir": str(tmp_path)}) == {"removed": []}
 
 
 def test_what_a_killed_import_left_goes(tmp_path: Path) -> None:
@@ -130,6 +46,7 @@ def test_only_named_saves_outlive_the_lab(tmp_path: Path) -> None:
 
 
 def seen(tmp_path: Path) -> Any:
+    in_use(tmp_path, "/image/root")
     return scan({"lab_dir": str(tmp_path), "nodes": [NODE]})[NODE]
 
 
@@ -142,7 +59,7 @@ def test_the_last_save_of_a_lab_that_is_gone_takes_its_directory_along(tmp_path:
 
 
 def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
-    upper = tmp_path / "nodes" / NODE / "upper"
+    upper = disk(tmp_path, NODE)
     for directory in ("etc", "var/log", "var/lib/postgresql/17/main/base", "var/lib/etcd/default"):
         (upper / directory).mkdir(parents=True)
     (upper / "etc/hosts").write_text("127.0.0.1 localhost\n")
@@ -163,7 +80,7 @@ def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
     ["etc/passwd", "root/notes", "var/lib/postgresql/17/main/postgresql.auto.conf", "tmp/mine", "home/x"],
 )
 def test_what_a_person_writes_is_a_change(tmp_path: Path, name: str) -> None:
-    path = tmp_path / "nodes" / NODE / "upper" / name
+    path = disk(tmp_path, NODE) / name
     path.parent.mkdir(parents=True)
     before = seen(tmp_path)["digest"]
     path.write_text("x")
@@ -175,7 +92,7 @@ def test_what_a_person_writes_is_a_change(tmp_path: Path, name: str) -> None:
 @as_root
 def test_a_directory_that_was_emptied_or_renamed_is_a_change(tmp_path: Path) -> None:
     """No file says so: ``rm -r /etc/skel; mkdir /etc/skel``, or two directories that change places."""
-    directory = tmp_path / "nodes" / NODE / "upper" / "etc" / "skel"
+    directory = disk(tmp_path, NODE) / "etc" / "skel"
     directory.mkdir(parents=True)
     before = seen(tmp_path)["digest"]
     os.setxattr(directory, OPAQUE, b"y")

@@ -13,6 +13,7 @@ from labhelpers.snapshots.disks.survey import scan
 from labhelpers.snapshots.inspection import digest_of, has_unreadable_data
 from labhelpers.snapshots.records import NOTHING_EXPECTED, Expected
 from labhelpers.snapshots.transition import _stop_order
+from tests.support.disk_lab import disk, in_use
 
 ETCD_ONLY, CLUSTER = Expected(True, None), Expected(True, 2, "pg-1")
 
@@ -36,7 +37,8 @@ def test_data_of_a_service_that_tells_nothing_count_as_changed(
 
 def test_data_are_seen_on_the_whole_disk_also_where_a_layer_has_them(tmp_path: Path) -> None:
     node = tmp_path / "nodes" / "pg-1"
-    (node / "upper").mkdir(parents=True)
+    in_use(tmp_path, "/image/root")
+    disk(tmp_path, "pg-1").mkdir(parents=True)
     document = {"lab_dir": str(tmp_path), "nodes": ["pg-1"]}
     assert scan(document)["pg-1"]["data"] == []
     main = node / "root/var/lib/postgresql/17/main"

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from labhelpers.snapshots import saves, transition
-from labhelpers.snapshots.disks.pending import Intent, write_intent
 from labhelpers.snapshots.errors import SaveExists
 from labhelpers.snapshots.records import (
     NOTHING_EXPECTED,
@@ -27,6 +26,7 @@ from tests.support import scripted_lab
 from tests.unit.test_saves_records import SAVE
 
 OLDER = replace(SAVE, id="ffffffff", created_at="2026-01-01T03:04:05+00:00")
+SAVING = Position(SAVE.id, SAVE.name, None, False, None, NOTHING_EXPECTED, "save mine")
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     lab.paths.saves.mkdir(parents=True)
     for save in (SAVE, OLDER):
         state_files.write(record_path(lab.paths, save), save)
-    write_intent(lab.paths, Intent("", "save", "mine"))
+    write_position(lab.paths, SAVING)
     return lab
 
 
@@ -49,9 +49,9 @@ def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
     assert read_saves(lab.paths) == [SAVE]
 
 
-@pytest.mark.parametrize("other", [Intent("", "save", "other"), Intent("", "goto", "mine")])
-def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: Intent) -> None:
-    write_intent(lab.paths, other)
+@pytest.mark.parametrize("other", [{"command": "save other"}, {"command": "goto mine"}, {"leaving": True}])
+def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dict[str, Any]) -> None:
+    write_position(lab.paths, replace(SAVING, **other))
     with pytest.raises(SaveExists):
         saves.save(lab, "mine")
 

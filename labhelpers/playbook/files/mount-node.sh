@@ -1,11 +1,14 @@
 #!/bin/bash
 # LXC's hook for every node: it mounts the node's file system from its layers before the start, and unmounts it after the
 # stop. So a plain lxc-start works, also after a reboot of the machine.
-#   nodes/NAME/layers   the read-only layers, the uppermost first     nodes/NAME/upper   what the node itself has written
-#   nodes/NAME/refusal  why the last start was refused: LXC does not pass on what a hook says
+# The layers are those of the generation in use (labhelpers/snapshots/generations.py).
+# nodes/NAME/refusal says why the last start was refused: LXC does not pass on what a hook says.
 set -euo pipefail
 node="$(dirname "$LXC_ROOTFS_PATH")"
 root="$node/root"
+lab="${node%/*/*}"
+generation="$(basename "$(readlink "$lab/current")")"
+source="workshop-$LXC_NAME-$generation"
 
 # AppArmor's profile of lxc-start forbids mounting an overlay, but lets mount leave the profile.
 leave_profile() {
@@ -22,27 +25,25 @@ lay_together() {
   local layers place numbers=
   mkdir -p "$node/work" "$node/below"
   cd "$node/below"
-  mapfile -t layers < <(tac ../layers)
+  mapfile -t layers < <(tac "$lab/current/layers" | sed "2,\$s|\$|/$LXC_NAME|")
+  ln -sfn "$lab/saves/disks/$generation/$LXC_NAME" upper
   for place in "${!layers[@]}"; do
     [ -d "${layers[place]}" ] || { echo "its layer ${layers[place]} is not there" >&2; exit 1; }
     [ "$place" -ef "${layers[place]}" ] || ln -sfn "${layers[place]}" "$place"
     numbers="$place${numbers:+:$numbers}"
   done
   leave_profile
-  mount -t overlay "workshop-$LXC_NAME" -o "redirect_dir=on,metacopy=off,index=off,lowerdir=$numbers,upperdir=../upper,workdir=../work" "$root"
+  mount -t overlay "$source" -o "redirect_dir=on,metacopy=off,index=off,lowerdir=$numbers,upperdir=upper,workdir=../work" "$root"
 }
 
 case "$LXC_HOOK_TYPE" in
   pre-start)
     exec 2>"$node/refusal"
     trap '[ $? != 0 ] || rm -f "$node/refusal"' EXIT
-    if [ -e "$node/../../plan.json" ]; then
-      lab="$(basename "$(dirname "$(dirname "$node")")")"
-      echo "a goto or a save of this lab was interrupted: finish it first with './workshop up --lab $lab'" >&2
-      exit 1
-    fi
     # The hook of a preceding stop may be about to remove it.
     for _ in {1..20}; do mountpoint -q "$root" || break; sleep 0.1; done
+    # If that hook was killed, the disk of an earlier generation is still there.
+    while mountpoint -q "$root" && [ "$(findmnt -no SOURCE "$root" | tail -n 1)" != "$source" ]; do umount -l "$root"; done
     mountpoint -q "$root" || lay_together
     ;;
   post-stop)

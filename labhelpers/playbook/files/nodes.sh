@@ -9,6 +9,7 @@ keys="$lab_dir/keys"
 here="$(cd "$(dirname "$0")" && pwd)"
 
 address_of() { local var="ADDRESS_${1//-/_}"; printf %s "${!var}"; }
+generation() { basename "$(readlink "$lab_dir/current")"; }
 
 # Include only these two files: Debian 13's lxc has no debian.*.conf. The halt signal is systemd's, or each stop waits.
 # The hardware address is fixed, so that the node's neighbours need not learn a new one after each start.
@@ -57,24 +58,24 @@ write_seccomp() {
 
 # One overlay layer for each node, with what is its own: name, addresses, keys. Complete before it gets its name.
 create_node() {
-  local node=$1 dir="$lab_dir/nodes/$1" new="$lab_dir/nodes/.new-$1"
+  local node=$1 dir new="$lab_dir/nodes/.new-$1"
+  dir="$lab_dir/saves/disks/$(generation)/$node"
+  mkdir -p "$lab_dir/nodes/$node/root"
   [ -d "$dir" ] && return 0
   rm -rf "$new"
-  mkdir -p "$new"/{upper,work,root}
-  mkdir -p "$new"/upper/{etc/ssh,root/.ssh}
-  printf '%s\n' "$STATE/images/$image/root" >"$new/layers"
-  printf '%s\n' "$node" >"$new/upper/etc/hostname"
-  cp "$lab_dir/hosts" "$new/upper/etc/hosts"
-  cp "$lab_dir/resolv.conf" "$new/upper/etc/resolv.conf"
-  printf %s "$LAB/$node/$(cat "$lab_dir/serial")" | md5sum | cut -d' ' -f1 >"$new/upper/etc/machine-id"
-  cp "$keys/host/$node" "$new/upper/etc/ssh/ssh_host_ed25519_key"
-  cp "$keys/host/$node.pub" "$new/upper/etc/ssh/ssh_host_ed25519_key.pub"
-  cp "$keys/id_ed25519.pub" "$new/upper/root/.ssh/authorized_keys"
-  chmod 700 "$new/upper/root" "$new/upper/root/.ssh"
-  chmod 600 "$new/upper/etc/ssh/ssh_host_ed25519_key" "$new/upper/root/.ssh/authorized_keys"
-  chmod 755 "$new" "$new/upper" "$new/upper/etc" "$new/upper/etc/ssh"
-  chmod 644 "$new"/upper/etc/{hostname,hosts,resolv.conf,machine-id}
-  chown -R "$id_base:$id_base" "$new/upper"
+  mkdir -p "$new"/{etc/ssh,root/.ssh}
+  printf '%s\n' "$node" >"$new/etc/hostname"
+  cp "$lab_dir/hosts" "$new/etc/hosts"
+  cp "$lab_dir/resolv.conf" "$new/etc/resolv.conf"
+  printf %s "$LAB/$node/$(cat "$lab_dir/serial")" | md5sum | cut -d' ' -f1 >"$new/etc/machine-id"
+  cp "$keys/host/$node" "$new/etc/ssh/ssh_host_ed25519_key"
+  cp "$keys/host/$node.pub" "$new/etc/ssh/ssh_host_ed25519_key.pub"
+  cp "$keys/id_ed25519.pub" "$new/root/.ssh/authorized_keys"
+  chmod 700 "$new/root" "$new/root/.ssh"
+  chmod 600 "$new/etc/ssh/ssh_host_ed25519_key" "$new/root/.ssh/authorized_keys"
+  chmod 755 "$new" "$new/etc" "$new/etc/ssh"
+  chmod 644 "$new"/etc/{hostname,hosts,resolv.conf,machine-id}
+  chown -R "$id_base:$id_base" "$new"
   mv "$new" "$dir"
 }
 
@@ -90,7 +91,9 @@ create() {
   umask 022
   local image id_base node key resolver
   declare -r "$@"
-  mkdir -p "$lab_dir/nodes" "$lab_dir/log" "$LXC_PATH" "$keys/host"
+  mkdir -p "$lab_dir/nodes" "$lab_dir/log" "$LXC_PATH"
+  bash "$here/first-generation.sh" "$lab_dir" "$STATE/images/$image/root"
+  mkdir -p "$keys/host"
   close_nodes
   # An interrupted set-up leaves an incomplete key pair, which ssh-keygen would ask to overwrite: it is created again.
   for node in client $NODES; do
@@ -110,7 +113,6 @@ create() {
   grep -qE '^nameserver +127\.' "$resolver" && [ -s /run/systemd/resolve/resolv.conf ] && resolver=/run/systemd/resolve/resolv.conf
   { grep -E '^nameserver' "$resolver" | grep -vE ' 127\.| ::1' || true; echo 'options timeout:1 attempts:2'; } >"$lab_dir/resolv.conf"
   { echo '127.0.0.1 localhost'; for node in $NODES; do echo "$(address_of "$node") $node"; done; } >"$lab_dir/hosts"
-  install -m 755 "$here/mount-node.sh" "$lab_dir/mount-node"
   write_seccomp >"$lab_dir/seccomp"
   for node in $NODES; do create_node "$node"; done
   for node in $NODES; do
@@ -186,6 +188,7 @@ remove_cgroups() {
 forget() {
   rm -f "$playbook_lock"
   [ -d "$lab_dir" ] || return 0
+  rm -f "$lab_dir"/{"saves/$(generation).json",lab.json,current} # these first, in case it is interrupted
   find "$lab_dir" -mindepth 1 -maxdepth 1 ! -name saves -exec rm -rf --one-file-system {} +
   if [ -d "$lab_dir/saves" ]; then
     printf '{"lab_dir": "%s"}' "$lab_dir" | PYTHONPATH="$here/../../.." PYTHONDONTWRITEBYTECODE=1 "${PYTHON:-python3}" -P -s -m labhelpers.snapshots.disks named >/dev/null

@@ -1,10 +1,9 @@
-"""The program that replaces the disks of a lab's nodes, as root. It moves layers and copies nothing.
+"""The program that works on the disks of a lab's nodes, as root.
 
-    commit   write the plan, then carry it out
-    finish   carry out the plan that an interrupted commit left
+    build    make the disks of a new generation
     scan     report what the nodes have written
     sizes    report the size of each layer, in bytes
-    collect  remove layers that nobody needs
+    collect  remove layers and disks that nobody needs
     named    remove all saves but those that a person named
     judge    check what was unpacked from a file
     shift    give that to the nodes' own users
@@ -20,11 +19,10 @@
   attributes. It is checked on the disk before any of it is used (:mod:`.archive_check`).
 
 The lab's own user can become root of this machine anyway. Only the form of their files is checked, in order that a
-damaged one does not block every command. A plan is checked before it is written (:mod:`.plan_check`), and can be given
-up.
+damaged one does not block every command.
 
-A node's disk is an overlay: ``nodes/NODE/layers`` (read-only, uppermost first) below ``nodes/NODE/upper``. A layer of a
-lab is ``saves/layers/ID/NODE``, for all nodes. A layer may say that a directory had another place in the layers below
+A node's disk is an overlay (:mod:`labhelpers.snapshots.generations`).
+A layer may say that a directory had another place in the layers below
 (``redirect_dir``); what reads layers follows that as the kernel does (:mod:`.overlay`), and never out of them.
 
 >>> call(lab.paths, "sizes", {})
@@ -37,12 +35,13 @@ import json
 from typing import Any
 
 from labhelpers.nodes.host import RootCommandFailed, as_root
-from labhelpers.snapshots.disks.pending import LONGEST_WORK_SECONDS
 from labhelpers.snapshots.errors import DiskProblem
 from labhelpers.support.child_environment import PYTHON, python_argv
 from labhelpers.support.i18n import language
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.selected_lab import shell_lab
+
+LONGEST_WORK_SECONDS = 240.0
 
 
 def call(paths: LabPaths, verb: str, document: dict[str, Any]) -> dict[str, Any]:

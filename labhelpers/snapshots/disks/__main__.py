@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
-from labhelpers.snapshots.disks import archive_check, idshift, plan, survey
-from labhelpers.snapshots.disks.pending import LONGEST_WORK_SECONDS, lock_file
+from labhelpers.snapshots.disks import LONGEST_WORK_SECONDS, archive_check, build, idshift, survey
 from labhelpers.support.errors import LabError
+from labhelpers.support.i18n import tr
 from labhelpers.support.locks import held
 
-VERBS = {
-    "commit": plan.commit,
-    "finish": plan.finish,
+VERBS: dict[str, Callable[[Any], object]] = {
+    "build": build.build,
     "scan": survey.scan,
     "sizes": survey.sizes,
     "collect": survey.collect,
@@ -27,8 +28,16 @@ def main() -> None:
     document = json.load(sys.stdin)
     try:
         # A command that was killed may have left this program running.
-        with held(lock_file(Path(document["lab_dir"])), sys.argv[1], within=LONGEST_WORK_SECONDS):
+        with held(Path(document["lab_dir"], survey.LOCK), sys.argv[1], within=LONGEST_WORK_SECONDS):
             print(json.dumps(VERBS[sys.argv[1]](document)))
+    except FileNotFoundError as error:
+        sys.exit(
+            tr(
+                "The lab's own file {file} can't be read ({reason}). Nothing was changed.",
+                file=error.filename,
+                reason=error.strerror,
+            )
+        )
     except (LabError, OSError) as problem:
         sys.exit(str(problem))
 

@@ -15,11 +15,13 @@ from typing import Any
 from labhelpers.snapshots.disks import nofollow
 from labhelpers.snapshots.disks.nofollow import remove
 from labhelpers.snapshots.disks.overlay import OPAQUE, REDIRECT
-from labhelpers.snapshots.disks.pending import lock_file
-from labhelpers.snapshots.disks.plan import plan_file
+from labhelpers.snapshots.generations import current
 from labhelpers.support.state_files import set_aside_of, try_read
 
 Document = dict[str, Any]
+
+LOCK = ".disks.lock"
+"""The program holds it while it works."""
 
 IMPORT = ".import-"
 """The prefix of the directories in ``saves`` into which imports unpack."""
@@ -46,9 +48,9 @@ DATA = {"postgresql": "var/lib/postgresql/*/*/PG_VERSION", "etcd": "var/lib/etcd
 def scan(document: Document) -> Document:
     """For each node: a digest of the files that an untouched node would not write, their names, and the services with
     data."""
-    found = {}
+    lab, found = Path(document["lab_dir"]), {}
     for node in document["nodes"]:
-        upper = Path(document["lab_dir"]) / "nodes" / node / "upper"
+        upper = lab / "saves" / "disks" / current(lab) / node
         written: dict[str, str] = {}
         for name, last, directory in changes(upper):
             if not NOISE.match(name):
@@ -60,7 +62,7 @@ def scan(document: Document) -> Document:
         hosts = nofollow.read(upper, "etc/hosts")
         found[node] = {"digest": digest.hexdigest(), "names": sorted(written)[:200],
                        "hosts": hosts.decode(errors="replace") if hosts is not None else None,
-                       "data": services_with_data(Path(document["lab_dir"]) / "nodes" / node / "root")}  # fmt: skip
+                       "data": services_with_data(lab / "nodes" / node / "root")}  # fmt: skip
     return found
 
 
@@ -104,10 +106,11 @@ def identity_of(name: str, directory: int) -> str:
 
 
 def sizes(document: Document) -> Document:
-    layers = Path(document["lab_dir"]) / "saves" / "layers"
-    found = {}
-    for layer in sorted(layers.iterdir()) if layers.is_dir() else []:
-        files = ["find", str(layer), "!", "-type", "d", "-printf", "%i %b\\n"]  # works at any depth
+    lab, found = Path(document["lab_dir"]), {}
+    for layer in sorted(lab.glob("saves/layers/*")):
+        if layer.resolve() == (lab / "saves" / "disks" / current(lab)).resolve():
+            continue  # left by an interrupted save: the nodes still write there
+        files = ["find", "-H", str(layer), "!", "-type", "d", "-printf", "%i %b\\n"]  # works at any depth
         listed = subprocess.run(files, capture_output=True, text=True, check=True).stdout.splitlines()
         blocks = dict(line.split() for line in listed)  # a file with two names counts once
         found[layer.name] = 512 * sum(map(int, blocks.values()))
@@ -115,30 +118,31 @@ def sizes(document: Document) -> Document:
 
 
 def collect(document: Document) -> Document:
-    """Remove unused layers and what imports have left. The layers of saves and nodes stay, and nothing is removed while
-    a plan is being carried out. The caller holds the lab's lock, as an import does.
+    """Remove what imports have left, and the layers and disks that no save and no generation needs.
+    The caller holds the lab's lock, as an import does.
 
     The layers in a damaged record also stay, in case somebody repairs it.
     """
     lab = Path(document["lab_dir"])
     saves = lab / "saves"
-    if plan_file(lab).exists():
-        return {"removed": []}
     records = [*saves.glob("*.json"), *set_aside_of(saves / "*.json")]
+    lists = [*lab.glob("generations/*/layers"), *lab.glob("nodes/*/layers")]  # the latter before there were generations
     needing = [*(nofollow.read(saves, record.name) or b"" for record in records),
-               *(layers.read_bytes() for layers in lab.glob("nodes/*/layers"))]  # fmt: skip
+               *(layers.read_bytes() for layers in lists)]  # fmt: skip
     removed, kept = [], []
     for layer in (saves / "layers").glob("*"):
         if any(layer.name.encode() in written for written in needing):
-            kept.append(layer.name)
+            kept.append(layer.resolve().name)
         else:
             remove(layer)
             removed.append(layer.name)
-    for left in (saves / "trash", *saves.glob(f"{IMPORT}*")):
+    needed = {*kept, *(generation.name for generation in lab.glob("generations/*"))}
+    unused = [disks for disks in saves.glob("disks/*") if disks.name not in needed]
+    for left in (*unused, *saves.glob(f"{IMPORT}*")):
         remove(left)
-    if not (lab / "lab.json").exists() and not kept:
+    if not (lab / "lab.json").exists() and not needed:
         remove(saves)
-        lock_file(lab).unlink(missing_ok=True)  # it is ours: a waiting process creates a new one
+        (lab / LOCK).unlink(missing_ok=True)  # it is ours: a waiting process creates a new one
         with contextlib.suppress(OSError):  # the directory is not empty
             lab.rmdir()
     return {"removed": removed}
@@ -147,7 +151,6 @@ def collect(document: Document) -> Document:
 def keep_named(document: Document) -> Document:
     """Remove everything except the named saves, after the lab's nodes were removed."""
     lab = Path(document["lab_dir"])
-    plan_file(lab).unlink(missing_ok=True)
     for path in (lab / "saves").glob("*.json"):
         record = try_read(path, dict)
         if record is not None and record.get("kind", "named") != "named":

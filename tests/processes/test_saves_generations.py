@@ -1,0 +1,67 @@
+"""What a new generation has, what stays of the old one, and how a lab gets its first."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from labhelpers.snapshots import generations
+from labhelpers.snapshots.disks.survey import collect, sizes
+from labhelpers.snapshots.records import read_saves
+from labhelpers.support.paths import LabPaths
+from labhelpers.support.state_files import write
+from tests.support.disk_lab import HOOK, NEW, NODES, OLD, disk, go, make_lab, put
+from tests.unit.test_saves_records import SAVE
+
+
+@pytest.fixture
+def lab(state: Path) -> Path:
+    return make_lab(state / "labs")
+
+
+def test_a_save_counts_from_the_switch_on_and_keeps_its_disks(lab: Path) -> None:
+    save = replace(SAVE, id=OLD, layers=("aaaaaaaa",))
+    write(lab / "saves" / f"{OLD}.json", save)
+    assert read_saves(LabPaths("lab")) == []
+    assert go(lab)[0] == 0
+    assert read_saves(LabPaths("lab")) == [save]
+    collect({"lab_dir": str(lab)})
+    assert {(lab / "saves/layers/aaaaaaaa" / node / "state").read_text() for node in NODES} == {"old"}
+    assert sizes({"lab_dir": str(lab)})["aaaaaaaa"] > 0
+    assert not list(disk(lab, "n0", NEW).iterdir())
+
+
+def test_disks_that_nobody_saved_are_collected(lab: Path) -> None:
+    assert go(lab, layers=[])[0] == 0
+    collect({"lab_dir": str(lab)})
+    assert list(lab.glob("saves/*/*")) == [lab / "saves" / "disks" / NEW]
+    assert (disk(lab, "n0", NEW) / "etc/hostname").read_text() == "n0\n"
+
+
+def test_a_build_without_a_switch_changes_nothing_in_use(lab: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As the helper of a killed command does, at any later time."""
+    monkeypatch.setattr(generations, "switch", lambda *_: None)
+    assert go(lab, secrets={"app": "theirs"})[0] == 0
+    assert list(sizes({"lab_dir": str(lab)})) == ["bbbbbbbb"]
+    assert collect({"lab_dir": str(lab)}) == {"removed": ["aaaaaaaa"]}
+    assert {(disk(lab, node) / "state").read_text() for node in NODES} == {"old"}
+    assert disk(lab, "n0", NEW).exists() and not (lab / "keys" / "app.secret").exists()
+
+
+def test_a_lab_of_an_earlier_version_moves_in(tmp_path: Path) -> None:
+    for name in ("lab.json", "mount-node", "state.json", "keys/app.secret", "saves/layers/bbbbbbbb/n0/file"):
+        put(tmp_path / name, name)
+    for node in NODES:
+        put(tmp_path / "nodes" / node / "upper" / "state", node)
+        put(tmp_path / "nodes" / node / "layers", f"{tmp_path}/saves/layers/bbbbbbbb/{node}\n/images/one/root\n")
+    assert generations.is_from_earlier_version(tmp_path)
+    for _ in range(2):
+        assert collect({"lab_dir": str(tmp_path)}) == {"removed": []}
+        subprocess.run(["bash", HOOK.with_name("first-generation.sh"), tmp_path], check=True)
+    assert generations.below(tmp_path) == (("bbbbbbbb",), "one")
+    assert [(disk(tmp_path, node, generations.current(tmp_path)) / "state").read_text() for node in NODES] == NODES
+    assert (tmp_path / "keys/app.secret").exists() and (tmp_path / "current/state.json").exists()
+    assert (tmp_path / "mount-node").read_text() == HOOK.read_text()

@@ -1,0 +1,103 @@
+"""Kills ``goto`` and ``save`` at random moments. After ``up``, the lab must be healthy, and wholly old or new.
+
+    python -m tests.trials.kills --lab NAME --times 200
+
+Each state has its own mark on all nodes and, if the lab has a cluster, in a committed row.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import signal
+import subprocess
+import time
+from collections import Counter
+from collections.abc import Iterator
+
+import click
+
+from labhelpers.lab.lab import Lab, open_lab
+from labhelpers.operations.up import ensure_up
+from labhelpers.snapshots import saves
+from labhelpers.snapshots.interrupted import is_cut_off
+from labhelpers.snapshots.records import read_saves
+from labhelpers.support.waiting import wait_until
+from tests.support.this_machine import WORKSHOP
+
+BASE = "before-the-kills"
+PAST_THE_SWITCH = 1.4
+"""A moment lies within so many times the seconds that the command needs until its switch."""
+
+
+def mark(lab: Lab, leader: str | None, text: str) -> None:
+    lab.nodes.run(["all"], f"echo {text} >/root/mark")
+    if leader:
+        lab.nodes[leader].run(f"psql -c \"drop table if exists mark; select '{text}' into mark\"", user="postgres")
+
+
+def marks(lab: Lab, leader: str | None) -> set[str]:
+    lab.nodes.close()
+    answers = list(lab.nodes.run(["all"], "cat /root/mark"))
+    if leader:
+        lab.patroni.wait_for_healthy(within=60)
+        assert lab.patroni.known_leader() == leader
+        answers.append(lab.nodes[leader].run("psql -XAtc 'table mark'", user="postgres"))
+    return {answer.stdout.strip() for answer in answers}
+
+
+def start(lab: Lab, *words: str) -> subprocess.Popen[bytes]:
+    quiet = subprocess.DEVNULL
+    return subprocess.Popen([*WORKSHOP, *words, "--lab", lab.name], start_new_session=True, stdout=quiet, stderr=quiet)
+
+
+def seconds_to_the_switch(lab: Lab, verb: str) -> float:
+    link = lab.paths.root / "current"
+    before, began, process = link.readlink(), time.monotonic(), start(lab, verb, BASE)
+    wait_until(lambda: link.readlink() != before, what="the switch", within=120, every=0.05)
+    seconds = time.monotonic() - began
+    assert process.wait(timeout=300) == 0
+    return seconds
+
+
+def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
+    """For each trial, the command and where the kill met it. Raises ``AssertionError`` at the first bad one."""
+    dice, link, leader = random.Random(seed), lab.paths.root / "current", lab.patroni.known_leader()
+    mark(lab, leader, BASE)
+    usual = {verb: seconds_to_the_switch(lab, verb) for verb in ("save", "goto")}
+    assert marks(lab, leader) == {BASE}
+    for number in range(times):
+        verb, old = ("goto", "save")[number % 2], f"killed-{number}"
+        mark(lab, leader, old)
+        before, known = link.readlink(), read_saves(lab.paths)
+        process = start(lab, verb, BASE if verb == "goto" else old)
+        time.sleep(dice.uniform(0, PAST_THE_SWITCH * usual[verb]))  # the moment is the test
+        dice.choice([os.kill, os.killpg])(process.pid, signal.SIGKILL)
+        process.wait(timeout=10)
+        switched, was_stopping = link.readlink() != before, is_cut_off(lab.paths)
+        ensure_up(lab.name)
+        assert marks(lab, leader) == {BASE if switched and verb == "goto" else old}
+        made = [save for save in read_saves(lab.paths) if save not in known]
+        assert len(made) == switched
+        for save in made:
+            layer = lab.paths.saves / "layers" / save.layers[0]
+            assert {(layer / node / "root/mark").read_text().strip() for node in save.nodes} == {old}
+            saves.delete(lab.name, save.name)
+        yield f"{verb} " + ("after the switch" if switched else "while stopping" if was_stopping else "before the stop")
+    saves.delete(lab.name, BASE)
+
+
+@click.command(help=__doc__)
+@click.option("--lab", required=True)
+@click.option("--times", default=200)
+@click.option("--seed", default=1)
+def main(lab: str, times: int, seed: int) -> None:
+    counts = Counter[str]()
+    for outcome in trials(open_lab(lab), times, seed):
+        counts[outcome] += 1
+        click.echo(f"{counts.total():3} {outcome}")
+    click.echo(dict(counts))
+
+
+if __name__ == "__main__":
+    main()
