@@ -14,7 +14,7 @@ import textwrap
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from labhelpers import charts
+from labhelpers import charts, incidents
 from labhelpers.course.comparison import compare, writers
 from labhelpers.observe.client_process import RATE, ClientSpec
 from labhelpers.observe.cost import Cost, await_commit, cost_of
@@ -27,6 +27,7 @@ from labhelpers.observe.session import Session
 from labhelpers.observe.session import start as start_session
 from labhelpers.prediction import foresee
 from labhelpers.prediction.question import parts_of
+from labhelpers.simulation.model import Fault, Kind
 from labhelpers.support.errors import LabError, WaitTimeout
 from labhelpers.support.i18n import decimal, tr
 from labhelpers.support.waiting import wait_until
@@ -140,6 +141,18 @@ def _all_write_on(node: str | None, recording: Recording) -> bool:
     return all(client.client in wrote for client in recording.clients if client.pinned_to and client.pinned_to == node)
 
 
+def foretell(lab: Lab, work: Kind, *nodes: str) -> None:
+    """Print what the simulation expects of planned work on the cluster as it is now.
+
+    >>> experiment.foretell(lab, "switchover", "pg-2")
+
+    Raises :class:`UsageProblem` for unknown work or an unknown node.
+    """
+    fault = Fault(work, tuple(lab.topology.expand(nodes)))
+    told = foresee(incidents.engine(lab).situation().as_predicted_from().ask(fault))
+    print(tr("A forecast, not a measurement: {told}", told=told.short()))
+
+
 def finish(session: Session) -> Cost:
     """End the recording of planned work once its client writes, and print what the work has cost.
 
@@ -181,4 +194,15 @@ def tell(session: Session) -> None:
         print(f"{decimal(line.at):>5} s  {question.with_names(line.member)}  {line.source:10}  {said}")
 
 
-__all__ = ["adjust", "compare", "finish", "mark_by_hand", "recall", "start", "tell", "wait_for_writes", "writers"]
+__all__ = [
+    "adjust",
+    "compare",
+    "finish",
+    "foretell",
+    "mark_by_hand",
+    "recall",
+    "start",
+    "tell",
+    "wait_for_writes",
+    "writers",
+]

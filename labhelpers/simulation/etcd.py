@@ -25,6 +25,7 @@ ELECTION_SECONDS = (1.0, 2.2)
 (https://etcd.io/docs/v3.5/tuning/#time-parameters)."""
 LEASES_EVERY_SECONDS = 0.5
 """How often etcd's leader looks for leases that have ended (server/lease/lessor.go)."""
+FIRST_TERM = 2
 WATCH_SECONDS = 0.002
 """From a change to the one who watches."""
 
@@ -64,8 +65,10 @@ class Etcd:
         """A key, and the only value with which it may be created. This decides a race that is already over."""
         self.events: list[tuple[float, dict[str, Any]]] = []
         """Each change of a key, and when it was."""
+        self._forgotten = 0
+        """So many of them are from before etcd lost its data."""
         self._state = _State()
-        self._term = 2
+        self._term = FIRST_TERM + 5  # it has seen some elections
         self._stale: dict[str, _State] = {}
         self._streams: list[Stream] = []
         self._leads_from = 0.0
@@ -76,6 +79,15 @@ class Etcd:
     def boot(self, node: str) -> None:
         """Its machine has its power again."""
         self.processes[node] = Process(self.kernel, node)
+
+    def found_again(self) -> None:
+        """All nodes start again without their data. The cluster's id stays, because it comes from their addresses."""
+        for stream in list(self._streams):
+            stream.shutdown()
+        for key in list(self._state.keys):
+            self._delete(key)
+        self._state, self._term, self._forgotten = _State(), FIRST_TERM, len(self.events)
+        self._elect()
 
     def changed(self) -> None:
         """To be called after each fault: who is still in the majority, and who is its leader?"""
@@ -228,7 +240,7 @@ class Etcd:
         """All changes from that revision on."""
         stream = Stream(self, client, node)
         self._streams.append(stream)
-        for _, event in self.events:
+        for _, event in self.events[self._forgotten :]:
             if int(event["kv"]["mod_revision"]) >= since:
                 stream.send(event)
         return stream

@@ -31,6 +31,8 @@ class Faults:
         """Let it happen now, just after a commit was acknowledged: the worst moment."""
         self._world.commit_in_flight()
         self._present.append(fault)
+        if fault.kind == "empty-etcd":
+            self._world.etcd.found_again()
         for name in fault.nodes:
             self._act(fault, name)
         self._apply()
@@ -82,6 +84,10 @@ class Faults:
             node.patroni.kill()
         elif fault.kind == "small-disk":
             self._change_disk(node)
+        elif fault.kind == "switchover":
+            world.ask_for_switchover(name)
+        elif fault.kind == "restart-patroni":
+            node.restart()
         elif fault.kind == "copy":
             node.server.copied_at = world.begun + (fault.until or 0.0)
             node.patroni.spawn(node.api.patroni.ha.reinitialize)

@@ -23,6 +23,8 @@ from labhelpers.simulation.postgres import DATA, Server
 SCOPE = "simulated"
 RESET_SECONDS = (30.0, 90.0)
 """Until a machine that its watchdog has reset runs its services again."""
+LOAD_SECONDS = (0.5, 1.5)
+"""Until Python has loaded Patroni."""
 
 stand_ins.put_in()
 
@@ -66,6 +68,18 @@ class Node:
     def stop(self) -> None:
         """``systemctl stop patroni``, which stops PostgreSQL too."""
         self.kernel.signal(self._main, SystemExit())
+
+    def restart(self) -> None:
+        """``systemctl restart patroni``"""
+
+        def start_once_stopped() -> None:
+            if self.patroni.dead:
+                self.later(self.kernel.random.uniform(*LOAD_SECONDS), self.start)
+            else:
+                self.later(0.1, start_once_stopped)
+
+        self.stop()
+        start_once_stopped()
 
     def power_off(self) -> None:
         """Everything on the machine ends at once, its watchdog too."""

@@ -29,6 +29,7 @@ SLOW_BYTES_PER_SECOND = 32_000
 Kind: TypeAlias = Literal[
     "freeze", "power-cut", "shutdown", "crash-postgres", "hang-postgres", "crash-patroni", "stop-patroni",
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
+    "switchover", "restart-patroni", "empty-etcd",
 ]  # fmt: skip
 """What can happen. Most are named as the incidents' acts (:mod:`labhelpers.incidents.acts`).
 
@@ -45,6 +46,9 @@ write-wal        16 MB of WAL a second
 small-disk       PostgreSQL is stopped cleanly behind Patroni's back, and may start again some seconds later
 copy             a replica's data is thrown away and copied from the leader, as by ``patronictl reinit``
 partition        ``groups`` no longer hear each other; ``one_way``: what a group sends does not reach those after it
+switchover       ``patronictl switchover`` to that member
+restart-patroni  ``systemctl restart patroni``
+empty-etcd       etcd is founded again without its data, at the same addresses; it names no node
 """
 
 

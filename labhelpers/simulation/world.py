@@ -12,7 +12,7 @@ from labhelpers.simulation.etcd import Etcd, decoded
 from labhelpers.simulation.kernel import START, Kernel
 from labhelpers.simulation.member import SCOPE, Node, member_data
 from labhelpers.simulation.model import CLIENT, Cluster, ImpossibleSituation, Situation
-from labhelpers.simulation.network import Network, address, host
+from labhelpers.simulation.network import DELAY_SECONDS, Network, address, host
 from labhelpers.simulation.postgres import RECORD_BYTES, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
 from labhelpers.simulation.story import decision
 from labhelpers.support.i18n import tr
@@ -138,6 +138,12 @@ class World:
     def reserve(self, leader: str) -> None:
         """Let only this member take the leader key, until now."""
         self.etcd.reserved = self._key("leader"), leader
+
+    def ask_for_switchover(self, candidate: str) -> None:
+        """What the leader's REST API does: it writes the wish to the DCS, and begins a round."""
+        if self.leader:
+            self.etcd.put(self._key("failover"), json.dumps({"leader": self.leader, "member": candidate}))
+            self.kernel.later(DELAY_SECONDS[1], self.nodes[self.leader].api.patroni.ha.wakeup)  # etcd has answered
 
     def begin_to_count(self) -> None:
         """The present moment is 0 s."""

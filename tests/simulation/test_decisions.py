@@ -31,7 +31,12 @@ class Case:
     """What stands in the configuration of pg-3."""
 
 
+MEMBERS = ("pg-1", "pg-2", "pg-3")
 CASES = (
+    # The planned work of chapters 20 and 22, as it ends on the lab.
+    Case("a switchover waits for no round", {}, [Fault("switchover", ("pg-3",))], "another", {"pg-3"}, (0, 5)),
+    Case("a restart in a pause stops nothing", {"pause": True}, [Fault("restart-patroni", MEMBERS)], "steady", {"pg-1"}),
+    Case("an etcd that counts its terms anew is distrusted", QUICK, [Fault("empty-etcd")], "read-only", set()),
     Case("a ttl below its floor counts as 20 s", {"ttl": 5}, [FROZEN], "another", {"pg-2", "pg-3"}, (18, 26)),
     Case(
         "much WAL within one round is not yet a lag", QUICK, [Fault("write-wal", LEADER, at=-0.4, until=-0.1), FROZEN],
