@@ -168,7 +168,12 @@ class Etcd:
 
     def scopes(self, node: str) -> list[str]:
         """The Patroni clusters that have a member, as that arbiter knows them. Raises :class:`EtcdUnreachable`."""
-        members = (key.partition("/members/")[0] for key in self.contents(node) if "/members/" in key)
+        below = {"key": encode("/"), "range_end": encode("0"), "keys_only": True}  # "0" follows "/"
+        keys = (
+            base64.b64decode(pair["key"]).decode(errors="replace")
+            for pair in self._ask(node, "kv/range", below).get("kvs", ())
+        )
+        members = (key.partition("/members/")[0] for key in keys if "/members/" in key)
         return sorted({path.rpartition("/")[2] for path in members})
 
     def wants_password(self, node: str) -> bool:

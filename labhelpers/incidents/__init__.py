@@ -162,26 +162,9 @@ def active(lab: Lab) -> list[Incident]:
     return Journal(lab.paths.journal).entries()
 
 
-def possible(lab: Lab, kind: str, *nodes: str) -> str | None:
-    """The reason why the incident can't be injected now, as a sentence; None if it can.
-
-    Raises :class:`UsageProblem` for an unknown incident or node, and for a node that it can never strike.
-    """
-    return engine(lab).possible(kind, nodes)
-
-
 def residues(lab: Lab) -> list[Residue]:
     """Everything that differs from a healed lab; empty if there is nothing to repair."""
     return find_residues(engine(lab).driver, [incident.id for incident in active(lab)])
-
-
-def forget(lab: Lab, *, keep_data: bool) -> None:
-    """Remove the network rules and the journal before the lab's nodes are stopped, replaced or destroyed.
-
-    The nodes are not touched, except to ``keep_data``: what holds data in memory is undone first. Raises
-    :class:`HealIncomplete` if that fails.
-    """
-    engine(lab).forget(keep_data=keep_data)
 
 
 __all__ = [
@@ -200,11 +183,9 @@ __all__ = [
     "auto_undo",
     "engine",
     "extend",
-    "forget",
     "heal",
     "incident",
     "inject",
     "kind_of",
-    "possible",
     "residues",
 ]

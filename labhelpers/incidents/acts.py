@@ -20,8 +20,8 @@ from typing import ClassVar, TypeAlias, cast
 
 import msgspec
 
-from labhelpers.incidents.lab_driver import Commands, LabDriver
-from labhelpers.nodes.ssh import Result
+from labhelpers.incidents.lab_driver import LabDriver
+from labhelpers.nodes.ssh import Nodes, Result
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import Kind
 from labhelpers.support.errors import CommandFailed
@@ -40,7 +40,7 @@ SLOW_KILOBITS_PER_SECOND = 256
 """Slow enough that a replica falls behind during a pgbench run, fast enough for SSH and Patroni's messages."""
 
 
-def run_on(nodes: Commands, node: str, script: str) -> None:
+def run_on(nodes: Nodes, node: str, script: str) -> None:
     """Run a short script on a node. Raises :class:`CommandFailed`, also after its time limit."""
     nodes.run([node], script, timeout=SCRIPT_SECONDS)
 
@@ -58,7 +58,7 @@ def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
         driver.containers.start(*[node for node in stopped if driver.containers.states().get(node) == "stopped"])
 
 
-def wait_until_reachable(nodes: Commands, *names: str) -> None:
+def wait_until_reachable(nodes: Nodes, *names: str) -> None:
     """Wait until the nodes accept commands, all in parallel and with one time limit."""
     silent: list[Result] = []
 

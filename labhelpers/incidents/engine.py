@@ -151,19 +151,13 @@ class Engine:
         title, nodes = title_of(entry.kind), entry.where
         try:
             with signals_blocked():
-                entry.act.undo(self._driver_of(entry), entry.id)
+                entry.act.undo(self.driver.of_instance(entry.instance), entry.id)
                 self.journal.remove(entry.id)
         except Exception as problem:
             self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problem))
             raise HealIncomplete(f"{title} ({nodes})", str(problem), self.driver.topology.lab) from problem
         because = f" ({why})" if why else ""
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
-
-    def _driver_of(self, entry: Incident) -> LabDriver:
-        own = self.driver.topology
-        if entry.instance is None or entry.instance == (own.instance, own.port):
-            return self.driver
-        return replace(self.driver, topology=own.beside(*entry.instance))
 
     def _try_undo(self, entry: Incident) -> bool:
         """Undo an incident whose injection failed, unless it is not in the journal: then it had not begun."""
@@ -177,11 +171,12 @@ class Engine:
 
     def close_if_gone(self, entry: Incident) -> bool:
         """Close an incident that was repaired by hand (a plain ``lxc-unfreeze``) or has ended by itself (a crash)."""
-        if not entry.act.gone(self.driver, entry.since):
+        driver = self.driver.of_instance(entry.instance)
+        if not entry.act.gone(driver, entry.since):
             return False
         with self.journal.locked("close"):
             current = self.journal.find(entry.id)
-            if current is None or not current.act.gone(self.driver, current.since):
+            if current is None or not current.act.gone(driver, current.since):
                 return False
             self.journal.remove(entry.id)
         title, nodes = title_of(entry.kind), entry.where

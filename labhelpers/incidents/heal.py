@@ -112,11 +112,11 @@ KINDS: Mapping[str, Kind] = {
     ),
     "replay-paused": Kind(Message("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
     "etcd-removed": Kind(
-        Message("etcd outside the cluster of the others"), lambda driver, one: driver.repair.rejoin_etcd(one.place)
+        Message("etcd outside the cluster of the others"), lambda driver, one: driver.cluster.rejoin_etcd(one.place)
     ),
     "etcd-full": Kind(
         Message("etcd without room, so that nothing can be written"),
-        lambda driver, _: driver.repair.make_room_in_etcd(),
+        lambda driver, _: driver.cluster.make_room_in_etcd(),
     ),
 }
 
@@ -219,7 +219,7 @@ def survey(driver: LabDriver, entries: Sequence[str] = ()) -> Survey:
 
 def _arbiters(driver: LabDriver) -> list[Residue]:
     """The problems of etcd that can be repaired without data loss."""
-    troubles = driver.repair.etcd_troubles()
+    troubles = driver.cluster.etcd_troubles()
     return [
         *(Residue("etcd-removed", each.node, each.line) for each in troubles if each.kind == "etcd-removed"),
         *(Residue("etcd-full", None) for each in troubles if each.kind == "etcd-full"),

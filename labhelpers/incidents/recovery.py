@@ -71,7 +71,7 @@ def wait_for_health(
 
 def _looked(driver: LabDriver) -> list[Trouble]:
     try:
-        return driver.repair.troubles()
+        return driver.cluster.troubles()
     except LabError:
         return []
 
@@ -153,7 +153,7 @@ class _Wait:
             self._behind_since = now
         elif now - self._behind_since > BEHIND_SECONDS * slowness():
             with suppress(LabError):  # it is tried again after the same time
-                self._driver.repair.begin_wal_file(leader.node)
+                self._driver.cluster.begin_wal_file(leader.node)
             self._behind_since = now
 
     def _look(self) -> None:
@@ -164,7 +164,7 @@ class _Wait:
             if not trouble.diverged or member in self.outcome.remade or not self._has_had_its_time(member):
                 continue
             try:
-                self._driver.repair.reinitialize(member)
+                self._driver.cluster.reinitialize(member)
             except LabError:
                 continue  # it is tried again at the next look
             self.outcome.remade[member] = trouble

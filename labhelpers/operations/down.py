@@ -47,7 +47,7 @@ def _end_watching(topology: Topology) -> None:
         hand_over(topology)
     end_recording(opened.paths.recordings, "down")
     auto_undo.stop(opened)
-    incidents.forget(opened, keep_data=False)
+    incidents.engine(opened).forget(keep_data=False)
     opened.close()
 
 

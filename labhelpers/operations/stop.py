@@ -31,7 +31,7 @@ def stop(lab: Lab, progress: Report = silent) -> bool:
         if "running" not in states.values() and "frozen" not in states.values():
             return False
         end_recording(lab.paths.recordings, "stop")
-        incidents.forget(lab, keep_data=True)
+        incidents.engine(lab).forget(keep_data=True)
         lab.containers.unfreeze(*(node for node, state in states.items() if state == "frozen"))
         step = tr("Stopping the nodes")
         report_during(lambda: _stop_in_order(lab), lambda: progress(step, lab.containers.states()))

@@ -194,7 +194,7 @@ class Transition:
     def _stop(self, what: str, working: Expected, how: Callable[[Lab], None]) -> None:
         """Note what works now, for a start after an interruption, and stop the nodes. Incidents end with them."""
         lab = self._lab
-        incidents.forget(lab, keep_data=True)
+        incidents.engine(lab).forget(keep_data=True)
         where = read_position(lab.paths) or Position(FRESH, FRESH, None, False, None, working)
         write_position(lab.paths, replace(where, settled=False, expected=working, command=what, leaving=True))
         with self._timed("stop"):

@@ -146,7 +146,7 @@ def _incidents(lab: Lab) -> dict[str, Any]:
     return {
         "incidents.inject": (lambda what, name, bound: incidents.inject(lab, what, name, minutes=bound),
                              (kind, node, numbers)),
-        "incidents.possible": (lambda what, name: incidents.possible(lab, what, name), (kind, node)),
+        "experiment.foretell": (lambda what, name: experiment.foretell(lab, what, name), (kind, node)),
         "incidents.kind_of": (incidents.kind_of, (kind,)),
         "incidents.extend": (lambda name, bound: incidents.extend(lab, name, bound), (raw_words, numbers)),
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),

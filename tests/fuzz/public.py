@@ -42,7 +42,6 @@ EXCUSED = {
     "patroni.is_healthy": "takes what patroni.cluster gave",
     "patroni.is_confirmed": "takes what patroni.cluster gave",
     "patroni.running_leader": "takes what patroni.cluster gave",
-    "incidents.forget": "takes nothing but yes or no",
     "incidents.incident": "incidents.inject, as a context",
     "provision.ensure_network": "takes a Topology",
     "provision.is_up": "takes a Topology",

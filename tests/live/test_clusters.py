@@ -10,6 +10,8 @@ from labhelpers import incidents, observe
 from labhelpers.incidents.heal import survey
 from labhelpers.lab.lab import Lab
 from labhelpers.operations.status import lab_status
+from labhelpers.support.waiting import wait_until
+from labhelpers.widgets.panel_model import panel_state
 from tests.support import cluster_lab as eyes
 
 pytestmark = pytest.mark.live
@@ -59,6 +61,34 @@ def _restart(lab: Lab, node: str, otherwise: str) -> None:
     lab.nodes[node].run(STOP, timeout=60)
     lab.nodes[lab.topology.etcd[0]].run(FORGET)
     lab.nodes[node].run(otherwise, timeout=60)
+
+
+SHOP = "pg_createconfig_patroni --port=5433 17 shop && systemctl start patroni@17-shop"
+NO_SHOP = "systemctl stop patroni@17-shop; pg_dropcluster --stop 17 shop; rm /etc/patroni/17-shop.yml"
+
+
+def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
+    lab = eyes.cluster_lab()
+    assert incidents.heal(lab).ok
+    shop, node = lab.beside("17-shop", 5433), lab.topology.replicas(lab.patroni.wait_for_leader())[0]
+
+    def postmasters() -> list[str]:
+        return lab.nodes[node].run("head -qn 1 /var/lib/postgresql/17/{main,shop}/postmaster.pid").stdout.split()
+
+    lab.nodes[node].run(SHOP)
+    try:
+        shop.patroni.wait_for_healthy(node, within=90)
+        shop.patroni.patch_config({"loop_wait": 1})
+        tiles = {tile.node: str(tile) for tile in panel_state(incidents.engine(shop).situation()).tiles}
+        assert [name for name in lab.topology.postgres if "leader" in tiles[name].lower()] == [node]
+        main, crashed = postmasters()
+        assert incidents.inject(shop, "postgres-crash").nodes == (node,)
+        wait_until(lambda: not incidents.active(lab), what="the end of the incident", within=40)
+        assert incidents.heal(shop).ok
+        assert postmasters()[0] == main and postmasters()[1] != crashed
+    finally:
+        lab.nodes[node].run(NO_SHOP)
+        lab.nodes[lab.topology.etcd[0]].run(FORGET.replace(STANDBY, "17-shop"))
 
 
 def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 from labhelpers.cluster.model import Cluster, Member, health
 from labhelpers.diagnosis import Trouble
@@ -228,19 +229,23 @@ class ScriptedCluster:
 class ScriptedDriver(LabDriver):
     """All of them together."""
 
-    containers: ScriptedContainers
-    nodes: ScriptedNodes
-    network: ScriptedNetwork
-    client_network: ScriptedClientNetwork
-    cluster: ScriptedCluster
+    containers: ScriptedContainers  # type: ignore[assignment]
+    nodes: ScriptedNodes  # type: ignore[assignment]
+    network: ScriptedNetwork  # type: ignore[assignment]
+    client_network: ScriptedClientNetwork  # type: ignore[assignment]
+    cluster: ScriptedCluster  # type: ignore[assignment]
 
     def __init__(self, directory: Path) -> None:
         topology, cluster = load_topology("test-unit"), ScriptedCluster()
         containers = ScriptedContainers(topology.names)
-        super().__init__(
-            topology, containers, ScriptedNodes(containers), ScriptedNetwork(), ScriptedClientNetwork(),
-            cluster, cluster, journal=directory / "journal", log=directory / "log",
-        )  # fmt: skip
+        parts: tuple[Any, Any, Any, Any, Any] = (
+            containers,
+            ScriptedNodes(containers),
+            ScriptedNetwork(),
+            ScriptedClientNetwork(),
+            cluster,
+        )
+        super().__init__(topology, *parts, journal=directory / "journal", log=directory / "log")
 
 
 def engine_with(journal: type[Journal], driver: ScriptedDriver) -> Engine:

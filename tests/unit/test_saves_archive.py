@@ -86,7 +86,8 @@ def test_root_writes_to_no_file_that_another_user_puts_in_the_way(
     state: Path, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     paths, shared = LabPaths("test"), tmp_path_factory.mktemp("shared")
-    (paths.saves / LAYER).mkdir(parents=True)
+    for node in SAVE.nodes:
+        (paths.saves / "layers" / "11111111" / node).mkdir(parents=True)
     victim = shared / "victim"
     victim.write_text("untouched")
 
