@@ -148,11 +148,7 @@ def labs(as_json: bool) -> None:
 
     found = on_this_machine.labs()
     if as_json:
-        documents.print_document(
-            documents.Labs(
-                labs=[{"name": each.name, "state": each.state, "size_bytes": each.size_bytes} for each in found]
-            )
-        )
+        documents.print_document(documents.Labs(labs=found))
         return
     if not found:
         build = f"{program()} up"

@@ -139,13 +139,10 @@ def document(described: Description, known: Understood, results: Sequence[Result
         "patroni": version("patroni"),
         "members": list(cluster.members), "etcd": list(cluster.etcd), "leader": described.leader,
         "settings": dict(known.settings),
-        "corrections": [{"name": each.name, "given": each.given, "used": each.used} for each in known.corrections],
+        "corrections": known.corrections,
         "not_simulated": list(described.not_simulated),
         "faults": faults(results),
-        "surprises": [
-            {"kind": each.kind, "text": each.text, "faults": list(each.faults)}
-            for each in surprises(results, known.synchronous)
-        ],
+        "surprises": list(surprises(results, known.synchronous)),
     }  # fmt: skip
 
 

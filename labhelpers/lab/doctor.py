@@ -138,9 +138,7 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
 def tell(lab: str, found: list[MachineFact], *, as_json: bool) -> int:
     """Print the findings, with commands that can be copied. Returns the exit status: 1 if something needs repair."""
     if as_json:
-        documents.print_document(documents.Doctor(lab=lab, machine=[
-            {"subject": each.subject, "found": each.found, "remedy": each.remedy} for each in found
-        ]))  # fmt: skip
+        documents.print_document(documents.Doctor(lab=lab, machine=found))
     else:
         _print(found)
     return 1 if any(each.remedy for each in found) else 0

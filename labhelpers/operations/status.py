@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 
 from labhelpers.cluster.etcd import Etcd
 from labhelpers.cluster.model import Cluster
@@ -56,17 +56,11 @@ class LabStatus:
         return {
             "lab": self.lab,
             "subnet": self.subnet,
-            "nodes": [
-                {"name": node.name, "role": node.role, "address": node.address, "state": node.state}
-                for node in self.nodes
-            ],
+            "nodes": [asdict(node) for node in self.nodes],
             "cluster": _document(self.cluster) if self.cluster else None,
             "other_clusters": {each.scope: _document(each) for each in self.others},
             "incidents": [each.to_json() for each in self.incidents],
-            "troubles": [
-                {"kind": each.kind, "node": each.node, "text": each.text, "log": each.log, "line": each.line}
-                for each in self.troubles
-            ],
+            "troubles": [asdict(each) for each in self.troubles],
         }
 
 

@@ -4,6 +4,9 @@ Each class is a document (its docstring begins with the command) or a part of on
 take none away. A time is ISO 8601 with its zone. None means unknown, or that there is none. Sentences are in the
 reader's language; names and kinds are the same in each.
 
+Where the program's own model says the same, it is printed as it is, and the field's docstring names its class.
+``progress`` prints ``lab`` and the fields of :class:`labhelpers.course.ledger_summary.Tally`.
+
 The exit status is the same as without ``--json``. A command that fails prints a :class:`Problem`.
 
 This module needs only Python's standard library, as ``doctor`` does.
@@ -12,13 +15,14 @@ This module needs only Python's standard library, as ``doctor`` does.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
 from typing import NotRequired, TypedDict
 
 
 def print_document(document: Mapping[str, object]) -> None:
     """Print the document, which is all that a command with ``--json`` writes to standard output."""
-    print(json.dumps(document, indent=2))
+    print(json.dumps(document, indent=2, default=asdict))
 
 
 class Problem(TypedDict):
@@ -104,27 +108,22 @@ class Doctor(TypedDict):
     """``doctor``. The exit status is 1 if something needs repair."""
 
     lab: str
-    machine: list[MachineFact]
-
-
-class MachineFact(TypedDict):
-    subject: str
-    found: str
-    remedy: str | None
-    """The command that repairs it; None: all is well."""
+    machine: Sequence[object]
+    """:class:`labhelpers.lab.doctor.MachineFact`"""
 
 
 class LabState(TypedDict):
     lab: str
     subnet: str
-    nodes: list[Node]
+    nodes: Sequence[object]
+    """:class:`labhelpers.operations.status.NodeStatus`"""
     cluster: Cluster | None
     """None: Patroni does not answer."""
     other_clusters: NotRequired[dict[str, Cluster]]
     """By their scope. Earlier versions do not tell them."""
     incidents: list[Incident]
-    troubles: list[Trouble]
-    """What keeps the cluster from being whole."""
+    troubles: Sequence[object]
+    """What keeps the cluster from being whole: :class:`labhelpers.diagnosis.Trouble`"""
 
 
 class Status(LabState):
@@ -132,14 +131,6 @@ class Status(LabState):
 
     unfinished: str | None
     """A ``goto`` or ``save`` that is under way or was interrupted, in words."""
-
-
-class Node(TypedDict):
-    name: str
-    role: str
-    address: str
-    state: str
-    """``running``, ``frozen``, ``stopped`` or ``absent``."""
 
 
 class Cluster(TypedDict):
@@ -164,28 +155,11 @@ class Incident(TypedDict):
     """Until it undoes itself."""
 
 
-class Trouble(TypedDict):
-    kind: str
-    node: str | None
-    """None: the cluster."""
-    text: str
-    log: str
-    """The log that proves it, and its line."""
-    line: str
-
-
 class Labs(TypedDict):
     """``labs``"""
 
-    labs: list[Lab]
-
-
-class Lab(TypedDict):
-    name: str
-    state: str
-    """``running``, ``partly running``, ``stopped`` or ``only saves``."""
-    size_bytes: int
-    """Its nodes and saves, without the image that all labs share."""
+    labs: Sequence[object]
+    """:class:`labhelpers.lab.labs.LabOnMachine`"""
 
 
 class Saves(TypedDict):
@@ -210,94 +184,6 @@ class Save(TypedDict):
     """What it is made of. Saves have layers in common, also on two machines."""
 
 
-class Progress(TypedDict):
-    """``progress``: the trainee's ledger, summed up."""
-
-    lab: str
-    chapters: list[ChapterTally]
-    calibration: Calibration
-    outages: list[Outage]
-    challenges: list[Challenge]
-    shifts: list[Shift]
-    answers: list[Answer]
-    """The first answer to each question."""
-    stuck: Stuck | None
-    """The check that the trainee has not got past; None: there is none."""
-
-
-class Stuck(TypedDict):
-    check: str
-    since: str
-    failures: int
-    """How often it has failed since then."""
-    hints: int
-    """Taken since then."""
-
-
-class ChapterTally(TypedDict):
-    chapter: str
-    checks: int
-    passed: int
-    hints: int
-    solutions: int
-    right: int
-    """Right predictions; only the first answer to a question counts."""
-    wrong: int
-    last: str | None
-    """The time of the latest entry."""
-
-
-class Calibration(TypedDict):
-    """How good the predictions were."""
-
-    answers: int
-    right: int
-    durations: int
-    durations_right: int
-    off_seconds: float | None
-    """The median error of the wrong durations."""
-
-
-class Entry(TypedDict):
-    kind: str
-    at: str
-    chapter: str | None
-    name: str
-
-
-class Answer(Entry):
-    said: str
-    measured: str
-    right: bool
-    off: float | None
-    """How far the measured value was from the answer, in ``unit``; None: the answer is not a number."""
-    unit: str
-
-
-class Outage(Entry):
-    fault: str
-    seconds: float | None
-    """How long clients waited; None: they still did when the recording ended."""
-    lost: int | None
-    """Acknowledged commits that are on no node."""
-
-
-class Challenge(Entry):
-    solved: bool
-    seconds: float | None
-    hints: int
-    outage_seconds: float | None
-    lost: int | None
-
-
-class Shift(Entry):
-    seed: int
-    exam: bool
-    points: int
-    most: int
-    outage_seconds: float
-
-
 class Rehearse(TypedDict):
     """``rehearse``"""
 
@@ -309,23 +195,17 @@ class Rehearse(TypedDict):
     """Who leads before the fault."""
     settings: dict[str, str]
     """As Patroni uses them."""
-    corrections: list[Correction]
+    corrections: Sequence[object]
+    """:class:`labhelpers.rehearsal.corrections.Correction`"""
     not_simulated: list[str]
     faults: list[RehearsedFault]
     """With ``--against``, only those that end differently."""
-    surprises: list[Surprise]
+    surprises: Sequence[object]
+    """:class:`labhelpers.rehearsal.effects.Surprise`"""
     against: NotRequired[list[RehearsedFault]]
     """The same faults with the other configuration."""
     told: NotRequired[list[LogLine]]
     """With ``--tell``: a typical run."""
-
-
-class Correction(TypedDict):
-    """A setting that Patroni does not take as it is."""
-
-    name: str
-    given: str
-    used: str
 
 
 class RehearsedFault(TypedDict):
@@ -348,14 +228,6 @@ class Effect(TypedDict):
     """Acknowledged commits of so long a time are gone, at worst."""
     two_writers_seconds: float
     """For how long two members accepted writes at once, at worst."""
-
-
-class Surprise(TypedDict):
-    kind: str
-    """``nobody-leads``, ``two-writers`` or ``synchronous-loss``."""
-    text: str
-    faults: list[str]
-    """After which it happens."""
 
 
 class LogLine(TypedDict):

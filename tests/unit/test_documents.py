@@ -10,6 +10,12 @@ from typing import Any
 import pytest
 
 from labhelpers.cli import main
+from labhelpers.course import ledger_summary
+from labhelpers.diagnosis import Trouble
+from labhelpers.lab import doctor, labs, ledger
+from labhelpers.operations import status
+from labhelpers.rehearsal.corrections import Correction
+from labhelpers.rehearsal.effects import Surprise
 from labhelpers.support import documents, state_files
 from labhelpers.support.paths import LabPaths
 from tests.support.documents import WITH_JSON, read_document
@@ -21,7 +27,24 @@ DOCUMENTS = {
     described[1]: shape
     for shape in vars(documents).values()
     if isinstance(shape, type) and (described := re.match(r"``(\w+)``", shape.__doc__ or ""))
-}
+} | {"progress": dict}
+
+PROMISED = {
+    doctor.MachineFact: "subject found remedy", status.NodeStatus: "name role address state",
+    Trouble: "kind node text log line", labs.LabOnMachine: "name state size_bytes",
+    Correction: "name given used", Surprise: "kind text faults",
+    ledger_summary.Tally: "chapters calibration outages challenges shifts answers stuck",
+    ledger_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
+    ledger_summary.Calibration: "answers right durations durations_right off_seconds",
+    ledger_summary.Stuck: "check since failures hints", ledger.Answer: "at chapter name said measured right off unit",
+    ledger.Outage: "fault seconds lost", ledger.Challenge: "solved seconds hints outage_seconds lost",
+    ledger.Shift: "seed exam points most outage_seconds",
+}  # fmt: skip
+
+
+def test_no_field_is_taken_from_a_model_that_is_printed() -> None:
+    for model, names in PROMISED.items():
+        assert [name for name in names.split() if not hasattr(model, name)] == [], model
 
 
 def answer(capfd: pytest.CaptureFixture[str], *words: str) -> tuple[int, str, str]:

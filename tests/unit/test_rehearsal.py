@@ -143,7 +143,7 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
         SECRET not in drawn and "<svg" in drawn and "http" not in drawn.replace("http://www.w3.org", "").split("<h2")[0]
     )
     exited, said = answer(capfd, file, *ONE_RUN, "--json")
-    document = read_document(said, documents.Rehearse)
+    document: Any = read_document(said, documents.Rehearse)
     assert (exited, SECRET in said, document["not_simulated"]) == (0, False, ["callbacks"])
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, said), "the same call gives another answer"
 
