@@ -17,7 +17,6 @@ conversation   the common part of the command and the magic
 meter          measures the outage that the trainee's actions cause
 commissions    what customers ask for, and the faults that test it
 acceptance     tests the trainee's settings against a commission
-errors         the errors of challenges
 """
 
 from __future__ import annotations

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.declaration import Challenge, carry_out
-from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
 from labhelpers.challenges.meter import Meter, metered
 from labhelpers.challenges.under_way import UnderWay, current, forget, mark, note, read_under_way, unmark
 from labhelpers.checks import CheckResult, Finding, run_check
@@ -66,14 +65,14 @@ def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
 def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = silent) -> UnderWay:
     """Save the lab's state, then put the fault into the lab. After any failure, the lab is restored.
 
-    Raises :class:`UsageProblem`, :class:`ChallengeInProgress`, :class:`LabError`, and what a save
+    Raises :class:`UsageProblem`, :class:`Busy`, :class:`LabError`, and what a save
     raises.
     """
     challenge, before = find(name), current(lab)
     if on_call.holder(lab.paths):
         raise LabError(on_call.reminder())
     if before is not None:
-        raise ChallengeInProgress(before.name, lab.name)
+        raise _still_there(before.name, lab.name)
     wrong = _wrong_for_long(lab, challenge)
     if wrong is not None:
         finding, run = wrong.findings[0], command(f"run {challenge.chapter}", lab.name)
@@ -142,7 +141,7 @@ def _await_its_effect(lab: Lab, challenge: Challenge) -> None:
 def _required(lab: Lab) -> UnderWay:
     this = current(lab)
     if this is None:
-        raise NoChallenge(lab.name)
+        raise _no_challenge(lab.name)
     if this.began_at is None:
         back = command("challenge --give-up", lab.name)
         raise LabError(
@@ -156,7 +155,7 @@ def _required(lab: Lab) -> UnderWay:
 
 
 def status(lab: Lab) -> str:
-    """The present challenge, in words. Raises :class:`NoChallenge` and :class:`LabError`."""
+    """The present challenge, in words. Raises :class:`LabError`."""
     this = _required(lab)
     return f"{this.name} ({this.told(time.time())})\n{find(this.name).symptom(this.values)}"
 
@@ -164,7 +163,7 @@ def status(lab: Lab) -> str:
 def hint(lab: Lab) -> str:
     """The next hint for what is wrong now: where to look, then what to do, then what to type.
 
-    Raises :class:`NoChallenge` and :class:`LabError`.
+    Raises :class:`LabError`.
     """
     this = _required(lab)
     result = first_wrong(lab, find(this.name))
@@ -183,10 +182,10 @@ def next_hint(finding: Finding, given: int) -> str:
 
 
 def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
-    """Return the lab to its state before the challenge. Raises :class:`NoChallenge`, and what ``goto`` raises."""
+    """Return the lab to its state before the challenge. Raises :class:`LabError`, and what ``goto`` raises."""
     this = current(lab)
     if this is None:
-        raise NoChallenge(lab.name)
+        raise _no_challenge(lab.name)
     arrival = saves.goto(lab, this.back, progress=progress, keep=False)
     forget(lab.paths)
     if this.began_at is not None and this.name in CHALLENGES:  # another version of the workshop may have begun it
@@ -229,7 +228,7 @@ class Solved:
 def begin_or_continue(lab: Lab, name: str | None, *, seed: int | None = None, progress: Report = silent) -> UnderWay:
     """Begin the challenge, or continue the one that is in the lab.
 
-    Raises what :func:`begin` raises, and :class:`NoChallenge` where none is named.
+    Raises what :func:`begin` raises, and :class:`LabError` where none is named.
     """
     if name is None:
         return _required(lab)
@@ -237,7 +236,7 @@ def begin_or_continue(lab: Lab, name: str | None, *, seed: int | None = None, pr
     if before is None:
         return begin(lab, name, seed=seed, progress=progress)
     if name != before.name:
-        raise ChallengeInProgress(before.name, lab.name)
+        raise _still_there(before.name, lab.name)
     return _required(lab)
 
 
@@ -321,3 +320,21 @@ def _why_it_does_not_hold(lab: Lab, challenge: Challenge) -> str | None:
         return None
     title = str(wrong.check.title)
     return tr("After the test, this check no longer passed: {title}.", title=title)
+
+
+def _still_there(name: str, lab: str) -> Busy:
+    on = command("challenge", lab)
+    end = command("challenge --give-up", lab)
+    return Busy(
+        tr(
+            "The challenge {name!r} is still in this lab. Continue it: {on}. Give it up: {end}",
+            name=name,
+            on=on,
+            end=end,
+        )
+    )
+
+
+def _no_challenge(lab: str) -> LabError:
+    listing = command("challenge", lab)
+    return LabError(tr("No challenge is in this lab. List them: {listing}", listing=listing))

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from labhelpers.observe.cost import Cost, cost_of
-from labhelpers.observe.recording_lock import RecordingUnderWay
 from labhelpers.observe.session import Session, start
+from labhelpers.support.errors import Busy
 from labhelpers.support.i18n import tr
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator
     if application:
         try:
             session = start(lab, "challenge")
-        except RecordingUnderWay:
+        except Busy:
             say(tr("Another recording of this lab is under way, so the cost of your actions is not measured."))
     try:
         yield Meter(session)

@@ -105,13 +105,6 @@ class CheckFailed(LabError):
         super().__init__(tr("{said}. Next hint: %hint {first}", said=said, first=first))
 
 
-class UnknownCheck(UsageProblem):
-    def __init__(self, name: str, known: Iterable[str]) -> None:
-        self.name, self.known = name, tuple(known)
-        listed = ", ".join(self.known)
-        super().__init__(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=listed))
-
-
 HEARD_SECONDS = 3.0
 """Within which the nodes hear of most changes."""
 ROUND_SECONDS = 12.0
@@ -189,14 +182,15 @@ def nothing_to_check(chapter: str) -> str:
 
 
 def find_check(name: str) -> Check:
-    """The check of that name. Raises :class:`UnknownCheck`."""
+    """The check of that name. Raises :class:`UsageProblem`."""
     chapter = name.partition(".")[0]
     _load(chapter)
     if name not in _checks:
         known = [each.name for each in checks_of(chapter)] or [
             each.name for known in chapters() for each in checks_of(known)
         ]
-        raise UnknownCheck(name, known)
+        listed = ", ".join(known)
+        raise UsageProblem(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=listed))
     return _checks[name]
 
 

@@ -16,7 +16,6 @@ page        ``class.html``: the class at a glance
 cards       the login cards, to print
 login       how a person comes to a seat
 cloud_init  user data for a machine that sets itself up
-errors      what a trainer can cause or meet
 selection   which class a command is for, and how a message names it
 """
 

@@ -18,7 +18,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labhelpers.classroom.errors import ClassFileProblem
 from labhelpers.lab.provision import ansible_playbook
 from labhelpers.support.errors import UsageProblem, did_you_mean
 from labhelpers.support.i18n import LANGUAGES, Language, language, tr
@@ -91,22 +90,22 @@ class Classroom:
 
 
 def read_class(file: Path) -> Classroom:
-    """Read the inventory. Raises :class:`ClassFileProblem`, and :class:`HostProblem` if Ansible is missing."""
+    """Read the inventory. Raises :class:`UsageProblem`, and :class:`HostProblem` if Ansible is missing."""
     if not file.is_file():
-        raise ClassFileProblem(file, tr("there is no such file"))
+        raise _unusable(file, tr("there is no such file"))
     listing = json.loads(_ask(file, "ansible-inventory", "--list"))
     _fill_in_templates(file, listing["_meta"]["hostvars"])
     return Classroom(file.resolve(), seats_in(listing, file))
 
 
 def _ask(file: Path, program: str, *arguments: str) -> str:
-    """What a program of Ansible's prints for this inventory. Raises :class:`ClassFileProblem` if it refuses it."""
+    """What a program of Ansible's prints for this inventory. Raises :class:`UsageProblem` if it refuses it."""
     asked = subprocess.run(
         [str(Path(ansible_playbook()).with_name(program)), "-i", str(file.resolve()), *arguments],
         env={**os.environ, **STRICT}, capture_output=True, text=True, timeout=READ_SECONDS, check=False,
     )  # fmt: skip
     if asked.returncode:
-        raise ClassFileProblem(file, _complaint(asked.stderr + asked.stdout))
+        raise _unusable(file, _complaint(asked.stderr + asked.stdout))
     return asked.stdout
 
 
@@ -140,17 +139,17 @@ def _complaint(said: str) -> str:
 
 
 def seats_in(listing: Mapping[str, Any], file: Path) -> tuple[Seat, ...]:
-    """The seats in the document of ``ansible-inventory --list``. Raises :class:`ClassFileProblem`."""
+    """The seats in the document of ``ansible-inventory --list``. Raises :class:`UsageProblem`."""
     variables: Mapping[str, Mapping[str, Any]] = listing["_meta"]["hostvars"]
     names = dict.fromkeys(name for group in listing.values() for name in group.get("hosts", ()))
     seats = tuple(_seat(name, variables.get(name, {}), file) for name in names)
     if not seats:
-        raise ClassFileProblem(file, tr("it names no machine"))
+        raise _unusable(file, tr("it names no machine"))
     places: dict[tuple[str, int], str] = {}
     for seat in seats:
         other = places.setdefault((seat.address, seat.port), seat.name)
         if other != seat.name:
-            raise ClassFileProblem(
+            raise _unusable(
                 file, tr("{first} and {second} are the same machine, {address}", first=other, second=seat.name,
                          address=seat.address)
             )  # fmt: skip
@@ -160,12 +159,10 @@ def seats_in(listing: Mapping[str, Any], file: Path) -> tuple[Seat, ...]:
 def _seat(name: str, variables: Mapping[str, Any], file: Path) -> Seat:
     spoken = variables.get("language", language())
     if spoken not in LANGUAGES:
-        raise ClassFileProblem(
-            file, tr("{name}: the language {language!r} is neither en nor fr", name=name, language=spoken)
-        )
+        raise _unusable(file, tr("{name}: the language {language!r} is neither en nor fr", name=name, language=spoken))
     port = variables.get("ansible_port", SSH_PORT)
     if not str(port).isdecimal():
-        raise ClassFileProblem(file, tr("{name}: {port!r} is not a port", name=name, port=port))
+        raise _unusable(file, tr("{name}: {port!r} is not a port", name=name, port=port))
     key = variables.get("ansible_ssh_private_key_file")
     return Seat(
         name=name,
@@ -175,4 +172,15 @@ def _seat(name: str, variables: Mapping[str, Any], file: Path) -> Seat:
         user=variables.get("ansible_user"),
         port=int(port),
         key=None if key is None else os.path.expanduser(key),  # noqa: PTH111 (Ansible accepts what is no path of ours)
+    )
+
+
+def _unusable(file: Path, why: str) -> UsageProblem:
+    return UsageProblem(
+        tr(
+            "{file}: {why}. It is an Ansible inventory; docs/trainers.md has an example. Another file: "
+            "--inventory FILE",
+            file=file,
+            why=why,
+        )
     )

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from labhelpers.charts.axes import second_ticks
 from labhelpers.checks import find_check
-from labhelpers.checks.registry import UnknownCheck
 from labhelpers.classroom import figures
 from labhelpers.classroom.login import ssh_line
 from labhelpers.classroom.selection import class_command
@@ -22,6 +21,7 @@ from labhelpers.course import html_pages
 from labhelpers.course.ledger_summary import calibration
 from labhelpers.course.repeated_runs import nearest_rank
 from labhelpers.course.titles import titles
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import Language, decimal, duration, language
 from labhelpers.support.state_files import write_text
 
@@ -119,5 +119,5 @@ def _check_title(name: str) -> str:
     """What the check wants; its name, if this version of the course does not have it."""
     try:
         return str(find_check(name).title)
-    except UnknownCheck:
+    except UsageProblem:
         return name

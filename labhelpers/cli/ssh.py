@@ -8,8 +8,8 @@ import shutil
 import click
 
 from labhelpers.cli.options import complete_nodes, lab_option, tell_what_was_cut_off
-from labhelpers.support.errors import HostProblem, LabAbsent, NodeNotRunning
-from labhelpers.support.i18n import tr
+from labhelpers.support.errors import HostProblem, LabAbsent, LabError
+from labhelpers.support.i18n import state_text, tr
 
 
 @click.command(context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
@@ -34,7 +34,8 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     if not paths.exists or state == "absent" or not bridge_is_up(topology):
         raise LabAbsent(lab)
     if state != "running":
-        raise NodeNotRunning(name, state, lab)
+        heal = command("heal", lab)
+        raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=heal))
     tell_what_was_cut_off(lab)
     client = shutil.which("ssh")
     if client is None:

@@ -18,7 +18,7 @@ import httpx
 from labhelpers.cluster.access import etcd_service, is_of_tls
 from labhelpers.nodes.host import bridge_is_up
 from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import EtcdFull, EtcdRefused, EtcdUnreachable
+from labhelpers.support.errors import EtcdRefused, EtcdUnreachable, LabError
 from labhelpers.support.i18n import in_seconds, tr
 
 TIMEOUT = 1.5
@@ -197,7 +197,7 @@ class Etcd:
         """End the alarm NOSPACE: remove the old revisions of all keys, free their space, and accept writes again.
 
         Every key keeps its value (https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota). Raises
-        :class:`EtcdUnreachable`, and :class:`EtcdFull` if that was not enough.
+        :class:`EtcdUnreachable`, and :class:`LabError` if that was not enough.
         """
         node, *_ = answering = [status.node for status in self._statuses()] or [self._topology.etcd[0]]
         revision = self._ask(node, "maintenance/status", {})["header"]["revision"]
@@ -214,7 +214,14 @@ class Etcd:
         try:
             self._ask(node, "kv/put", {"key": encode(_TRIED), "value": encode("x")})
         except EtcdUnreachable as error:
-            raise EtcdFull if "space exceeded" in error.reason else error from error
+            if "space exceeded" in error.reason:
+                raise LabError(
+                    tr(
+                        "etcd still has no room: its keys alone fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
+                        "/etc/default/etcd on each arbiter and restart its etcd, or delete keys that are not Patroni's"
+                    )
+                ) from error
+            raise
         self._ask(node, "kv/deleterange", {"key": encode(_TRIED)})
 
     def _statuses(self) -> Iterator[EtcdStatus]:

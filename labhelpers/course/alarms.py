@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents, observe
-from labhelpers.course.comparison import NOTHING, Comparison, NothingToCompare
+from labhelpers.course.comparison import NOTHING, Comparison, nothing_to_compare
 from labhelpers.observe.cost import await_commit, cost_of
 from labhelpers.support import i18n
 from labhelpers.support.errors import LabError
@@ -81,9 +81,9 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
 
 
 def compare(*drills: Drill) -> Comparison:
-    """A row for each incident, and a column for each alarm. Raises :class:`NothingToCompare`."""
+    """A row for each incident, and a column for each alarm. Raises :class:`UsageProblem`."""
     if not drills:
-        raise NothingToCompare("alarms.compare(frozen, cut)")
+        raise nothing_to_compare("alarms.compare(frozen, cut)")
     rows = [
         {tr("incident"): each.incident}
         | {alarm: NOTHING if after is None else i18n.seconds(after) for alarm, after in each.rang.items()}

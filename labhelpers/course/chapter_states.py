@@ -8,14 +8,14 @@ keeps the states that it passes (:func:`remember`), so that a later ``goto`` fin
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labhelpers.course.chapters import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.dependencies import ChapterCode, all_chapter_code, digest, left_out, required_chapters
-from labhelpers.course.errors import NotebooksMissing, UnknownChapter, UnknownTarget
+from labhelpers.course.errors import NotebooksMissing, UnknownChapter
 from labhelpers.lab.lab_lock import locked, say_waiting
 from labhelpers.lab.on_call import refuse_in_exam
 from labhelpers.lab.provision import Report, silent
@@ -35,7 +35,7 @@ from labhelpers.snapshots.inspection import expectations, fingerprint, is_unchan
 from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.records import FRESH, Position, Save, read_position, read_saves, record_path, write_position
 from labhelpers.snapshots.transition import Transition
-from labhelpers.support.errors import LabError, PatroniUnreachable
+from labhelpers.support.errors import LabError, PatroniUnreachable, UsageProblem, did_you_mean
 from labhelpers.support.i18n import language, tr
 from labhelpers.support.state_files import write_text
 
@@ -48,7 +48,7 @@ def goto(
 ) -> Arrival:
     """Put the lab into the state that a chapter starts from, or into a save's.
 
-    Raises :class:`UnknownTarget`, :class:`LabError`, and what :func:`labhelpers.snapshots.saves.goto` raises.
+    Raises :class:`UsageProblem`, :class:`LabError`, and what :func:`labhelpers.snapshots.saves.goto` raises.
     """
     number = chapter_number(target)
     if number is not None:
@@ -56,7 +56,7 @@ def goto(
     try:
         return saves.goto(lab, target, progress=progress, free=free, keep=keep)
     except UnknownSave as unknown:
-        raise UnknownTarget(target, chapter_numbers(), unknown.saves, chapter_names()) from None
+        raise _unknown_target(target, chapter_numbers(), unknown.saves, chapter_names()) from None
 
 
 def chapter_number(target: str) -> str | None:
@@ -80,7 +80,7 @@ def prepare(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = T
 
 
 def starts_anywhere(chapter: str) -> bool:
-    """Whether the chapter can start from any state of the lab. Raises :class:`UnknownTarget`."""
+    """Whether the chapter can start from any state of the lab. Raises :class:`UsageProblem`."""
     return _known(chapter).needs_nothing
 
 
@@ -230,7 +230,7 @@ def _known(chapter: str, course: Sequence[ChapterCode] | None = None) -> Chapter
     for each in all_chapter_code() if course is None else course:
         if each.number == number:
             return each
-    raise UnknownTarget(chapter, chapter_numbers(), [])
+    raise _unknown_target(chapter, chapter_numbers(), [])
 
 
 def _note_position(lab: Lab, save: Save) -> None:
@@ -308,3 +308,19 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Rep
             )
         )
     haste.end()
+
+
+def _unknown_target(
+    name: str, chapters: Iterable[str], saves: Iterable[str], titles: Iterable[str] = ()
+) -> UsageProblem:
+    numbers = ", ".join(chapters)
+    names = ", ".join(saves) or tr("none")
+    return UsageProblem(
+        tr(
+            "There is no chapter and no save {name!r}. Chapters: {numbers}. Saves: {names}.",
+            name=name,
+            numbers=numbers,
+            names=names,
+        )
+        + did_you_mean(name, (*saves, *titles))
+    )

@@ -21,7 +21,7 @@ import psycopg
 
 from labhelpers.checks import run_check
 from labhelpers.course import experiment
-from labhelpers.course.comparison import NOTHING, Comparison, NothingToCompare
+from labhelpers.course.comparison import NOTHING, Comparison, nothing_to_compare
 from labhelpers.observe.client import Writer
 from labhelpers.observe.client_process import Client, ClientSpec
 from labhelpers.observe.findings import SWITCHOVER, title_of_fault
@@ -208,9 +208,9 @@ def state_of(answer: Attempt) -> IdleState:
 
 def compare(*trials: Trial) -> Comparison:
     """One row for each fault and way: the client's outage, what the idle connection got, and the public bench's median
-    where it has one. An empty column is left out. Raises :class:`NothingToCompare`."""
+    where it has one. An empty column is left out. Raises :class:`UsageProblem`."""
     if not trials:
-        raise NothingToCompare("client_ways.compare(switchover, freeze)")
+        raise nothing_to_compare("client_ways.compare(switchover, freeze)")
     table = pd.DataFrame([trial.row(way) for trial in trials for way in WAYS])
     if table[tr("incident")].nunique() == len(trials):
         table = table.drop(columns=tr("recording"))

@@ -61,22 +61,15 @@ class Stage:
     end: float
 
 
-class NothingToCompare(UsageProblem):
-    """No recording was named."""
-
-    def __init__(self, example: str) -> None:
-        super().__init__(tr("There is nothing to compare: name recordings, such as {example}.", example=example))
-
-
 def compare(*sessions: Session) -> Comparison:
     """One row for each set of faults that lasted at the same time: the settings in which the recordings differ, who
     could write until the first repair, duration, cause, present leader, timeline and lost commits.
 
     An empty column is left out; ``—`` means that something did not happen. The recordings' names tell apart what the
-    faults and the settings do not. Raises :class:`NothingToCompare`.
+    faults and the settings do not. Raises :class:`UsageProblem`.
     """
     if not sessions:
-        raise NothingToCompare("experiment.compare(frozen, crashed)")
+        raise nothing_to_compare("experiment.compare(frozen, crashed)")
     table = pd.DataFrame([_row(session, stage) for session in sessions for stage in _stages(session.recording)])
     settings = [name for name in sessions[0].settings.by_name if table[name].nunique() > 1]
     left_out = [name for name in sessions[0].settings.by_name if name not in settings]
@@ -193,3 +186,8 @@ def _change(before: object, after: object) -> str:
     if before is None and after is None:
         return NOTHING
     return str(before) if after in (None, before) else f"{before} → {after}"
+
+
+def nothing_to_compare(example: str) -> UsageProblem:
+    """No recording was named."""
+    return UsageProblem(tr("There is nothing to compare: name recordings, such as {example}.", example=example))

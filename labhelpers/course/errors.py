@@ -49,24 +49,6 @@ class NothingToResume(UsageProblem):
         )
 
 
-class UnknownTarget(UsageProblem):
-    """The target is neither a chapter nor a save. ``titles``: other names of chapters; the most similar name is
-    proposed."""
-
-    def __init__(self, name: str, chapters: Iterable[str], saves: Iterable[str], titles: Iterable[str] = ()) -> None:
-        self.name, self.chapters, self.saves = name, tuple(chapters), tuple(saves)
-        numbers, names = ", ".join(self.chapters), ", ".join(self.saves) or tr("none")
-        super().__init__(
-            tr(
-                "There is no chapter and no save {name!r}. Chapters: {numbers}. Saves: {names}.",
-                name=name,
-                numbers=numbers,
-                names=names,
-            )
-            + did_you_mean(name, (*self.saves, *titles))
-        )
-
-
 class NotebooksMissing(LabError):
     """The package was installed without its clone, or the notebooks were not generated."""
 

@@ -55,7 +55,7 @@ def adjust(lab: Lab, ttl: int = DEFAULT_TTL_SECONDS, pace: float = RATE) -> None
     """Apply a batch's parameters: the length of the leader's lease in seconds, and the ordinary client's commits a
     second.
 
-    Without arguments, the defaults apply. Raises :class:`labhelpers.observe.lease_settings.BadSetting`.
+    Without arguments, the defaults apply. Raises :class:`UsageProblem`.
     """
     global _ordinary
     _ordinary = ordinary_client(pace)

@@ -48,13 +48,7 @@ from typing import TYPE_CHECKING
 from labhelpers.incidents import auto_undo
 from labhelpers.incidents.catalogue import CATALOGUE, Kind, kind_of, title_of
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
-from labhelpers.incidents.errors import (
-    AutoUndoAbsent,
-    HealIncomplete,
-    IncidentNotPossible,
-    JournalBusy,
-    JournalUnwritable,
-)
+from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.heal import HealReport, Residue, find_residues
 from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Incident, Journal
@@ -143,7 +137,7 @@ def heal(
     """Undo one incident or everything. The latter also repairs what was done by hand, and waits until the lab is
     healthy.
 
-    Raises :class:`Busy`, :class:`JournalBusy`, and for one incident :class:`HealIncomplete`; for everything, the
+    Raises :class:`Busy`, and for one incident :class:`HealIncomplete`; for everything, the
     report has what could not be undone.
     """
     _refuse_while_busy(lab)
@@ -175,7 +169,6 @@ __all__ = [
     "HealReport",
     "Incident",
     "IncidentNotPossible",
-    "JournalBusy",
     "JournalUnwritable",
     "Kind",
     "Residue",

@@ -27,13 +27,13 @@ from typing import IO, TYPE_CHECKING
 
 from labhelpers.cluster.access import ANYBODY
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, JournalBusy
+from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.lab_lock import is_held
 from labhelpers.nodes.host import as_root
 from labhelpers.support.child_environment import as_child, for_python, python_argv
-from labhelpers.support.errors import LabError, WaitTimeout
+from labhelpers.support.errors import Busy, LabError, WaitTimeout
 from labhelpers.support.i18n import tr
 from labhelpers.support.locks import holder_of, is_locked, take
 from labhelpers.support.process_identity import Owner
@@ -225,7 +225,7 @@ def watch(auto_undo: AutoUndo, journal: Journal) -> None:
             if not auto_undo.look():
                 if not auto_undo.lab_exists():
                     return
-                with suppress(JournalBusy, OSError), journal.locked("auto_undo"):  # otherwise it continues
+                with suppress(Busy, OSError), journal.locked("auto_undo"):  # otherwise it continues
                     if not journal.entries() and not journal.notebooks():
                         duty.close()
                         return

@@ -125,7 +125,7 @@ class Engine:
     def adopt(self, node: str, owner: Owner, *, minutes: float = DEFAULT_MINUTES) -> Incident | None:
         """Make an incident of a node that a cell froze by hand, to be undone after ``minutes``.
 
-        None: it already is one, or the node is running. Raises :class:`JournalBusy` and :class:`JournalUnwritable`.
+        None: it already is one, or the node is running. Raises :class:`Busy` and :class:`JournalUnwritable`.
         """
         with self.journal.locked("adopt"):
             taken = any(node in entry.nodes for entry in self.active())

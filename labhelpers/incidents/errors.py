@@ -1,18 +1,4 @@
-"""The errors of incidents. Each is one sentence that says what to do.
-
-UnknownIncident      no incident of that name: the list (exit status 2)
-WrongTarget          a node that this incident can't strike (exit status 2)
-WrongGroups          invalid groups for a partition (exit status 2)
-IncidentNotPossible  impossible in the lab's present state, with what to do
-IncidentInProgress   somebody else is injecting an incident
-LabBusy              the lab's nodes are being replaced: neither broken nor healed
-JournalBusy          the journal is locked for too long
-JournalUnwritable    the journal can't be written, so nothing is injected
-AutoUndoAbsent       the automatic undo does not start, so nothing is injected
-IncidentFailed       the injection failed, and was undone if possible
-HealIncomplete       something could not be undone; it stays in the journal
-IncidentOver         it can't get more time because it is already undone
-"""
+"""The errors of incidents. Each is one sentence that says what to do."""
 
 from __future__ import annotations
 
@@ -28,22 +14,6 @@ class IncidentNotPossible(LabError):
         self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
         reason = self.reason
         super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=reason))
-
-
-class JournalBusy(LabError):
-    """``holder`` has kept the journal locked for longer than the ``seconds`` that others wait."""
-
-    def __init__(self, seconds: float, holder: str) -> None:
-        self.seconds, self.holder = seconds, holder
-        who, heal = f" ({holder})" if holder else "", command("heal")
-        super().__init__(
-            tr(
-                "Another process{who} has held the incident journal for {seconds:g} s. Try again: {heal}",
-                who=who,
-                seconds=seconds,
-                heal=heal,
-            )
-        )
 
 
 class JournalUnwritable(LabError):

@@ -273,7 +273,7 @@ def heal(
 ) -> HealReport:
     """Undo everything, repair the rest, and wait at most ``within_seconds`` until the lab is healthy.
 
-    Failures on single nodes, and a lab that is not healthy in time, are in the report. Raises :class:`JournalBusy`.
+    Failures on single nodes, and a lab that is not healthy in time, are in the report. Raises :class:`Busy`.
     """
     started = time.monotonic()
     report = HealReport()

@@ -22,7 +22,7 @@ import msgspec
 
 from labhelpers.cluster.model import Cluster
 from labhelpers.incidents.acts import POWEROFF_SECONDS, REACH_SECONDS, Act
-from labhelpers.incidents.errors import JournalBusy, JournalUnwritable
+from labhelpers.incidents.errors import JournalUnwritable
 from labhelpers.prediction import Prediction, Question, foresee
 from labhelpers.simulation import Fault
 from labhelpers.support import documents
@@ -201,13 +201,22 @@ class Journal:
 
     @contextmanager
     def locked(self, holder: str, within_seconds: float = LOCK_WAIT_SECONDS) -> Iterator[None]:
-        """Lock the journal, so that nobody else injects or undoes. Raises :class:`JournalBusy` after
+        """Lock the journal, so that nobody else injects or undoes. Raises :class:`Busy` after
         ``within_seconds``."""
         with ExitStack() as held_lock:
             try:
                 held_lock.enter_context(held(self.directory / "journal.lock", holder, within=within_seconds))
             except LockHeld as problem:
-                raise JournalBusy(within_seconds, str(problem.holder or "")) from None
+                who = f" ({problem.holder})" if problem.holder else ""
+                heal = command("heal")
+                raise Busy(
+                    tr(
+                        "Another process{who} has held the incident journal for {seconds:g} s. Try again: {heal}",
+                        who=who,
+                        seconds=within_seconds,
+                        heal=heal,
+                    )
+                ) from None
             yield
 
     # Notebooks that have the lab open. While there is one, the automatic undo stays and adopts nodes frozen by hand.

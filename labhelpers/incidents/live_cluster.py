@@ -129,7 +129,7 @@ class LiveCluster:
         return False
 
     def make_room_in_etcd(self) -> None:
-        """Raises :class:`EtcdUnreachable`, and :class:`EtcdFull` if it still accepts no writes."""
+        """Raises :class:`EtcdUnreachable`, and :class:`LabError` if it still accepts no writes."""
         self._lab.etcd.make_room()
 
     def begin_wal_file(self, leader: str) -> None:

@@ -96,7 +96,7 @@ def _draw(path: Path) -> None:
 def open_lab(lab: str | None = None) -> Lab:
     """The lab of that name (``WORKSHOP_LAB``, else the trainee's, where none is given).
 
-    Raises :class:`LabAbsent` where it is not there and :class:`InvalidLabName`.
+    Raises :class:`LabAbsent` where it is not there and :class:`UsageProblem`.
     """
     topology = load_topology(lab)
     if not LabPaths(topology.lab).exists:

@@ -139,22 +139,6 @@ def is_kept() -> bool:
     return _person_is_here
 
 
-class LedgerUnwritable(LabError):
-    """The ledger can't be written. This is reported, and the program continues."""
-
-    def __init__(self, paths: LabPaths, why: str) -> None:
-        self.path, self.why = paths.ledger, why
-        progress = command("progress", paths.lab)
-        super().__init__(
-            tr(
-                "{path} can't be written ({why}): `{progress}` will not show this.",
-                path=self.path,
-                why=why,
-                progress=progress,
-            )
-        )
-
-
 def write(paths: LabPaths, line: Line) -> None:
     """Record the entry if a person uses this process. Never raises: a cell must not fail because of the ledger."""
     if not _person_is_here or not paths.exists:
@@ -166,7 +150,17 @@ def write(paths: LabPaths, line: Line) -> None:
     except FileNotFoundError:  # the lab is being removed, with its ledger
         return
     except (OSError, LabError) as problem:
-        state_files.report_once(LedgerUnwritable(paths, getattr(problem, "strerror", None) or str(problem)))
+        progress = command("progress", paths.lab)
+        state_files.report_once(
+            LabError(
+                tr(
+                    "{path} can't be written ({why}): `{progress}` will not show this.",
+                    path=paths.ledger,
+                    why=getattr(problem, "strerror", None) or str(problem),
+                    progress=progress,
+                )
+            )
+        )
 
 
 def _short(line: Line) -> Line:

@@ -246,7 +246,7 @@ class CourseMagics(WorkshopMagics):
     def _checks(self, name: str | None) -> list[Check]:
         """The checks meant by a check's name, a chapter's number, or nothing (the open chapter's).
 
-        Empty if the chapter has none, which is then reported. Raises :class:`UnknownCheck` and :class:`LabError`.
+        Empty if the chapter has none, which is then reported. Raises :class:`UsageProblem` and :class:`LabError`.
         """
         if name and "." in name:
             return [find_check(name)]

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labhelpers.support.command_output import shortened
-from labhelpers.support.errors import LONGEST_QUOTE, LabError
+from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import tr
 
 
@@ -26,12 +25,3 @@ class Interrupted(LabError):
 
 class WrongState(LabError):
     """The lab is not in the state that the chapter starts from."""
-
-
-class StatementFailed(LabError):
-    """PostgreSQL refused a statement on at least one node."""
-
-    def __init__(self, reasons: dict[str, str]) -> None:
-        self.reasons = dict(reasons)
-        details = "; ".join(f"{node}: {shortened(reason, LONGEST_QUOTE)}" for node, reason in self.reasons.items())
-        super().__init__(tr("The statement failed. {details}", details=details))

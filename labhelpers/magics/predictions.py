@@ -52,7 +52,15 @@ class PredictionMagics(WorkshopMagics):
             questions.outcome_text(found, measured, asked.unit, known=asked.known),
         )
         if must is not None and not must.is_right(measured):
-            raise OutcomeDiffers(asked.key, questions.measured_text(measured, asked.unit), asked.must)
+            raise LabError(
+                tr(
+                    "%outcome {key}: measured {measured}, and after the cells above it must be {must}. Did they all"
+                    " run, in order? From the start of the chapter: %goto and its number.",
+                    key=asked.key,
+                    measured=questions.measured_text(measured, asked.unit),
+                    must=asked.must,
+                )
+            )
         if found is not None and (answer := questions.to_ledger(found, measured, asked.unit)):
             self.write_down(answer)
 
@@ -88,35 +96,15 @@ def split_outcome(line: str) -> OutcomeLine:
     return OutcomeLine(key, rest, **options, known=known)
 
 
-class OutcomeDiffers(LabError):
-    """The measured value is not the one expected after the cells above (``--must``)."""
-
-    def __init__(self, key: str, measured: str, must: str) -> None:
-        self.key, self.measured, self.must = key, measured, must
-        super().__init__(
-            tr(
-                "%outcome {key}: measured {measured}, and after the cells above it must be {must}. Did they all run, "
-                "in order? From the start of the chapter: %goto and its number.",
-                key=key,
-                measured=measured,
-                must=must,
-            )
-        )
-
-
-class NoOutcome(LabError):
-    """The expression of %outcome could not be evaluated."""
-
-
 def evaluate(expression: str, names: dict[str, Any]) -> Any:
     """The expression's value in the notebook. A :class:`LabError` is passed on; other errors become
-    :class:`NoOutcome`."""
+    :class:`LabError`."""
     try:
         value = eval(expression, names)
     except LabError:
         raise
     except Exception as error:
-        raise NoOutcome(
+        raise LabError(
             tr(
                 "%outcome: {expression} has no value ({kind}: {error}). Run the cells above first.",
                 expression=expression,

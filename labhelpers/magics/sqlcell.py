@@ -10,8 +10,9 @@ from IPython.display import display
 
 from labhelpers.magics.arguments import duration, interpolate, nodes_of, parse
 from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.errors import StatementFailed
-from labhelpers.support.errors import CommandSucceeded
+from labhelpers.support.command_output import shortened
+from labhelpers.support.errors import LONGEST_QUOTE, CommandSucceeded, LabError
+from labhelpers.support.i18n import tr
 
 if TYPE_CHECKING:
     from labhelpers.magics.sql import NodeFrame
@@ -56,5 +57,6 @@ class SqlMagics(WorkshopMagics):
         if reasons and not args.expect_failure:
             if len(reasons) < len(answers):
                 display(frame)
-            raise StatementFailed(reasons)
+            details = "; ".join((f"{node}: {shortened(reason, LONGEST_QUOTE)}" for node, reason in reasons.items()))
+            raise LabError(tr("The statement failed. {details}", details=details))
         return frame

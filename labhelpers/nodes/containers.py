@@ -12,7 +12,7 @@ from pathlib import Path
 from labhelpers.nodes.container_states import State, find_cgroup, freezer_file, is_frozen
 from labhelpers.nodes.host import RootCommandFailed, as_root
 from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import HostProblem, LabAbsent, NameTaken
+from labhelpers.support.errors import HostProblem, LabAbsent
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.selected_lab import command
@@ -86,7 +86,7 @@ class Containers:
     def freeze(self, *names: str) -> None:
         """Freeze the nodes: none of their processes runs, and their connections stay open. Frozen nodes stay frozen.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`, before anything is frozen.
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is frozen.
         """
         self._each("lxc-freeze", names, unless="frozen")
 
@@ -96,7 +96,7 @@ class Containers:
         Where an ``lxc-freeze`` was killed half-way, LXC calls the node FREEZING, and ``lxc-unfreeze`` does nothing and
         exits with 0 (LXC 5.0.2): frozen once more, such a node can be thawed.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`, before anything is thawed.
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is thawed.
         """
         self._each("lxc-unfreeze", names, unless="running")
         for name in self._topology.expand(names):
@@ -107,7 +107,7 @@ class Containers:
     def hold(self, *names: str) -> None:
         """Suspend the nodes' init: the network answers and running processes continue, but nothing new is started.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`, before anything is held.
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is held.
         """
         for name in self._ours(names):
             self._signal_init(name, "STOP")
@@ -115,7 +115,7 @@ class Containers:
     def release(self, *names: str) -> None:
         """Resume the nodes' init. A node whose init runs stays as it is.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`, before anything is released.
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is released.
         """
         for name in self._ours(names):
             self._signal_init(name, "CONT")
@@ -123,7 +123,7 @@ class Containers:
     def start(self, *names: str) -> None:
         """Start the nodes, or resume those that are held. This does not wait for their services.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`, before anything is started, and
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is started, and
         :class:`NodesRefused`.
         """
         log = self._paths.log
@@ -150,7 +150,7 @@ class Containers:
     def stop(self, *names: str, timeout: float = 30) -> None:
         """Shut the nodes down cleanly, all at once; one that still runs after ``timeout`` seconds is killed.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`, before anything is stopped.
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is stopped.
         """
         ours = self._ours(names)
         for name in ours:
@@ -167,7 +167,7 @@ class Containers:
         """End the node's processes at once. The kernel closes their connections, so this alone does not simulate a
         power cut.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`NameTaken`.
+        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`.
         """
         self._ours([name])
         self._lxc("lxc-stop", name, "-k", check=False)
@@ -192,7 +192,7 @@ class Containers:
             config = self._topology.lxc_path / name / "config"
             marked = as_root(["grep", "-qx", f"lxc.group = {self._topology.group}", str(config)], check=False)
             if marked.returncode != 0:
-                raise NameTaken(
+                raise HostProblem(
                     tr(
                         "The container {name} in {parent} does not belong to the lab (the mark {group} is "
                         "missing): it stays as it is.",

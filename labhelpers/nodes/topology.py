@@ -14,7 +14,7 @@ from typing import Any, Literal, get_args
 
 import yaml
 
-from labhelpers.support.errors import BadInventory, LabError, UnknownNode
+from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
 from labhelpers.support.selected_lab import MAIN, command, default_lab
@@ -211,7 +211,7 @@ def _network_of(lab: str, main_network: str) -> str:
 
 def _as_dict(value: Any, path: Path, key: str) -> dict[str, Any]:
     if not isinstance(value, dict):
-        raise BadInventory(path, _line_of(path, key), _no_mapping(repr(key), value))
+        raise _bad_inventory(path, _line_of(path, key), _no_mapping(repr(key), value))
     return value
 
 
@@ -225,15 +225,15 @@ def _read_inventory(path: Path) -> tuple[dict[str, Any], dict[str, Any]]:
     try:
         document = yaml.safe_load(path.read_text(encoding="utf-8"))
     except OSError as error:
-        raise BadInventory(path, None, error.strerror or str(error)) from error
+        raise _bad_inventory(path, None, error.strerror or str(error)) from error
     except UnicodeDecodeError as error:
-        raise BadInventory(path, error.object[: error.start].count(b"\n") + 1, tr("not UTF-8")) from error
+        raise _bad_inventory(path, error.object[: error.start].count(b"\n") + 1, tr("not UTF-8")) from error
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         problem = getattr(error, "problem", None) or tr("not YAML")
-        raise BadInventory(path, mark.line + 1 if mark else None, problem) from error
+        raise _bad_inventory(path, mark.line + 1 if mark else None, problem) from error
     if not isinstance(document, dict):
-        raise BadInventory(path, None, _no_mapping(tr("the inventory"), document))
+        raise _bad_inventory(path, None, _no_mapping(tr("the inventory"), document))
     everything = _as_dict(document.get("all"), path, "all")
     variables = _as_dict(everything.get("vars"), path, "vars")
     groups: Any = everything
@@ -256,7 +256,7 @@ def _inventory(path: Path) -> tuple[Variables, tuple[tuple[str, Role, int], ...]
             if not _NODE_NAME.fullmatch(name):
                 rule = _NODE_NAME.pattern
                 why = tr("{name!r} is not a node's name ({rule})", name=name, rule=rule)
-                raise BadInventory(path, _line_of(path, name), why)
+                raise _bad_inventory(path, _line_of(path, name), why)
             address = str(_as_dict(host, path, name).get("address", ""))
             match = _HOST.fullmatch(address)
             if not match or int(match[1]) not in HOSTS:
@@ -266,11 +266,11 @@ def _inventory(path: Path) -> tuple[Variables, tuple[tuple[str, Role, int], ...]
                     lowest=HOSTS[0],
                     highest=HOSTS[-1],
                 )
-                raise BadInventory(path, _line_of(path, name), why)
+                raise _bad_inventory(path, _line_of(path, name), why)
             number = int(match[1])
             if number in whose:
                 why = tr("{name} has the address of {other} (.{number})", name=name, other=whose[number], number=number)
-                raise BadInventory(path, _line_of(path, name), why)
+                raise _bad_inventory(path, _line_of(path, name), why)
             whose[number] = name
             nodes.append((name, role, number))
     return variables, tuple(nodes)
@@ -279,11 +279,11 @@ def _inventory(path: Path) -> tuple[Variables, tuple[tuple[str, Role, int], ...]
 def _variables(path: Path, written: dict[str, Any]) -> Variables:
     def checked(name: str, rule: str, holds: Callable[[str], bool]) -> str:
         if name not in written:
-            raise BadInventory(path, _line_of(path, "vars"), tr("'vars' lacks {name!r}", name=name))
+            raise _bad_inventory(path, _line_of(path, "vars"), tr("'vars' lacks {name!r}", name=name))
         value = str(written[name])
         if not holds(value):
             why = tr("{name} must be {rule}, not {value!r}", name=name, rule=rule, value=value)
-            raise BadInventory(path, _line_of(path, name), why)
+            raise _bad_inventory(path, _line_of(path, name), why)
         return value
 
     network = tr("the first three numbers of an IPv4 network, such as 10.0.3")
@@ -355,7 +355,7 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
     """The topology of ``lab`` as it was built or, if it does not exist, as it would be built.
 
     With a damaged description it is also computed: the next build gives the same result.
-    Raises :class:`InvalidLabName` and :class:`BadInventory`.
+    Raises :class:`UsageProblem`.
     """
     lab = validate_lab_name(lab or default_lab())
     variables, hosts = _inventory(inventory)
@@ -377,3 +377,8 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
         postgres_version=variables.postgres_version,
         client_address=f"{network}.{variables.client_host}",
     )
+
+
+def _bad_inventory(path: object, line: int | None, why: str) -> UsageProblem:
+    where = f"{path}:{line}" if line else f"{path}"
+    return UsageProblem(tr("{where}: {why}. Correct the inventory, then try again.", where=where, why=why))

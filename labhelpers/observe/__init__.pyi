@@ -1,7 +1,6 @@
 from .accounting import Account
 from .client_process import Client, ClientSpec
 from .outage import Layer, Outage, measure_outage
-from .recording_lock import RecordingUnderWay
 from .recordings import Follower, Recording, RecordingWriter
 from .sampler import Sampler
 from .session import Session, recording, start
@@ -14,7 +13,6 @@ __all__ = [
     "Layer",
     "Outage",
     "Recording",
-    "RecordingUnderWay",
     "RecordingWriter",
     "Sampler",
     "Session",

@@ -95,20 +95,6 @@ def lost_commits(accounts: Collection[Account]) -> int | None:
     return sum(len(account.lost) for account in accounts) if accounts else None
 
 
-class NoLeaderToCountOn(LabError):
-    """There is no leader from which the rows can be read."""
-
-    def __init__(self, reason: str, lab: str | None = None) -> None:
-        status = command("status", lab)
-        super().__init__(
-            tr(
-                "The commits cannot be counted: {reason}. Wait for a leader, then count again ({status}).",
-                reason=reason,
-                status=status,
-            )
-        )
-
-
 def account_for(
     client: str,
     attempts: Iterable[Attempt],
@@ -194,13 +180,24 @@ def account_on(
     """Read the table on the leader and on ``nodes`` (all that answer, unless said) and account for every
     client.
 
-    Raises :class:`NoLeaderToCountOn` if there is no leader, or it does not answer.
+    Raises :class:`LabError` if there is no leader, or it does not answer.
     """
     leader = leader or lab.patroni.leader()
     if leader is None:
-        raise NoLeaderToCountOn(tr("there is no leader"), lab.name)
+        raise _not_countable(tr("there is no leader"), lab.name)
     asked = list(dict.fromkeys([leader, *(nodes if nodes is not None else lab.topology.postgres)]))
     rows = read_rows(lab, asked, clients, table)
     if leader not in rows:
-        raise NoLeaderToCountOn(tr("{leader} does not answer", leader=leader), lab.name)
+        raise _not_countable(tr("{leader} does not answer", leader=leader), lab.name)
     return [account_for(client, attempts, rows, leader, readings) for client in clients]
+
+
+def _not_countable(reason: str, lab: str | None = None) -> LabError:
+    status = command("status", lab)
+    return LabError(
+        tr(
+            "The commits cannot be counted: {reason}. Wait for a leader, then count again ({status}).",
+            reason=reason,
+            status=status,
+        )
+    )

@@ -15,7 +15,7 @@ from typing import Literal, TypeAlias
 
 from labhelpers.observe.recording_lock import lock_of
 from labhelpers.support import state_files
-from labhelpers.support.errors import LabError, WaitTimeout
+from labhelpers.support.errors import WaitTimeout
 from labhelpers.support.i18n import tr
 from labhelpers.support.locks import is_locked
 from labhelpers.support.waiting import wait_until
@@ -39,14 +39,6 @@ class LabChange:
         if self.command == "stop":
             return tr("The recording ended when the lab's nodes were stopped (stop).")
         return tr("The recording ended when the lab was put into another state (goto).")
-
-
-class RecordingEnded(LabError):
-    """The recorded lab no longer exists in that state."""
-
-    def __init__(self, change: LabChange) -> None:
-        self.change = change
-        super().__init__(tr("{change} Run the chapter's cells again from the beginning.", change=change))
 
 
 def end_recording(directory: Path, command: Command) -> None:

@@ -26,10 +26,6 @@ LEAST_RATE, MOST_RATE = 5.0, 1000.0
 """With a slower client, the second of a switchover could not be distinguished from its own pace."""
 
 
-class BadSetting(UsageProblem):
-    """A parameter's value that the lab does not accept."""
-
-
 @dataclass(frozen=True, slots=True)
 class Lease:
     """Patroni's three time settings, in seconds, which follow its rule ``loop_wait + 2 × retry_timeout ≤ ttl``."""
@@ -40,9 +36,9 @@ class Lease:
 
     @classmethod
     def of(cls, ttl: int) -> Lease:
-        """The defaults, shortened if a lease of ``ttl`` seconds needs it. Raises :class:`BadSetting`."""
+        """The defaults, shortened if a lease of ``ttl`` seconds needs it. Raises :class:`UsageProblem`."""
         if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < LEAST_TTL_SECONDS:
-            raise BadSetting(
+            raise UsageProblem(
                 tr(
                     "ttl is {ttl!r}; Patroni takes whole seconds, {least_ttl_seconds} or more.",
                     ttl=ttl,
@@ -61,10 +57,10 @@ def ordinary_client(pace: float = RATE) -> ClientSpec:
     """The ordinary client: it goes wherever it can write, makes ``pace`` commits a second, and can be cut off from a
     node.
 
-    Raises :class:`BadSetting`.
+    Raises :class:`UsageProblem`.
     """
     if isinstance(pace, bool) or not isinstance(pace, int | float) or not LEAST_RATE <= pace <= MOST_RATE:
-        raise BadSetting(
+        raise UsageProblem(
             tr("pace is {pace!r}; a client makes {least_rate:g} to {most_rate:g} commits a second (slower, its own "
                "pace would hide a short outage).", pace=pace, least_rate=LEAST_RATE, most_rate=MOST_RATE)
         )  # fmt: skip
@@ -74,7 +70,7 @@ def ordinary_client(pace: float = RATE) -> ClientSpec:
 def set_lease(lab: Lab, ttl: int) -> bool:
     """Set the leader's lease to ``ttl`` seconds, and wait until the leader's key has it; whether anything changed.
 
-    Raises :class:`BadSetting`, ``PatroniUnreachable`` and ``WaitTimeout``.
+    Raises :class:`UsageProblem`, ``PatroniUnreachable`` and ``WaitTimeout``.
     """
     wanted = Lease.of(ttl).to_config()
     present = lab.patroni.config()

@@ -39,24 +39,6 @@ from labhelpers.support.i18n import tr
 LARGEST_READ_BYTES = 1 << 22
 
 
-class NotARecording(LabError):
-    """The file does not begin with a recording's header."""
-
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        super().__init__(
-            tr("{path} is not a recording: it has no header line. Recordings are files named *.jsonl.", path=path)
-        )
-
-
-class RecordingNotWritten(LabError):
-    """The file can't be written; ``reason`` is the system's message."""
-
-    def __init__(self, path: Path, reason: str) -> None:
-        self.path, self.reason = path, reason
-        super().__init__(tr("The recording can't be written to {path}: {reason}.", path=path, reason=reason))
-
-
 class RecordingWriter:
     """Appends records to a file, each at once. Several writers and processes may share the file."""
 
@@ -176,13 +158,13 @@ class Recording:
     def save(self, path: Path | str) -> Path:
         """Write the recording to a new file. An existing one is replaced only when the new one is complete.
 
-        Raises :class:`RecordingNotWritten`.
+        Raises :class:`LabError`.
         """
         path = Path(path)
         try:
             if path.exists() and not path.is_file():
                 found = tr("it is not a regular file")
-                raise RecordingNotWritten(path, found)
+                raise _not_written(path, found)
             part = path.with_name(path.name + ".part")
             part.unlink(missing_ok=True)
             writer = RecordingWriter(part)
@@ -194,16 +176,26 @@ class Recording:
                 writer.close()
             return part.replace(path)
         except (OSError, ValueError) as error:  # no file can have such a name
-            raise RecordingNotWritten(path, getattr(error, "strerror", None) or str(error)) from error
+            raise _not_written(path, getattr(error, "strerror", None) or str(error)) from error
 
     @classmethod
     def load(cls, path: Path | str) -> Recording:
-        """Read a recording, also one that is still being written. Raises :class:`NotARecording`."""
+        """Read a recording, also one that is still being written. Raises :class:`LabError`."""
         path = Path(path)
         try:
             recording = cls(Follower(path).records())
         except (OSError, ValueError) as error:  # no file can have such a name
-            raise NotARecording(path) from error
+            raise _not_a_recording(path) from error
         if recording.header is None:
-            raise NotARecording(path)
+            raise _not_a_recording(path)
         return recording
+
+
+def _not_a_recording(path: Path) -> LabError:
+    return LabError(
+        tr("{path} is not a recording: it has no header line. Recordings are files named *.jsonl.", path=path)
+    )
+
+
+def _not_written(path: Path, reason: str) -> LabError:
+    return LabError(tr("The recording can't be written to {path}: {reason}.", path=path, reason=reason))

@@ -32,7 +32,7 @@ from labhelpers.nodes.host import bridge_is_up
 from labhelpers.observe import latest_recording
 from labhelpers.observe.accounting import Account, account_on
 from labhelpers.observe.client_process import TABLE, Client, ClientSpec, leave_client_network, make_client
-from labhelpers.observe.early_end import LabChange, LabChangeWatch, RecordingEnded
+from labhelpers.observe.early_end import LabChange, LabChangeWatch
 from labhelpers.observe.findings import note_outage, outage_finding, without_commit
 from labhelpers.observe.incident_follower import (
     IncidentFollower,
@@ -69,7 +69,7 @@ class Session:
     """A recording, while it runs and afterwards. Create it with :func:`start` or :func:`recording`.
 
     ``every`` is the seconds between two samples. ``cluster`` is the scope whose leader key is followed, by default the
-    course's. Raises :class:`RecordingUnderWay`.
+    course's. Raises :class:`Busy`.
     """
 
     def __init__(
@@ -260,10 +260,10 @@ class Session:
             self._incidents.look()
 
     def check(self) -> None:
-        """Raises :class:`RecordingEnded` if the lab was put into another state, :class:`LabError` if a client has
+        """Raises :class:`LabError` if the lab was put into another state, or if a client has
         stopped by itself, or the sampler."""
         if self._ended_by is not None:
-            raise RecordingEnded(self._ended_by)
+            raise LabError(tr("{change} Run the chapter's cells again from the beginning.", change=self._ended_by))
         for client in self.clients:
             client.check()
         if self.sampler.error is not None and not self.stopped:
@@ -374,7 +374,7 @@ def start(
     **options: Any,
 ) -> Session:
     """Start a recording with its clients (one ordinary client, unless said). Raises
-    :class:`RecordingUnderWay`.
+    :class:`Busy`.
     """
     return Session(lab, name, clients, **options).start()
 

@@ -22,7 +22,7 @@ def destroy(
     """Remove the lab except its named saves. ``purge`` also removes these, and the image once no lab is left.
 
     Returns ``False`` if there was no such lab. Raises :class:`HostProblem` and
-    :class:`InvalidLabName`.
+    :class:`UsageProblem`.
     """
     paths = LabPaths(lab)
     with locked(lab, waiting):

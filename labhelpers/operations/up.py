@@ -21,7 +21,7 @@ from labhelpers.support.state_files import report_once, set_aside
 def ensure_up(lab: str, report: Report = silent, waiting: Callable[[], None] = lambda: None) -> bool:
     """Build the lab or bring it back with its data; ``False`` if it was already up.
 
-    Done when systemd runs and SSH answers on every node. Raises :class:`HostProblem` and :class:`InvalidLabName`.
+    Done when systemd runs and SSH answers on every node. Raises :class:`HostProblem` and :class:`UsageProblem`.
     """
     with locked(lab, waiting):
         finished = _describe_again(lab, report)

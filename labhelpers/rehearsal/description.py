@@ -62,8 +62,8 @@ def describe(sources: Sequence[str], wishes: Wishes) -> Description:
     """Read them: the files of one member or of all, what ``patronictl show-config`` prints, or a REST API's address.
 
     Raises:
-        ConfigurationUnusable: Patroni would not take the file.
-        ClusterUnreachable: the REST API does not answer.
+        UsageProblem: Patroni would not take the file.
+        LabError: the REST API does not answer.
         UsageProblem: the sources do not belong together, or the cluster does not have what ``wishes`` names.
         NotSimulated: no simulation can tell.
     """

@@ -20,44 +20,21 @@ ANSWER_SECONDS = 5.0
 """For one request, from its beginning to its last byte."""
 
 
-class ConfigurationUnusable(UsageProblem):
-    """A file that Patroni would not take: which, where, why."""
-
-    def __init__(self, source: str, why: str, line: int | None = None) -> None:
-        self.source, self.line = source, line
-        where = f"{source}:{line}" if line else source
-        super().__init__(tr("{where}: {why}. Correct it, then try again.", where=where, why=why))
-
-
-class ClusterUnreachable(LabError):
-    """Patroni's REST API gives no usable answer."""
-
-    def __init__(self, address: str, why: str) -> None:
-        self.address = address
-        super().__init__(
-            tr(
-                "Patroni's REST API at {address} gives no usable answer ({why}). Or take a file: "
-                "patronictl show-config > now.yml",
-                address=address, why=why,
-            )
-        )  # fmt: skip
-
-
 def read_file(path: Path) -> Mapping[Any, Any]:
-    """The mapping in a YAML file. Raises :class:`ConfigurationUnusable`, which quotes nothing of the file."""
+    """The mapping in a YAML file. Raises :class:`UsageProblem`, which quotes nothing of the file."""
     with path.open("rb") as file:
         written = file.read(LARGEST_BYTES + 1)
     if len(written) > LARGEST_BYTES:
-        raise ConfigurationUnusable(str(path), tr("it is larger than {size}", size=bytes_text(LARGEST_BYTES)))
+        raise _unusable(str(path), tr("it is larger than {size}", size=bytes_text(LARGEST_BYTES)))
     try:
         document = yaml.safe_load(_filled_in(written))
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        raise ConfigurationUnusable(str(path), _without_quotes(error), mark.line + 1 if mark else None) from None
+        raise _unusable(str(path), _without_quotes(error), mark.line + 1 if mark else None) from None
     except (yaml.YAMLError, ValueError, RecursionError, UnicodeError):
-        raise ConfigurationUnusable(str(path), tr("it is not YAML")) from None
+        raise _unusable(str(path), tr("it is not YAML")) from None
     if not isinstance(document, Mapping):
-        raise ConfigurationUnusable(str(path), tr("Patroni says: “invalid config file”, for it has no settings"))
+        raise _unusable(str(path), tr("Patroni says: “invalid config file”, for it has no settings"))
     return document
 
 
@@ -87,7 +64,7 @@ class RestApi:
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
 
     def get(self, path: str) -> Mapping[str, Any]:
-        """The document there. Raises :class:`ClusterUnreachable`."""
+        """The document there. Raises :class:`LabError`."""
         import httpx
 
         until = time.monotonic() + ANSWER_SECONDS
@@ -101,14 +78,30 @@ class RestApi:
                 for part in answer.iter_raw():
                     written += part
                     if len(written) > LARGEST_BYTES or time.monotonic() > until:
-                        raise ClusterUnreachable(self.address, tr("too long"))
+                        raise _no_answer(self.address, tr("too long"))
                 status = answer.status_code
         except (httpx.HTTPError, httpx.InvalidURL) as error:
-            raise ClusterUnreachable(self.address, str(error) or type(error).__name__) from None
+            raise _no_answer(self.address, str(error) or type(error).__name__) from None
         try:
             document = json.loads(written)
         except (ValueError, RecursionError):
             document = None
         if status != 200 or not isinstance(document, dict):
-            raise ClusterUnreachable(self.address, f"GET {path}: HTTP {status}")
+            raise _no_answer(self.address, f"GET {path}: HTTP {status}")
         return document
+
+
+def _unusable(source: str, why: str, line: int | None = None) -> UsageProblem:
+    where = f"{source}:{line}" if line else source
+    return UsageProblem(tr("{where}: {why}. Correct it, then try again.", where=where, why=why))
+
+
+def _no_answer(address: str, why: str) -> LabError:
+    return LabError(
+        tr(
+            "Patroni's REST API at {address} gives no usable answer ({why}). Or take a file: patronictl "
+            "show-config > now.yml",
+            address=address,
+            why=why,
+        )
+    )

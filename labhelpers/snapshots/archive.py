@@ -25,8 +25,8 @@ from labhelpers.snapshots.compatibility import FreeBytes, description, free_byte
 from labhelpers.snapshots.disks import DiskProblem, call
 from labhelpers.snapshots.disks.idshift import ID_RANGE
 from labhelpers.snapshots.disks.survey import IMPORT
-from labhelpers.snapshots.errors import BadArchive, SaveExists
-from labhelpers.snapshots.records import ID, NAME, Save, are_secrets, new_id, read_saves, record_path
+from labhelpers.snapshots.errors import BadArchive
+from labhelpers.snapshots.records import ID, NAME, Save, are_secrets, name_is_taken, new_id, read_saves, record_path
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import megabytes, tr
 from labhelpers.support.paths import LabPaths
@@ -114,7 +114,7 @@ def _for_owner_only(path: str, flags: int) -> int:
 
 
 def take(lab: Lab, file: Path, *, progress: Report = silent) -> Save:
-    """Import a save from a file. Raises :class:`BadArchive`, :class:`LabError` and :class:`SaveExists`."""
+    """Import a save from a file. Raises :class:`BadArchive`, :class:`LabError` and :class:`UsageProblem`."""
     base = description(lab).id_base
     progress(tr("Reading {file}", file=file.name), {})
     save = record_in(file)
@@ -123,7 +123,7 @@ def take(lab: Lab, file: Path, *, progress: Report = silent) -> Save:
     require_usable(lab, save)
     if any(known.name == save.name for known in read_saves(lab.paths)):  # before the whole file is read
         delete = command(f"saves --delete {save.name}", lab.name)
-        raise SaveExists(save.name, tr("Remove it first: {delete}", delete=delete))
+        raise name_is_taken(save.name, tr("Remove it first: {delete}", delete=delete))
     size = judge(file, save, free_bytes(lab.paths.root))
     require_room(lab, lambda directory: free_bytes(directory) - size)
     saves = lab.paths.saves

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from labhelpers.snapshots.errors import BadSaveName, ReservedSaveName, SaveExists
 from labhelpers.snapshots.generations import current
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
 from labhelpers.support.paths import SECRET_NAME, LabPaths
 from labhelpers.support.selected_lab import command
@@ -160,16 +160,31 @@ def record_path(paths: LabPaths, save: Save) -> Path:
 def checked_name(name: str, existing: Iterable[Save], *, replace: bool = False) -> str:
     """Return the name if a person may use it for a new save; with ``replace``, also that of an existing one.
 
-    Raises :class:`BadSaveName` and :class:`SaveExists`.
+    Raises :class:`UsageProblem`.
     """
     reserved = next((prefix for prefix in RESERVED if name.startswith(prefix)), None)
+    save = command(f"save {_proposed(name)}")
     if reserved:
-        raise ReservedSaveName(name, reserved, _proposed(name))
+        raise UsageProblem(
+            tr(
+                "Names that begin with {reserved!r} are reserved for the workshop's own saves. You can use this"
+                " one: {save}",
+                reserved=reserved,
+                save=save,
+            )
+        )
     if not NAME.fullmatch(name):
-        raise BadSaveName(name, _proposed(name))
+        raise UsageProblem(
+            tr(
+                "{name!r} can't be a save's name: a lower-case letter, then lower-case letters, digits, '.', "
+                "'_' or '-', at most 40 characters. This one can: {save}",
+                name=name,
+                save=save,
+            )
+        )
     if not replace and any(save.name == name for save in existing):
         force = command(f"save --force {name}")
-        raise SaveExists(name, tr("Take another name, or replace it: {force}", force=force))
+        raise name_is_taken(name, tr("Take another name, or replace it: {force}", force=force))
     return name
 
 
@@ -186,3 +201,8 @@ def outdated(saves: Iterable[Save], stands_at: str | None = None, kept: int = AU
     """The automatic saves to delete: all except the last ``kept`` and the one at which the lab is (given by id)."""
     automatic = [save for save in saves if save.kind == "automatic"]
     return [save for save in automatic[: max(0, len(automatic) - kept)] if save.id != stands_at]
+
+
+def name_is_taken(name: str, way_on: str) -> UsageProblem:
+    """The name is taken. ``way_on`` is the sentence that says what to do."""
+    return UsageProblem(tr("There is a save {name!r} already. {way_on}", name=name, way_on=way_on))

@@ -63,7 +63,7 @@ def save(
     With ``replace``, an existing save of that name is deleted after the new one is made. The same call after an
     interruption finishes the interrupted save.
 
-    Raises :class:`BadSaveName`, :class:`SaveExists`, and :class:`LabError` without room on the disk.
+    Raises :class:`UsageProblem`, and :class:`LabError` without room on the disk.
     """
     checked_name(name, ())  # before anything that takes time
     began = time.monotonic()

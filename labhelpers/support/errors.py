@@ -1,37 +1,27 @@
 """The errors that a person can cause or meet. Each is one sentence that says what to do next.
 
-The sentence stands at the ``raise``. A class of its own is for an error that a caller handles, or that several places
-raise. Below each class, by folder, those that are derived from it:
+The sentence stands at the ``raise``. A class of its own is for an error that a caller handles, or that several
+modules raise. Below each class, by folder, those that are derived from it:
 
 LabError: what a person can cause or meet
-    support     Busy CommandFailed CommandSucceeded EtcdFull HostProblem LabAbsent LockHeld NameTaken NodeNotRunning
+    support     Busy CommandFailed CommandSucceeded HostProblem LabAbsent LockHeld
                 ServiceUnreachable StateFileDamaged StateFileTooNew UsageProblem WaitTimeout
     simulation  ImpossibleSituation NotSimulated
     nodes       DescriptionDamaged
     cluster     BackupInfoUnreadable SqlError
-    lab         LedgerUnwritable
-    incidents   AutoUndoAbsent HealIncomplete IncidentNotPossible JournalBusy JournalUnwritable
-    observe     NoLeaderToCountOn NotARecording RecordingEnded RecordingNotWritten RecordingUnderWay
+    incidents   AutoUndoAbsent HealIncomplete IncidentNotPossible JournalUnwritable
     snapshots   BadArchive DiskProblem
     checks      CheckFailed
     course      NotebooksMissing SourceError SourceErrors
-    challenges  ChallengeInProgress NoChallenge
-    rehearsal   ClusterUnreachable
-    magics      Interrupted NoOutcome OutcomeDiffers StatementFailed WrongState
+    magics      Interrupted WrongState
 HostProblem: this machine lacks something
     nodes       NodesRefused RootCommandFailed RootNeedsPassword
 ServiceUnreachable: etcd, Patroni or PostgreSQL does not answer
     support     EtcdUnreachable PatroniUnreachable PostgresUnreachable
 UsageProblem: wrong input; exit status 2
-    support     BadInventory InvalidLabName UnknownNode
-    observe     BadSetting
-    snapshots   BadSaveName SaveExists UnknownSave
-    checks      UnknownCheck
-    course      BookNotWritable NothingToCompare NothingToResume UnknownChapter UnknownTarget
-    rehearsal   ConfigurationUnusable
-    classroom   ClassFileProblem
-BadSaveName
-    snapshots   ReservedSaveName
+    support     UnknownNode
+    snapshots   UnknownSave
+    course      NothingToResume UnknownChapter
 EtcdUnreachable
     support     EtcdRefused
 PatroniUnreachable
@@ -46,7 +36,7 @@ from typing import TYPE_CHECKING
 from unicodedata import category
 
 from labhelpers.support.command_output import shortened
-from labhelpers.support.i18n import state_text, tr
+from labhelpers.support.i18n import tr
 from labhelpers.support.selected_lab import command
 
 if TYPE_CHECKING:
@@ -97,19 +87,6 @@ class UsageProblem(LabError):
     exit_code = 2
 
 
-class InvalidLabName(UsageProblem):
-    def __init__(self, name: str, longest: int) -> None:
-        super().__init__(
-            tr(
-                "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens, at "
-                "most {longest} characters, such as 'scratch'.",
-                name=name,
-                longest=longest,
-            )
-        )
-        self.name = name
-
-
 class UnknownNode(UsageProblem):
     def __init__(self, name: str, known: Iterable[str]) -> None:
         self.name, self.known = name, tuple(known)
@@ -118,15 +95,6 @@ class UnknownNode(UsageProblem):
             tr("There is no node {name!r}. The nodes are: {listed}.", name=name, listed=listed)
             + did_you_mean(name, self.known)
         )
-
-
-class BadInventory(UsageProblem):
-    """The inventory can't be used: file, line and what is wrong there."""
-
-    def __init__(self, path: object, line: int | None, why: str) -> None:
-        self.path, self.line = path, line
-        where = f"{path}:{line}" if line else f"{path}"
-        super().__init__(tr("{where}: {why}. Correct the inventory, then try again.", where=where, why=why))
 
 
 class LabAbsent(LabError):
@@ -138,19 +106,6 @@ class LabAbsent(LabError):
 
 class HostProblem(LabError):
     """This machine lacks something; the sentence says what to do."""
-
-
-class NameTaken(LabError):
-    """Something of that name exists already and does not belong to the lab: it stays untouched."""
-
-
-class NodeNotRunning(LabError):
-    """A login was asked for on a node that is frozen or stopped."""
-
-    def __init__(self, node: str, state: str, lab: str | None = None) -> None:
-        self.node, self.state = node, state
-        heal = command("heal", lab)
-        super().__init__(tr("{node} is {state}. Bring it back: {heal}", node=node, state=state_text(state), heal=heal))
 
 
 def _describe(result: Result) -> str:
@@ -223,18 +178,6 @@ class EtcdUnreachable(ServiceUnreachable):
 
 class EtcdRefused(EtcdUnreachable):
     """It answers, but only with this reason for not answering."""
-
-
-class EtcdFull(LabError):
-    """etcd still accepts no writes after its old revisions were removed."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            tr(
-                "etcd still has no room: its keys alone fill it. Raise ETCD_QUOTA_BACKEND_BYTES in /etc/default/etcd "
-                "on each arbiter and restart its etcd, or delete keys that are not Patroni's"
-            )
-        )
 
 
 class PatroniUnreachable(ServiceUnreachable):

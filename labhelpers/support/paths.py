@@ -11,7 +11,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.support.errors import InvalidLabName
+from labhelpers.support.errors import UsageProblem
+from labhelpers.support.i18n import tr
 
 STATE = Path(os.environ.get("WORKSHOP_STATE", "/var/lib/patroni-workshop"))
 """The workshop's directory on this machine: images, and a directory for each lab."""
@@ -28,9 +29,16 @@ def is_lab_name(name: str) -> bool:
 
 
 def validate_lab_name(name: str) -> str:
-    """Return the name if it is valid. Raises :class:`InvalidLabName`."""
+    """Return the name if it is valid. Raises :class:`UsageProblem`."""
     if not is_lab_name(name):
-        raise InvalidLabName(name, LONGEST_LAB_NAME)
+        raise UsageProblem(
+            tr(
+                "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
+                " at most {longest} characters, such as 'scratch'.",
+                name=name,
+                longest=LONGEST_LAB_NAME,
+            )
+        )
     return name
 
 
@@ -38,7 +46,7 @@ def validate_lab_name(name: str) -> str:
 class LabPaths:
     """The files of one lab. Those below ``nodes`` and ``lxc`` belong to root, the others to the lab's user.
 
-    Raises :class:`InvalidLabName`: so no file is ever read, created or locked for an invalid name.
+    Raises :class:`UsageProblem`: so no file is ever read, created or locked for an invalid name.
     """
 
     lab: str

@@ -21,7 +21,7 @@ from labhelpers.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.operations.down import destroy
 from labhelpers.operations.up import ensure_up
 from labhelpers.playbook.files import kernel
-from labhelpers.support.errors import NameTaken
+from labhelpers.support.errors import HostProblem
 from labhelpers.support.paths import STATE, LabPaths
 from labhelpers.support.waiting import wait_until
 from tests.support.this_machine import leaving_nothing, output_of, residues, workshop
@@ -90,7 +90,7 @@ def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:
     before = config.read_text()
     config.write_text(before.replace(lab.topology.group, "somebody-else"))
     try:
-        with pytest.raises(NameTaken, match="e3"):
+        with pytest.raises(HostProblem, match="e3"):
             lab.containers.freeze("e3")
         assert lab.containers.state("e3") == "running"
     finally:

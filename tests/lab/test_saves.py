@@ -24,7 +24,7 @@ from labhelpers.operations.up import ensure_up
 from labhelpers.snapshots import archive, saves
 from labhelpers.snapshots.compatibility import present_layers
 from labhelpers.snapshots.disks import idshift
-from labhelpers.snapshots.errors import BadArchive, SaveExists, UnknownSave
+from labhelpers.snapshots.errors import BadArchive, UnknownSave
 from labhelpers.snapshots.interrupted import is_cut_off
 from labhelpers.snapshots.records import (
     AUTOMATIC_KEPT,
@@ -36,7 +36,7 @@ from labhelpers.snapshots.records import (
     write_position,
 )
 from labhelpers.support import documents
-from labhelpers.support.errors import LabError
+from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import wait_until
 from tests.support.documents import read_document
@@ -338,7 +338,7 @@ def test_save_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, s
 
 
 def test_name_is_taken_once(lab: Lab, two: tuple[str, str]) -> None:
-    with pytest.raises(SaveExists):
+    with pytest.raises(UsageProblem, match="There is a save"):
         saves.save(lab, "a")
 
 
@@ -436,7 +436,7 @@ def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, s
     assert marks(lab) == {"b"}
     assert secret != ""
     assert workshop("ssh", "--lab", LAB, "e1", "cat", MARK).stdout == "b\n"
-    with pytest.raises(SaveExists):
+    with pytest.raises(UsageProblem, match="There is a save"):
         archive.take(lab, file)
 
 

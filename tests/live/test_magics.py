@@ -253,7 +253,7 @@ def test_sql_comes_back_with_the_node(notebook: Notebook) -> None:
 def test_a_refused_statement_is_one_sentence_or_the_lesson(notebook: Notebook) -> None:
     write = "create table magic(a int)"
     shown = notebook.run(f"%%sql replicas --as-postgres\n{write}")
-    assert shown.error is not None and shown.error[0] == "StatementFailed"
+    assert shown.error is not None and shown.error[1].startswith("The statement failed")
     assert "read-only transaction" in shown.error[1]
     assert notebook.run(f"%%sql replicas --as-postgres --expect-failure\n{write}").error is None
     shown = notebook.run("%%sql leader --as-postgres --expect-failure\nselect 1")
@@ -273,7 +273,7 @@ def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(noteboo
         shown = notebook.finish(message, within=60)
     finally:
         lab.containers.unfreeze("pg-2")
-    assert shown.error is not None and shown.error[0] == "StatementFailed"
+    assert shown.error is not None and shown.error[1].startswith("The statement failed")
     assert "pg-2" in shown.error[1] and "within 25 s" in shown.error[1]
     assert "pg-3:" not in shown.error[1]
     assert shown.stderr == ""

@@ -22,9 +22,9 @@ from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.observe.accounting import account_on, read_rows
 from labhelpers.observe.client_process import TABLE
-from labhelpers.observe.early_end import RecordingEnded, end_recording
+from labhelpers.observe.early_end import end_recording
 from labhelpers.observe.records import Attempt
-from labhelpers.support.errors import UnknownNode
+from labhelpers.support.errors import Busy, LabError, UnknownNode
 from labhelpers.support.waiting import slowness, wait_until
 from tests.live.recount import lost_and_acknowledged
 from tests.support.cluster_lab import LAB, cluster_lab, command, ensure_app
@@ -215,7 +215,7 @@ def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
 
 
 def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
-    with observe.recording(lab, "first", []), pytest.raises(observe.RecordingUnderWay, match=LAB):
+    with observe.recording(lab, "first", []), pytest.raises(Busy, match=LAB):
         observe.start(lab, "second", [])
     observe.start(lab, "third", []).stop()
 
@@ -285,7 +285,7 @@ def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost
     assert session.stopped and not session.clients[0].running
     [account] = session.accounts
     assert account.acknowledged > 5 and not account.lost
-    with pytest.raises(RecordingEnded, match="put into another state"):
+    with pytest.raises(LabError, match="put into another state"):
         experiment.wait_for_writes(session)
     assert "put into another state" in session.summary()
     leader = lab.patroni.wait_for_leader(within=30)

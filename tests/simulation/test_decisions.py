@@ -35,7 +35,7 @@ MEMBERS = ("pg-1", "pg-2", "pg-3")
 CASES = (
     # The planned work of chapters 20 and 22, as it ends on the lab.
     Case("a switchover waits for no round", {}, [Fault("switchover", ("pg-3",))], "another", {"pg-3"}, (0, 5)),
-    Case("a restart in a pause stops nothing", {"pause": True}, [Fault("restart-patroni", MEMBERS)], "steady", {"pg-1"}),
+    Case("a paused restart stops nothing", {"pause": True}, [Fault("restart-patroni", MEMBERS)], "steady", {"pg-1"}),
     Case("an etcd that counts its terms anew is distrusted", QUICK, [Fault("empty-etcd")], "read-only", set()),
     Case("a ttl below its floor counts as 20 s", {"ttl": 5}, [FROZEN], "another", {"pg-2", "pg-3"}, (18, 26)),
     Case(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
+from labhelpers.support.errors import UsageProblem
+
 LAB = "fuzz"
 """The stage's lab: described on the disk, and nothing of it runs."""
 A_FILE = "a-file"
@@ -50,11 +52,10 @@ def is_save_name(word: str) -> bool:
 
 
 def _is_lab_name(word: str) -> bool:
-    from labhelpers.support.errors import InvalidLabName
     from labhelpers.support.paths import validate_lab_name
 
     try:
         validate_lab_name(word)
-    except InvalidLabName:
+    except UsageProblem:
         return False
     return True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from labhelpers.support.errors import InvalidLabName
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.paths import validate_lab_name
 
 
@@ -12,7 +12,7 @@ def lab_name(text: str) -> str:
     """The value of ``--lab``, for argparse."""
     try:
         return validate_lab_name(text)
-    except InvalidLabName as error:
+    except UsageProblem as error:
         raise argparse.ArgumentTypeError(str(error)) from None
 
 

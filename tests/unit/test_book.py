@@ -15,7 +15,6 @@ from labhelpers.cli import main
 from labhelpers.course.book import Book, build_book
 from labhelpers.course.book.building import _put
 from labhelpers.course.book.chapter import terms_of
-from labhelpers.course.book.errors import BookNotWritable
 from labhelpers.course.book.executed import Edition
 from labhelpers.course.book.listing import listing
 from labhelpers.course.book.words import WORDS
@@ -140,7 +139,7 @@ def test_file_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> 
     (tmp_path / "mine").write_text("a diary", encoding="utf-8")
     with pytest.raises(UsageProblem, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "mine", notebooks=course)
-    with pytest.raises(BookNotWritable):
+    with pytest.raises(UsageProblem, match="Name another directory"):
         build_book([runs], tmp_path / "mine" / "book", notebooks=course)
     assert (tmp_path / "mine").read_text(encoding="utf-8") == "a diary"
 
@@ -153,7 +152,7 @@ def test_link_to_a_book_is_refused_and_stays(course: Path, runs: Path, tmp_path:
 
 
 def test_impossible_name_is_told_in_one_sentence(course: Path, runs: Path, tmp_path: Path) -> None:
-    with pytest.raises(BookNotWritable, match=r"--output DIR|Autre"):
+    with pytest.raises(UsageProblem, match=r"--output DIR|Autre"):
         build_book([runs], tmp_path / ("x" * 300), notebooks=course)
 
 

@@ -16,7 +16,6 @@ from labhelpers.challenges import engine, faults
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.conversation import listing
 from labhelpers.challenges.declaration import Challenge, RepairableFault
-from labhelpers.challenges.errors import ChallengeInProgress, NoChallenge
 from labhelpers.challenges.meter import Meter
 from labhelpers.challenges.under_way import UnderWay, note, read_under_way, reminder, require_no_challenge
 from labhelpers.checks import chapters, find_check
@@ -30,7 +29,7 @@ from labhelpers.observe.cost import Cost, pauses
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Attempt, AttemptOutcome
 from labhelpers.observe.session import Session
-from labhelpers.support.errors import LabError, UsageProblem
+from labhelpers.support.errors import Busy, LabError, UsageProblem
 from labhelpers.support.i18n import LANGUAGES
 from tests.support.scripted_lab import ScriptedNodes
 
@@ -175,7 +174,7 @@ def test_a_lab_that_is_not_well_is_left_alone_and_the_way_there_is_told(lab: Lab
 
 def test_one_challenge_at_a_time(lab: Lab) -> None:
     note(lab.paths, UNDER_WAY)
-    with pytest.raises(ChallengeInProgress, match="noon-reboot"):
+    with pytest.raises(Busy, match="noon-reboot"):
         engine.begin_or_continue(lab, "deaf-arbiter")
     assert engine.begin_or_continue(lab, "noon-reboot") == engine.begin_or_continue(lab, None) == UNDER_WAY
 
@@ -221,7 +220,7 @@ def test_a_lab_that_was_put_elsewhere_reminds_nobody(lab: Lab) -> None:
 
 def test_without_one_there_is_neither_hint_nor_status_nor_a_way_back(lab: Lab) -> None:
     for asked in (engine.hint, engine.status, engine.give_up):
-        with pytest.raises(NoChallenge):
+        with pytest.raises(LabError, match="No challenge is in this"):
             asked(lab)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.checks import CheckFailed, UnknownCheck, chapters, checks_of, find_check, registry, run_check
+from labhelpers.checks import CheckFailed, chapters, checks_of, find_check, registry, run_check
 from labhelpers.checks.ch08 import _pending
 from labhelpers.checks.preconditions import ALREADY_DONE, STARTS, start_results
 from labhelpers.checks.probes import ask
@@ -19,6 +19,7 @@ from labhelpers.course.errors import UnknownChapter
 from labhelpers.magics.base import NotebookSession
 from labhelpers.magics.checkview import failed_html, merged, result_text
 from labhelpers.magics.course import CourseMagics, wrong_state
+from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import LANGUAGES
 from tests.support.scripted_lab import Reply, ScriptedContainers, ScriptedLab, ScriptedNodes, lab, probed, topology
 
@@ -49,9 +50,9 @@ def test_starts_name_checks_that_there_are() -> None:
 
 
 def test_an_unknown_check_names_those_of_its_chapter() -> None:
-    with pytest.raises(UnknownCheck, match=r"03\.config"):
+    with pytest.raises(UsageProblem, match=r"03\.config"):
         find_check("03.zzz")
-    with pytest.raises(UnknownCheck, match=r"02\.hosts"):
+    with pytest.raises(UsageProblem, match=r"02\.hosts"):
         find_check("77.zzz")
 
 

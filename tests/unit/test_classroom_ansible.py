@@ -15,7 +15,6 @@ from click.testing import CliRunner
 
 from labhelpers.classroom import preflight
 from labhelpers.classroom.ansible import Answer, answer_of, play, task_count
-from labhelpers.classroom.errors import ClassFileProblem
 from labhelpers.classroom.inventory import Classroom, Seat, read_class
 from labhelpers.cli.class_options import seats_argument
 from labhelpers.support.errors import HostProblem, UsageProblem
@@ -70,13 +69,13 @@ def test_templates_of_the_inventory_are_filled_in(tmp_path: Path) -> None:
     ],
 )
 def test_an_unusable_inventory_is_refused_in_one_sentence(tmp_path: Path, text: str, named: str) -> None:
-    with pytest.raises(ClassFileProblem, match=named) as refused:
+    with pytest.raises(UsageProblem, match=named) as refused:
         read_class(inventory(tmp_path, text))
     assert "\n" not in str(refused.value)
 
 
 def test_a_missing_inventory_is_named(tmp_path: Path) -> None:
-    with pytest.raises(ClassFileProblem, match="no such file"):
+    with pytest.raises(UsageProblem, match="no such file"):
         read_class(tmp_path / "class.yml")
 
 

@@ -25,7 +25,6 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
 from labhelpers.lab.labs import state_of
 from labhelpers.lab.provision import _work_on_image
-from labhelpers.observe.lease_settings import BadSetting
 from labhelpers.snapshots import archive, saves
 from labhelpers.snapshots.records import read_saves, record_path
 from labhelpers.snapshots.transition import Transition
@@ -71,11 +70,11 @@ def test_minutes_that_cannot_be_are_refused_before_anything_is_announced(capsys:
 @pytest.mark.parametrize(
     ("given", "error"),
     [
-        ({"ttl": 19}, BadSetting),
-        ({"ttl": "long"}, BadSetting),
+        ({"ttl": 19}, UsageProblem),
+        ({"ttl": "long"}, UsageProblem),
         ({"ttl": 61}, UsageProblem),
-        ({"pace": 4}, BadSetting),
-        ({"pace": 1001}, BadSetting),
+        ({"pace": 4}, UsageProblem),
+        ({"pace": 1001}, UsageProblem),
         ({"target": "pg-1"}, UsageProblem),
     ],
 )

@@ -13,7 +13,7 @@ from labhelpers.diagnosis import Trouble, why_etcd_fails
 from labhelpers.diagnosis.arbiters import read
 from labhelpers.nodes.ssh import Result
 from labhelpers.nodes.topology import load_topology
-from labhelpers.support.errors import EtcdFull, EtcdUnreachable
+from labhelpers.support.errors import EtcdUnreachable, LabError
 from tests.support import scripted_lab
 
 TOPOLOGY = load_topology("test-none")
@@ -143,7 +143,7 @@ def test_room_is_made_without_a_loss_and_proved_by_a_write() -> None:
 
 
 def test_keys_that_fill_it_alone_are_told_to_be_so() -> None:
-    with pytest.raises(EtcdFull, match="ETCD_QUOTA_BACKEND_BYTES"):
+    with pytest.raises(LabError, match="ETCD_QUOTA_BACKEND_BYTES"):
         RecordedEtcd(refuses={"kv/put": TOO_FULL}).make_room()
 
 

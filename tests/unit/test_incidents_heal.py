@@ -21,12 +21,12 @@ from labhelpers.incidents.acts import REACH_SECONDS
 from labhelpers.incidents.auto_undo import AutoUndo, ensure_running
 from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import AutoUndoAbsent, JournalBusy, JournalUnwritable
+from labhelpers.incidents.errors import AutoUndoAbsent, JournalUnwritable
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import find_residues, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.nodes.ssh import Result
-from labhelpers.support.errors import EtcdFull
+from labhelpers.support.errors import LabError
 from labhelpers.support.process_identity import Owner
 from labhelpers.support.waiting import slowness
 from tests.support.clock import Clock
@@ -224,7 +224,10 @@ def test_etcd_that_can_be_repaired_without_a_loss_is_repaired(
 
 
 def test_etcd_that_stays_full_is_told_once_with_the_way_out(engine: Engine, driver: ScriptedDriver) -> None:
-    driver.cluster.ails, driver.cluster.incurable["etcd-full"] = [etcd_ails("etcd-full")], EtcdFull()
+    driver.cluster.ails, driver.cluster.incurable["etcd-full"] = (
+        [etcd_ails("etcd-full")],
+        LabError("etcd still has no room"),
+    )
     report = heal(engine)
     assert not report.ok and report.repaired == []
     assert [line.count("ETCD_QUOTA_BACKEND_BYTES") for line in report.unresolved] == [1]
@@ -594,7 +597,7 @@ def test_auto_undo_outlives_a_journal_that_is_busy(engine: Engine, driver: Scrip
 
     class Busy(Engine):
         def close_if_gone(self, entry: Incident) -> bool:
-            raise JournalBusy(60, "another")
+            raise Busy("Another process has held the incident journal for 60 s.")
 
     assert AutoUndo(Busy(driver, ensure_auto_undo=lambda: None), lab_exists=lambda: True).look()
     assert [entry.id for entry in engine.active()] == [first.id] and driver.containers.states()["e3"] == "running"

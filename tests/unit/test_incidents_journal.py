@@ -16,7 +16,7 @@ import pytest
 
 from labhelpers.incidents import acts
 from labhelpers.incidents.acts import Act, Freeze, Partition, SlowLink
-from labhelpers.incidents.errors import JournalBusy, JournalUnwritable
+from labhelpers.incidents.errors import JournalUnwritable
 from labhelpers.incidents.journal import Incident, Journal, new_incident
 from labhelpers.support.errors import Busy, LabError
 from labhelpers.support.locks import is_locked
@@ -137,7 +137,11 @@ def test_error_inside_an_injection_passes_through(journal: Journal) -> None:
 
 
 def test_undoing_waits_for_a_bounded_time(journal: Journal) -> None:
-    with journal.locked("first"), pytest.raises(JournalBusy), journal.locked("second", within_seconds=0.2):
+    with (
+        journal.locked("first"),
+        pytest.raises(Busy, match="has held the incident journal"),
+        journal.locked("second", within_seconds=0.2),
+    ):
         pytest.fail("both hold the journal")
 
 

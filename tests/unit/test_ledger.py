@@ -20,7 +20,8 @@ from labhelpers.lab.ledger import Answer, Challenge, Check, Hint, Line, Outage, 
 from labhelpers.magics import is_typed
 from labhelpers.magics.base import NotebookSession
 from labhelpers.magics.course import CourseMagics
-from labhelpers.magics.predictions import OutcomeDiffers, PredictionMagics
+from labhelpers.magics.predictions import PredictionMagics
+from labhelpers.support.errors import LabError
 from labhelpers.support.paths import LabPaths
 from labhelpers.widgets.question import parse_question, to_ledger
 from tests.support.scripted_lab import ScriptedContainers, lab
@@ -174,7 +175,7 @@ def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths
     CourseMagics(None, session).hint("")
     session.predictions["key"] = predicted(DURATION, 0)
     predictions: Any = PredictionMagics(None, session)
-    with pytest.raises(OutcomeDiffers):  # the cells above did not run: it is no outcome
+    with pytest.raises(LabError, match="and after the cells above"):  # the cells above did not run: it is no outcome
         predictions.outcome("key --unit s --must 32 31.5")
     predictions.outcome("key --unit s 31.5")
     check, hint, said = ledger.read(paths)

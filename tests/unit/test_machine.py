@@ -24,7 +24,8 @@ from labhelpers.nodes import host
 from labhelpers.nodes.host import SUDO_REFUSED, RootNeedsPassword, as_root
 from labhelpers.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.playbook.files import kernel, preflight
-from labhelpers.support.errors import HostProblem, NodeNotRunning
+from labhelpers.support.errors import HostProblem
+from labhelpers.support.i18n import state_text
 
 
 def lab_in(state: Path, name: str, network: str = "10.0.3") -> None:
@@ -163,7 +164,7 @@ def test_a_log_has_a_step_as_it_begins_and_its_time_at_its_end(capsys: pytest.Ca
 def test_states_are_said_in_french_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     assert by_state({"e1": "running", "pg-1": "frozen"}) == "en marche e1, gelé pg-1"
-    assert "pg-1 est arrêté" in str(NodeNotRunning("pg-1", "stopped"))
+    assert state_text("stopped") == "arrêté"
 
 
 def test_what_is_in_the_way_is_looked_for_before_the_image_is_built() -> None:

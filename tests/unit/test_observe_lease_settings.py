@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.observe.lease_settings import LEAST_RATE, BadSetting, Lease, ordinary_client, set_lease
+from labhelpers.observe.lease_settings import LEAST_RATE, Lease, ordinary_client, set_lease
 from labhelpers.observe.outage import PACES_IN_A_GAP
 from labhelpers.prediction import Timing
+from labhelpers.support.errors import UsageProblem
 
 
 @pytest.mark.parametrize("ttl", [20, 21, 29, 30, 31, 60, 300])
@@ -24,13 +25,13 @@ def test_the_default_is_patronis_own() -> None:
 
 @pytest.mark.parametrize("ttl", [19, 0, -30, 30.5, "thirty", None, True])
 def test_a_lease_that_patroni_would_refuse_is_a_sentence(ttl: Any) -> None:
-    with pytest.raises(BadSetting, match="20 or more"):
+    with pytest.raises(UsageProblem, match="20 or more"):
         Lease.of(ttl)
 
 
 @pytest.mark.parametrize("pace", [0, -1, 0.1, 4.9, 1001, "fast", None, float("nan"), True])
 def test_a_pace_that_no_client_has_is_a_sentence(pace: Any) -> None:
-    with pytest.raises(BadSetting, match="commits a second"):
+    with pytest.raises(UsageProblem, match="commits a second"):
         ordinary_client(pace)
 
 

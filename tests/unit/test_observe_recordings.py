@@ -8,8 +8,9 @@ from pathlib import Path
 import pandas
 import pytest
 
-from labhelpers.observe.recordings import Follower, NotARecording, Recording, RecordingNotWritten, RecordingWriter
+from labhelpers.observe.recordings import Follower, Recording, RecordingWriter
 from labhelpers.observe.records import Mark, NodeChange, to_json
+from labhelpers.support.errors import LabError
 from tests.support import scenes
 
 
@@ -42,10 +43,10 @@ def test_what_is_no_file_is_never_replaced_by_a_recording(tmp_path: Path) -> Non
     """root may rename a file over a device."""
     os.mkfifo(tmp_path / "pipe")
     for path in (tmp_path / "pipe", tmp_path):
-        with pytest.raises(RecordingNotWritten, match="not a regular file"):
+        with pytest.raises(LabError, match="not a regular file"):
             Recording().save(path)
     assert (tmp_path / "pipe").is_fifo()
-    with pytest.raises(RecordingNotWritten):
+    with pytest.raises(LabError, match="The recording can't be written"):
         Recording().save(tmp_path / "pipe" / "x")
 
 
@@ -63,7 +64,7 @@ def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
 @pytest.mark.parametrize("content", [b"", b"null\n", b"[]\n", b"\xff\n", b"\0" * 99, b'{"record":"header","at":"x"}\n'])
 def test_a_recording_of_no_header_is_a_sentence(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "a.jsonl").write_bytes(content)
-    with pytest.raises(NotARecording):
+    with pytest.raises(LabError, match="Recordings are files named"):
         Recording.load(tmp_path / "a.jsonl")
 
 
@@ -102,9 +103,9 @@ def test_line_cut_off_by_a_crash_loses_only_itself(tmp_path: Path) -> None:
 def test_file_without_header_is_refused_by_name(tmp_path: Path) -> None:
     path = tmp_path / "notes.txt"
     path.write_text("hello\n")
-    with pytest.raises(NotARecording, match=r"notes\.txt"):
+    with pytest.raises(LabError, match=r"notes\.txt"):
         Recording.load(path)
-    with pytest.raises(NotARecording):
+    with pytest.raises(LabError, match="Recordings are files named"):
         Recording.load(tmp_path / "absent.jsonl")
 
 

@@ -18,9 +18,8 @@ from labhelpers.cli import main
 from labhelpers.rehearsal.corrections import Correction, understood
 from labhelpers.rehearsal.description import Description, Wishes, describe, describe_other
 from labhelpers.rehearsal.faults import troubles_of
-from labhelpers.rehearsal.sources import ClusterUnreachable, ConfigurationUnusable
 from labhelpers.support import documents
-from labhelpers.support.errors import UnknownNode, UsageProblem
+from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
 from tests.support.documents import read_document
 
 SECRET = "hunter2"
@@ -129,7 +128,7 @@ def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) 
     [f"password: *{SECRET}", f"password: !{SECRET}", f"password: a: {SECRET}", f"password: '{SECRET}", f"- {SECRET}"],
 )
 def test_a_damaged_file_is_refused_without_quoting_it(tmp_path: Path, line: str) -> None:
-    with pytest.raises(ConfigurationUnusable, match=r"patroni\.yml") as refused:
+    with pytest.raises(UsageProblem, match=r"patroni\.yml") as refused:
         described(tmp_path, f"scope: shop\n{line}\n")
     assert SECRET not in str(refused.value)
 
@@ -193,7 +192,7 @@ def test_a_living_cluster_is_only_read(living: str) -> None:
 
 
 def test_a_silent_address_is_named_without_its_password() -> None:
-    with pytest.raises(ClusterUnreachable, match=r"http://127\.0\.0\.1:1 ") as silent:
+    with pytest.raises(LabError, match=r"http://127\.0\.0\.1:1 ") as silent:
         describe([f"http://me:{SECRET}@127.0.0.1:1"], Wishes())
     assert SECRET not in str(silent.value)
 

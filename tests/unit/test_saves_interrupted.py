@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from labhelpers.snapshots import saves, transition
-from labhelpers.snapshots.errors import SaveExists
 from labhelpers.snapshots.records import (
     NOTHING_EXPECTED,
     Position,
@@ -22,6 +21,7 @@ from labhelpers.snapshots.records import (
 )
 from labhelpers.snapshots.transition import Transition
 from labhelpers.support import state_files
+from labhelpers.support.errors import UsageProblem
 from tests.support import scripted_lab
 from tests.unit.test_saves_records import SAVE
 
@@ -52,7 +52,7 @@ def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
 @pytest.mark.parametrize("other", [{"command": "save other"}, {"command": "goto mine"}, {"leaving": True}])
 def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dict[str, Any]) -> None:
     write_position(lab.paths, replace(SAVING, **other))
-    with pytest.raises(SaveExists):
+    with pytest.raises(UsageProblem, match="There is a save"):
         saves.save(lab, "mine")
 
 
@@ -60,7 +60,7 @@ def test_a_save_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(saves, "is_up", lambda *_: False)
-    with pytest.raises(SaveExists):
+    with pytest.raises(UsageProblem, match="There is a save"):
         saves.save(lab, "mine")
 
 

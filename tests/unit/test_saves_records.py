@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course.errors import UnknownTarget
+from labhelpers.course.chapter_states import _unknown_target
 from labhelpers.snapshots.compatibility import require_room
-from labhelpers.snapshots.errors import BadSaveName, SaveExists, UnknownSave
+from labhelpers.snapshots.errors import UnknownSave
 from labhelpers.snapshots.records import (
     FORMAT,
     NOTHING_EXPECTED,
@@ -23,7 +23,7 @@ from labhelpers.snapshots.records import (
     free_name,
     outdated,
 )
-from labhelpers.support.errors import LabError
+from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.state_files import try_read, write
 
 SAVE = Save(
@@ -64,7 +64,7 @@ def test_good_name_is_taken(name: str) -> None:
     "name", ["", "07", "7up", "Mine", "a b", "../x", "x" * 41, "auto-1", "after-03", "fresh", "é", "a/b"]
 )
 def test_bad_name_is_refused(name: str) -> None:
-    with pytest.raises(BadSaveName):
+    with pytest.raises(UsageProblem, match="can't be a save's name"):
         checked_name(name, [])
 
 
@@ -80,7 +80,7 @@ def test_bad_name_is_refused(name: str) -> None:
     ],
 )
 def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -> None:
-    with pytest.raises(BadSaveName) as refused:
+    with pytest.raises(UsageProblem, match="can't be a save's name") as refused:
         checked_name(name, [])
     assert refused.value.proposed == proposed
     assert checked_name(proposed, []) == proposed
@@ -88,12 +88,12 @@ def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -
 
 
 def test_a_reserved_prefix_is_named() -> None:
-    with pytest.raises(BadSaveName, match="begin with 'after-'"):
+    with pytest.raises(UsageProblem, match="begin with 'after-'"):
         checked_name("after-lunch", [])
 
 
 def test_taken_name_is_refused_unless_it_is_to_be_replaced() -> None:
-    with pytest.raises(SaveExists, match="save --force mine"):
+    with pytest.raises(UsageProblem, match="save --force mine"):
         checked_name("mine", [SAVE])
     assert checked_name("mine", [SAVE], replace=True) == "mine"
 
@@ -123,10 +123,10 @@ def test_automatic_name_is_new() -> None:
 
 
 def test_unknown_target_lists_chapters_and_saves() -> None:
-    said = str(UnknownTarget("x", ["00", "03"], ["mine"]))
+    said = str(_unknown_target("x", ["00", "03"], ["mine"]))
     assert "00, 03" in said
     assert "mine" in said
-    assert UnknownTarget("x", [], []).exit_code == 2
+    assert _unknown_target("x", [], []).exit_code == 2
 
 
 def test_unknown_save_lists_saves_and_proposes_the_nearest() -> None:

@@ -16,11 +16,10 @@ from labhelpers.cli import COMMANDS, _not_permitted, main
 from labhelpers.cli.lab import _print_tables
 from labhelpers.cli.options import lab_option
 from labhelpers.incidents.acts import Freeze
-from labhelpers.incidents.errors import JournalBusy
 from labhelpers.incidents.journal import new_incident
 from labhelpers.nodes.topology import load_topology
 from labhelpers.operations.status import LabStatus
-from labhelpers.support.errors import NodeNotRunning, PatroniUnreachable
+from labhelpers.support.errors import EtcdUnreachable, PatroniUnreachable
 from labhelpers.support.paths import STATE
 from labhelpers.support.selected_lab import command, default_lab, program, selecting, shell_lab
 
@@ -43,7 +42,7 @@ def shell(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 @click.argument("node")
 def thaw(lab: str, node: str) -> None:
     """As a command of ours; what it meets deep down does not know the lab."""
-    click.echo(f"{default_lab()} {load_topology().lab} {lab} {NodeNotRunning(node, 'stopped')}")
+    click.echo(f"{default_lab()} {load_topology().lab} {lab} {node}: {command('heal')}")
 
 
 def test_the_trainees_lab_needs_no_option() -> None:
@@ -97,7 +96,7 @@ def test_errors_that_are_told_the_lab_name_it_without_a_command() -> None:
 
 def test_a_process_of_a_lab_names_that_one() -> None:
     with selecting("scratch"):
-        assert str(JournalBusy(60, "another")).endswith("./workshop heal --lab scratch")
+        assert str(EtcdUnreachable("e1", "frozen")).endswith("./workshop status --lab scratch")
 
 
 def test_the_shell_that_started_jupyterlab_is_spoken_to_whatever_the_servers_environment(

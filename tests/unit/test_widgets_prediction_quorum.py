@@ -8,15 +8,8 @@ from typing import Any
 import pytest
 
 from labhelpers.magics.base import NotebookSession
-from labhelpers.magics.predictions import (
-    NoOutcome,
-    OutcomeDiffers,
-    OutcomeLine,
-    PredictionMagics,
-    evaluate,
-    split_outcome,
-)
-from labhelpers.support.errors import UsageProblem
+from labhelpers.magics.predictions import OutcomeLine, PredictionMagics, evaluate, split_outcome
+from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.widgets.nodemap import map_html, map_text
 from labhelpers.widgets.question import outcome_html, outcome_text, parse_question, question_text
 from labhelpers.widgets.quorum import Quorum, picture_html, table_text
@@ -151,7 +144,7 @@ def test_an_outcome_other_than_the_chapter_teaches_fails_in_one_sentence(
     if passes:
         magics.outcome(line)
     else:
-        with pytest.raises(OutcomeDiffers, match="clusters"):
+        with pytest.raises(LabError, match="clusters"):
             magics.outcome(line)
     assert "measured" in capsys.readouterr().out
 
@@ -164,7 +157,7 @@ def test_a_must_that_is_no_condition_is_said_before_anything_is_measured() -> No
 
 def test_an_expression_without_a_value_is_one_sentence() -> None:
     assert evaluate("a + 1", {"a": 1}) == 2
-    with pytest.raises(NoOutcome, match="NameError"):
+    with pytest.raises(LabError, match="NameError"):
         evaluate("nope", {})
 
 

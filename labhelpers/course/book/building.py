@@ -18,7 +18,6 @@ from pathlib import Path
 
 from labhelpers.course.book import pyodide, simulator
 from labhelpers.course.book.chapter import render_chapter, terms_of
-from labhelpers.course.book.errors import BookNotWritable
 from labhelpers.course.book.executed import Edition, editions, read_notebook
 from labhelpers.course.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
 from labhelpers.course.book.words import TITLE
@@ -65,7 +64,7 @@ def build_book(
 
     Raises:
         UsageProblem: no chapter was executed in either language, or ``output`` contains something else than our book.
-        BookNotWritable: ``output`` can't be made.
+        UsageProblem: ``output`` can't be made.
     """
     notebooks = notebooks or notebooks_directory()
     output = output.absolute()
@@ -91,7 +90,7 @@ def build_book(
         finally:
             shutil.rmtree(making, ignore_errors=True)
     except OSError as error:
-        raise BookNotWritable(output, error.strerror or str(error)) from error
+        raise _not_writable(output, error.strerror or str(error)) from error
     return Book(output, tuple(found), tuple(unreadable))
 
 
@@ -99,7 +98,7 @@ def _require_ours(output: Path) -> None:
     try:
         ours = _is_free(output) or _is_book(output)
     except OSError as error:
-        raise BookNotWritable(output, error.strerror or str(error)) from error
+        raise _not_writable(output, error.strerror or str(error)) from error
     if not ours:
         raise UsageProblem(
             tr(
@@ -186,3 +185,9 @@ def _put(made: Path, output: Path) -> None:
         if old.exists() and not output.exists():  # interrupted between the two renames: restore the old book
             old.rename(output)
         shutil.rmtree(old, ignore_errors=True)
+
+
+def _not_writable(directory: Path, why: str) -> UsageProblem:
+    return UsageProblem(
+        tr("{directory} can't be written ({why}). Name another directory: --output DIR", directory=directory, why=why)
+    )
