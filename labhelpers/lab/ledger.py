@@ -35,7 +35,7 @@ LARGEST_BYTES = 1 << 20
 LONGEST_TEXT = 200
 """Characters of an answer, a measured value, or a name."""
 
-_APPEND = os.O_RDWR | os.O_APPEND | os.O_CREAT | state_files.AS_IT_IS
+_APPEND = os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK
 
 
 def _now() -> datetime.datetime:

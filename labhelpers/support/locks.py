@@ -1,9 +1,8 @@
 """File locks (flock) that end with the process that holds them. Only a lab's user and root can take them.
 
 Whoever can open a lock's file can hold it. So only its owner and root can open it, it belongs to the owner of its
-directory even if root made it, and others may not write into a directory with locks. Opening one never follows a link,
-never waits for a pipe and never truncates. The file names its holder, by more than the process number, because others
-may be told to end that process.
+directory even if root made it, and others may not write into a directory with locks. The file names its holder, by
+more than the process number, because others may be told to end that process.
 
 >>> with held(journal / "journal.lock", "healing", within=30):
 ...     ...
@@ -11,7 +10,6 @@ may be told to end that process.
 
 from __future__ import annotations
 
-import errno
 import fcntl
 import json
 import os
@@ -28,16 +26,11 @@ from labhelpers.support import state_files
 from labhelpers.support.errors import LabError, WaitTimeout
 from labhelpers.support.i18n import tr
 from labhelpers.support.process_identity import Owner
-from labhelpers.support.state_files import AS_IT_IS
 from labhelpers.support.waiting import wait_until
 
 LOOK_AGAIN_SECONDS = 0.05
 LONGEST_NOTE_BYTES = 4096
-OTHERS = stat.S_IRWXG | stat.S_IRWXO
 OTHERS_WRITE = stat.S_IWGRP | stat.S_IWOTH
-
-_NO_LOCK = (errno.ELOOP, errno.ENXIO)
-"""Errors from opening a link or a socket."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +59,7 @@ def take(path: Path, doing: str = "") -> IO[bytes] | None:
     Raises ``PermissionError`` where the lock is another user's.
     """
     for pause in (LOOK_AGAIN_SECONDS, 0.0):  # :func:`is_locked` holds it for a moment
-        lock = os.fdopen(_open(path), "r+b", buffering=0)
+        lock = _open(path)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -106,17 +99,10 @@ def is_locked(path: Path) -> bool:
     Raises ``PermissionError`` where the lock is another user's.
     """
     try:
-        handle = os.open(path, os.O_RDONLY | AS_IT_IS)
-    except PermissionError:
-        raise
-    except OSError:
-        return False
-    try:
-        fcntl.flock(handle, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        with suppress(FileNotFoundError, NotADirectoryError), path.open("rb") as lock:
+            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:
         return True
-    finally:
-        os.close(handle)
     return False
 
 
@@ -128,25 +114,14 @@ def holder_of(path: Path) -> Holder | None:
     return None
 
 
-def _open(path: Path) -> int:
-    """Open the lock's file and create it if necessary. Anything that is not a regular file is removed."""
+def _open(path: Path) -> IO[bytes]:
+    """Open the lock's file and create it if necessary."""
+    if path.is_symlink():  # the note would overwrite another file
+        path.unlink()
     while True:
-        try:
-            handle = os.open(path, os.O_RDWR | AS_IT_IS)
-        except FileNotFoundError:
-            _make(path)
-            continue
-        except OSError as problem:
-            if problem.errno not in _NO_LOCK:
-                raise
-        else:
-            seen = os.fstat(handle)
-            if stat.S_ISREG(seen.st_mode):
-                if seen.st_mode & OTHERS:  # made by an earlier version
-                    os.fchmod(handle, 0o600)
-                return handle
-            os.close(handle)
-        path.unlink(missing_ok=True)
+        with suppress(FileNotFoundError):
+            return path.open("r+b", buffering=0)
+        _make(path)
 
 
 def _make(path: Path) -> None:

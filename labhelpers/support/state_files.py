@@ -2,8 +2,8 @@
 all.
 
 Values are typed: a dataclass is checked field by field (msgspec, https://jcristharif.com/msgspec/). Fields that a
-later version added are ignored. A file is **damaged** if it can't be read, is not a regular file (a link is never
-followed, a pipe never waited for), is too large, is not UTF-8 or JSON, or does not match its type. A damaged file is
+later version added are ignored. A file is **damaged** if it can't be read, is not a regular file, is too
+large, is not UTF-8 or JSON, or does not match its type. A damaged file is
 renamed and reported once, and the program continues. A file whose ``format`` is above the type's own is not damaged but
 from a later version: it stays where it is.
 
@@ -36,10 +36,6 @@ LARGEST_BYTES = 8 << 20
 SET_ASIDE_KEPT = 5
 """So many damaged files of one name are kept; the oldest is removed first."""
 LONGEST_REASON = 200
-
-AS_IT_IS = sum(getattr(os, name, 0) for name in ("O_NOFOLLOW", "O_NONBLOCK", "O_NOCTTY", "O_CLOEXEC"))
-"""Flags for opening a file that others may have put there. Opening a link fails; a pipe opens without waiting for a
-writer, and is then refused. Windows, which has no lab, lacks them."""
 
 _named: set[tuple[Path, str]] = set()
 """What this process has already reported."""
@@ -197,7 +193,7 @@ def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.st
     new = path.with_name(f".{path.name}.{os.getpid()}-{threading.get_ident()}.new")
     with contextlib.suppress(FileNotFoundError):
         new.unlink()  # left by a killed process with the same number
-    handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+    handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         with os.fdopen(handle, "wb") as file:
             if owner:
@@ -231,39 +227,17 @@ def sync(directory: Path) -> None:
 
 def read_bytes(path: Path, *, largest: int = LARGEST_BYTES) -> tuple[bytes, os.stat_result]:
     """The file's bytes, and its identity. Raises what :func:`read` does."""
-    try:
-        handle = os.open(path, os.O_RDONLY | AS_IT_IS)
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
-        raise
-    except OSError as problem:  # a link, a socket, a disk that fails
-        seen = path.lstat()
-        regular = stat.S_ISREG(seen.st_mode)
-        raise StateFileDamaged(path, problem.strerror or str(problem) if regular else _no_file(), seen) from problem
-    seen = os.fstat(handle)
+    seen = path.lstat()
     if not stat.S_ISREG(seen.st_mode):
-        os.close(handle)
-        raise StateFileDamaged(path, _no_file(), seen)
-    with os.fdopen(handle, "rb", buffering=0) as file:
-        try:
-            content = _at_most(file.read, largest + 1)
-        except OSError as problem:
-            raise StateFileDamaged(path, problem.strerror or str(problem), seen) from problem
-    if len(content) > largest:
-        why = tr("larger than {largest}", largest=megabytes(largest))
-        raise StateFileDamaged(path, why, seen)
-    return content, seen
-
-
-def _at_most(read_some: Callable[[int], bytes], count: int) -> bytes:
-    """Read at most so many bytes; a single read may return fewer."""
-    content = bytearray()
-    while len(content) < count and (some := read_some(count - len(content))):
-        content += some
-    return bytes(content)
-
-
-def _no_file() -> str:
-    return tr("not a regular file")
+        raise StateFileDamaged(path, tr("not a regular file"), seen)
+    if seen.st_size > largest:
+        raise StateFileDamaged(path, tr("larger than {largest}", largest=megabytes(largest)), seen)
+    try:
+        return path.read_bytes(), seen
+    except (FileNotFoundError, PermissionError):
+        raise
+    except OSError as problem:  # a disk that fails
+        raise StateFileDamaged(path, problem.strerror or str(problem), seen) from problem
 
 
 def _not_permitted(path: Path, problem: OSError) -> str:

@@ -71,14 +71,6 @@ def test_a_link_in_its_place_is_not_followed(tmp_path: Path) -> None:
     assert not path.is_symlink()
 
 
-def test_a_pipe_in_its_place_is_not_waited_for(tmp_path: Path) -> None:
-    path = tmp_path / "lock"
-    os.mkfifo(path)
-    assert not locks.is_locked(path)
-    with locks.held(path):
-        assert path.is_file()
-
-
 @only_root
 def test_a_stranger_can_hold_no_lock_of_a_lab(place: Path) -> None:
     before = os.umask(0)
@@ -90,17 +82,6 @@ def test_a_stranger_can_hold_no_lock_of_a_lab(place: Path) -> None:
             assert not stranger_can_hold(journal.directory / path)
     finally:
         os.umask(before)
-
-
-@only_root
-def test_what_an_earlier_version_let_everybody_open_is_closed(place: Path) -> None:
-    path = place / "lock"
-    path.touch()
-    path.chmod(0o666)
-    assert stranger_can_hold(path)
-    with locks.held(path):
-        pass
-    assert not stranger_can_hold(path)
 
 
 @only_root

@@ -14,10 +14,9 @@ import subprocess
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from labhelpers.support.state_files import AS_IT_IS
-
 DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
-FILE = os.O_RDONLY | AS_IT_IS
+FILE = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY
+"""Opening a link fails. A pipe opens without waiting for a writer, and is then refused."""
 
 OWN_FILE_BYTES = 1 << 20
 """Larger than any key, host table or list of keys."""
