@@ -14,7 +14,6 @@ proofs         the tests that a repaired lab must pass
 under_way      the record of a lab's present challenge
 engine         begin, look, hint, give up, wait for the end
 conversation   the common part of the command and the magic
-meter          measures the outage that the trainee's actions cause
 commissions    what customers ask for, and the faults that test it
 acceptance     tests the trainee's settings against a commission
 """

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.declaration import Challenge, carry_out
-from labhelpers.challenges.meter import Meter, metered
 from labhelpers.challenges.under_way import UnderWay, current, forget, mark, note, read_under_way, unmark
 from labhelpers.checks import CheckResult, Finding, run_check
 from labhelpers.checks.probes import NODE_AWAY
 from labhelpers.lab import ledger, on_call
 from labhelpers.lab.provision import Report, silent
+from labhelpers.observe.cost import Cost, cost_of
+from labhelpers.observe.session import Session, start
 from labhelpers.snapshots import saves
 from labhelpers.snapshots.arrival import Arrival
 from labhelpers.support.errors import Busy, LabError, UsageProblem, WaitTimeout, did_you_mean
@@ -338,3 +339,35 @@ def _still_there(name: str, lab: str) -> Busy:
 def _no_challenge(lab: str) -> LabError:
     listing = command("challenge", lab)
     return LabError(tr("No challenge is in this lab. List them: {listing}", listing=listing))
+
+
+class Meter:
+    """A recording with one client. Nothing after ``until`` counts (monotonic seconds)."""
+
+    def __init__(self, session: Session | None) -> None:
+        self._session = session
+        self.until: float | None = None
+
+    def cost(self) -> Cost:
+        """End the recording and return the cost; unknown without a recording."""
+        if self._session is None:
+            return Cost(None, None)
+        until = self.until or time.monotonic()
+        self._session.stop()
+        return cost_of(self._session, until)
+
+
+@contextmanager
+def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator[Meter]:
+    """Measure during this block, if the lab has an ``application`` and no other recording."""
+    session = None
+    if application:
+        try:
+            session = start(lab, "challenge")
+        except Busy:
+            say(tr("Another recording of this lab is under way, so the cost of your actions is not measured."))
+    try:
+        yield Meter(session)
+    finally:
+        if session:
+            session.stop()

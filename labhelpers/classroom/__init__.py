@@ -13,7 +13,6 @@ exchange    a trainee's lab, opened here and sent back
 standing    what a seat's documents say: how far it is, and since when somebody has been stuck
 figures     adds up the class: progress, everybody's outage, predictions
 page        ``class.html``: the class at a glance
-cards       the login cards, to print
 login       how a person comes to a seat
 cloud_init  user data for a machine that sets itself up
 selection   which class a command is for, and how a message names it

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 from labhelpers.charts.axes import second_ticks
 from labhelpers.checks import find_check
 from labhelpers.classroom import figures
-from labhelpers.classroom.login import ssh_line
+from labhelpers.classroom.inventory import Classroom
+from labhelpers.classroom.login import CLONE, ssh_line
 from labhelpers.classroom.selection import class_command
 from labhelpers.classroom.standing import STUCK_AFTER, standing
 from labhelpers.classroom.status import SeatStatus
@@ -121,3 +122,21 @@ def _check_title(name: str) -> str:
         return str(find_check(name).title)
     except UsageProblem:
         return name
+
+
+def write_cards(path: Path, classroom: Classroom) -> None:
+    """Replace the page in one step."""
+    write_text(path, cards_page(classroom))
+
+
+def cards_page(classroom: Classroom) -> str:
+    """The page of the cards, eight on a sheet of A4."""
+    return (
+        html_pages.environment(language(), "labhelpers.classroom")
+        .get_template("cards.html.j2")
+        .render(
+            seats=classroom.seats,
+            ssh_line=ssh_line,
+            clone=CLONE,
+        )
+    )

@@ -145,7 +145,7 @@ def _print_status(seen: list[SeatStatus]) -> int:
 @class_.command()
 @class_option
 def cards(classroom: Classroom) -> None:
-    from labhelpers.classroom.cards import write_cards
+    from labhelpers.classroom.page import write_cards
 
     classroom.directory.mkdir(parents=True, exist_ok=True)
     page = classroom.directory / "cards.html"

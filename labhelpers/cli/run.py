@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import chapters_argument, lab_option, language_option
-from labhelpers.course.learning_paths import PATHS
+from labhelpers.course.chapters import PATHS
 from labhelpers.support.i18n import Language, Message, duration, language, tr
 from labhelpers.support.selected_lab import program, selecting
 

@@ -15,7 +15,6 @@ consumer        what a logical consumer has missed
 titles          the titles of chapters and the texts of questions, in a language
 parameters      what a batch can set in the notebooks
 ledger_summary  what a trainee's ledger adds up to, chapter by chapter
-learning_paths  which chapters to take, by how much time there is
 delivery        the notebooks in a person's own folder, which an update leaves alone where they were edited
 errors          what can be wrong with sources, a chapter's name, notebooks
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -16,6 +16,15 @@ from labhelpers.support.i18n import Language
 OWN = "WORKSHOP_NOTEBOOKS"
 """The variable with the person's own folder, where the course is not in a clone of theirs: the container image has
 it."""
+
+PATHS: Mapping[str, tuple[str, ...]] = {
+    "two-hours": ("05", "07", "11"),
+    "tutorial": ("01", "05", "06", "07", "11"),
+    "one-day": ("00", "01", "03", "04", "05", "06", "07", "08", "09", "11"),
+    "three-days": (*(f"{number:02}" for number in range(18)), "90"),
+    "second-year": ("07", *map(str, range(18, 25))),
+}
+"""Which chapters to take, by how much time there is. ``docs/trainers.md`` has their timetables."""
 
 
 def clone_root() -> Path:

@@ -41,7 +41,6 @@ Shared parts:
 base           the magics' base class, and what a notebook remembers between its cells
 arguments      how a magic's line is read
 completion     completion in that line
-missing_names  explains a missing variable after cells were run out of order
 errors         the errors that only the magics raise
 """
 
@@ -58,9 +57,9 @@ def load(ipython: Any) -> None:
     from labhelpers.magics.commands import CommandMagics
     from labhelpers.magics.completion import make_matcher
     from labhelpers.magics.course import CourseMagics
+    from labhelpers.magics.errors import explain_missing_names
     from labhelpers.magics.exercise import ExerciseMagics
     from labhelpers.magics.files import FileMagics
-    from labhelpers.magics.missing_names import explain_missing_names
     from labhelpers.magics.predictions import PredictionMagics
     from labhelpers.magics.sqlcell import SqlMagics
     from labhelpers.magics.watch import WatchMagics

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from types import TracebackType
+from typing import Any
 
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import tr
@@ -25,3 +27,26 @@ class Interrupted(LabError):
 
 class WrongState(LabError):
     """The lab is not in the state that the chapter starts from."""
+
+
+def explain_missing_names(ipython: Any) -> None:
+    """Show a missing variable as a sentence from now on; papermill and nbval still see the cell fail."""
+    ipython.set_custom_exc((NameError,), _show)
+
+
+def _show(
+    ipython: Any, kind: type[NameError], error: NameError, trace: TracebackType, tb_offset: int | None = None
+) -> list[str] | None:
+    innermost = trace
+    while innermost.tb_next is not None:
+        innermost = innermost.tb_next
+    if innermost.tb_frame.f_globals is not ipython.user_ns:  # not in the cell itself: the traceback has to show where
+        ipython.showtraceback((kind, error, trace), tb_offset=tb_offset)
+        return None
+    name = error.name or str(error)
+    said = tr(
+        "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
+        name=name,
+    )
+    ipython._showtraceback(kind, error, [said])
+    return [said]

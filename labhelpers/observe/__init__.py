@@ -25,7 +25,6 @@ fast_http          a small HTTP client for frequent requests
 patroni_sample     reads the answer to ``GET /patroni``
 postgres_probe     asks PostgreSQL directly while Patroni does not answer
 leader_key_watch   follows the leader key through a watch on etcd, and logs its changes for the panel
-etcd_quorum        whether etcd still has a majority
 incident_follower  notices incidents, whoever injects them
 manual_freezes     nodes frozen manually
 node_logs          events from the nodes' own logs

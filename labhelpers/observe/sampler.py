@@ -16,12 +16,11 @@ import asyncio
 import contextlib
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
 from labhelpers.cluster.access import Service, etcd_service, patroni_service
-from labhelpers.observe.etcd_quorum import QuorumJudge
 from labhelpers.observe.fast_http import NoAnswer, ask
 from labhelpers.observe.leader_key_watch import KeyWatch
 from labhelpers.observe.patroni_sample import read_answer
@@ -51,6 +50,9 @@ LEADER_POSITION_FRESH_SECONDS = 2.0
 GONE: frozenset[str] = frozenset({"frozen", "stopped", "absent"})
 
 Tell = Callable[[Record], None]
+
+SILENT_LOOKS = 2
+"""A node counts as silent after so many failed samples; a single one may come from a busy machine."""
 
 
 class Sampler:
@@ -288,3 +290,27 @@ def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSa
         has_leader=leader not in ("0", ""),
         revision=int(str(header["revision"])) if "revision" in header else None,
     )
+
+
+class QuorumJudge:
+    """Counts the etcd nodes that run and answer. A node without any sample counts as running."""
+
+    def __init__(self, nodes: Iterable[str]) -> None:
+        self.nodes = tuple(nodes)
+        self._gone: set[str] = set()
+        self._silent: dict[str, int] = dict.fromkeys(self.nodes, 0)
+
+    def note(self, node: str, *, gone: bool, answers: bool | None) -> None:
+        """``gone``: frozen, stopped or absent according to LXC. ``answers``: None if it was not asked."""
+        if gone:
+            self._gone.add(node)
+        elif node in self._gone:
+            self._gone.discard(node)
+            self._silent[node] = SILENT_LOOKS  # back, but counted only when it answers
+        if answers is not None:
+            self._silent[node] = 0 if answers else self._silent[node] + 1
+
+    @property
+    def has_majority(self) -> bool:
+        well = [n for n in self.nodes if n not in self._gone and self._silent[n] < SILENT_LOOKS]
+        return len(well) > len(self.nodes) // 2

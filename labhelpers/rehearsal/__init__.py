@@ -15,7 +15,6 @@ faults       all that can happen to this cluster
 pool         runs them on all processors, and gives the results as they come
 effects      what becomes of the cluster, and what of it surprises people
 words        an effect in words, short enough for a table
-recording    a run as a recording, so that it is drawn like one
 page         the results as a page
 """
 

@@ -10,9 +10,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from labhelpers.classroom.cards import cards_page
 from labhelpers.classroom.inventory import Classroom
-from labhelpers.classroom.page import LOOK_AGAIN_SECONDS, class_page
+from labhelpers.classroom.page import LOOK_AGAIN_SECONDS, cards_page, class_page
 from labhelpers.support.i18n import LANGUAGES, Language
 from tests.support.axe import serious_findings
 from tests.support.book_page import PHONE, reading

@@ -12,7 +12,7 @@ import pytest
 
 from labhelpers.snapshots import generations
 from labhelpers.snapshots.disks import nofollow
-from labhelpers.snapshots.disks.hostkeys import HOST_KEY, public_key
+from labhelpers.snapshots.disks.build import HOST_KEY, public_key
 from labhelpers.snapshots.disks.overlay import OPAQUE, shown
 from labhelpers.snapshots.disks.survey import scan
 from tests.support.disk_lab import NEW, NODES, OLD, disk, go, make_lab, run

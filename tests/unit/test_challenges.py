@@ -16,7 +16,7 @@ from labhelpers.challenges import engine, faults
 from labhelpers.challenges.catalogue import CHALLENGES
 from labhelpers.challenges.conversation import listing
 from labhelpers.challenges.declaration import Challenge, RepairableFault
-from labhelpers.challenges.meter import Meter
+from labhelpers.challenges.engine import Meter
 from labhelpers.challenges.under_way import UnderWay, note, read_under_way, reminder, require_no_challenge
 from labhelpers.checks import chapters, find_check
 from labhelpers.cli import main

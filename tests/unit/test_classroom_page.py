@@ -15,12 +15,11 @@ from bs4 import BeautifulSoup
 from click.testing import CliRunner
 
 from labhelpers.checks import checks_of
-from labhelpers.classroom.cards import cards_page
 from labhelpers.classroom.cloud_init import user_data
 from labhelpers.classroom.figures import experiments, progress, questions
 from labhelpers.classroom.inventory import Classroom
 from labhelpers.classroom.login import ssh_line
-from labhelpers.classroom.page import class_page, write_page
+from labhelpers.classroom.page import cards_page, class_page, write_page
 from labhelpers.classroom.standing import Standing, standing
 from labhelpers.classroom.status import SeatStatus
 from labhelpers.cli.classroom import class_

@@ -12,7 +12,7 @@ from IPython.core.interactiveshell import InteractiveShell
 
 from labhelpers.lab.lab import Lab
 from labhelpers.magics.arguments import duration
-from labhelpers.magics.missing_names import explain_missing_names
+from labhelpers.magics.errors import explain_missing_names
 from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.waiting import bounded, wait_until
 from tests.support.scripted_lab import topology

@@ -9,10 +9,9 @@ import pytest
 from labhelpers.nodes import container_states
 from labhelpers.nodes.container_states import StatesReader, find_cgroup
 from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.etcd_quorum import QuorumJudge
 from labhelpers.observe.patroni_sample import read_answer
 from labhelpers.observe.records import MemberSample
-from labhelpers.observe.sampler import Sampler, lag_behind, read_etcd_status
+from labhelpers.observe.sampler import QuorumJudge, Sampler, lag_behind, read_etcd_status
 from labhelpers.support.waiting import wait_until
 
 LEADER = {"state": "running", "role": "primary", "timeline": 3, "xlog": {"location": 5000}}

@@ -12,7 +12,7 @@
 
 - *Root in a node* (a trainee, or an intruder) can create any names, links and owners on the node's disk, also while it
   is being read. They must not be able to read, write or run anything on this machine. So their files are opened without
-  following links (:mod:`.nofollow`), and a host key is used only if OpenSSH could use it (:mod:`.hostkeys`).
+  following links (:mod:`.nofollow`), and a host key is used only if OpenSSH could use it (:mod:`.build`).
 - *Another user of this machine* could run a node's set-user-id files, and become root of all nodes. So ``nodes``,
   ``saves`` and the images are closed to them (:mod:`labhelpers.lab.ownership`).
 - *A trainee of the same class* may hand out a save as a file. They control everything in it: record, names, owners,
