@@ -1,7 +1,7 @@
 # What people believed when they opened an issue at https://github.com/patroni/patroni, and the cell that answers them.
 #
 #   issue     its number
-#   belief    what was believed, in short; from chapter 18 on, the usual mistake on the subject of that issue
+#   belief    what was believed, or asked, in short
 #   chapter   the chapter whose source has the cell
 #   cell      what one cell of that chapter holds, all of it, in English (runs of blanks count as one)
 #
@@ -16,63 +16,63 @@
   chapter: "16"
   cell: [half an hour, member_slots_ttl]
 - issue: 318
-  belief: a check of the cluster tells whether clients can write
+  belief: Patroni should describe itself to Prometheus (a request; it now does)
   chapter: "23"
-  cell: ["%outcome cut_off"]
+  cell: ["in the format of Prometheus"]
 - issue: 421
   belief: when the leader is gone, its clients' connections end, so that they connect to the next one
   chapter: "17"
   cell: ["%outcome hanging --must"]
 - issue: 541
-  belief: members with different data can form one cluster
-  chapter: "18"
-  cell: ["%outcome empty_first"]
+  belief: after pg_upgrade, the cluster can go on with its old keys in the DCS (in the comments)
+  chapter: "19"
+  cell: ["has a new system identifier"]
 - issue: 784
   belief: a replica that runs and follows is healthy enough to take over
   chapter: "16"
   cell: ["%%on pg-2", "journalctl", "wal position"]
 - issue: 807
-  belief: a running database has to be stopped before Patroni takes it over
+  belief: Patroni always wants to initialise the data directory itself
   chapter: "18"
   cell: ["%outcome restarted"]
 - issue: 1067
-  belief: Patroni needs an empty data directory to begin with
+  belief: to take over a running cluster without an outage, one begins with a replica
   chapter: "18"
-  cell: ["%outcome restarted"]
+  cell: ["To take home: start Patroni where the data is"]
 - issue: 1096
-  belief: a standby cluster takes over by itself
+  belief: there may be no way to promote a standby cluster
   chapter: "21"
-  cell: ["cannot tell a dead site"]
+  cell: ["%%solution task.lyon-writes"]
 - issue: 1101
-  belief: other arbiters mean an outage
+  belief: with a new, empty etcd, Patroni runs initdb and the data is lost
   chapter: "22"
-  cell: ["%%solution task.arbiter-replaced"]
+  cell: ["has restored the settings"]
 - issue: 1114
   belief: a leader that is cut off accepts writes until a firewall of one's own stops it
   chapter: "14"
   cell: ["%outcome cut_default --must"]
 - issue: 1269
-  belief: the cluster is lost with the data of etcd
+  belief: changing the members of etcd may need an outage, and the deletion of its data
   chapter: "22"
-  cell: ["has restored the settings"]
+  cell: ["%%solution task.arbiter-replaced"]
 - issue: 1539
-  belief: a system ID mismatch means damaged data
+  belief: why does Patroni refuse to start with a system ID mismatch?
   chapter: "18"
   cell: ["The data is intact"]
 - issue: 1606
-  belief: a major upgrade can go through the members one by one
+  belief: which steps upgrade a cluster with a short outage and without a loss?
   chapter: "19"
-  cell: ["%outcome quick_loss"]
+  cell: ["%%solution task.shop-upgraded"]
 - issue: 1699
   belief: in synchronous mode, a failover to any healthy replica needs nobody's consent
   chapter: "15"
   cell: ["%%on pg-3", "patronictl failover --candidate", "--force"]
 - issue: 1738
-  belief: the DCS needs no attention after pg_upgrade
-  chapter: "19"
-  cell: ["has a new system identifier"]
+  belief: updating Patroni itself is hard
+  chapter: "20"
+  cell: ["The whole update has cost one switchover"]
 - issue: 1749
-  belief: a logical slot follows the leader
+  belief: a logical slot that is created after the promotion leaves no gap (Patroni's own mistake, until 2.1)
   chapter: "24"
   cell: ["%outcome missed --must"]
 - issue: 1849
@@ -80,17 +80,17 @@
   chapter: "07"
   cell: ["Then why not a shorter ttl?"]
 - issue: 1923
-  belief: two sites exchange their roles by promoting one
+  belief: how does the active cluster become a standby cluster?
   chapter: "21"
-  cell: ["%outcome hasty"]
+  cell: ["%%solution task.paris-writes"]
 - issue: 1941
   belief: WAL that a dead replica has not read is cleared away before the disk is full
   chapter: "16"
   cell: ["%outcome weekend --must"]
 - issue: 2075
-  belief: a replica can follow a leader of another major version
+  belief: after pg_upgrade, it is enough to start Patroni again
   chapter: "19"
-  cell: ["cannot follow a leader of another"]
+  cell: ["has a new system identifier"]
 - issue: 2151
   belief: the last replica that is left becomes leader, however far it is behind
   chapter: "16"
@@ -100,21 +100,21 @@
   chapter: "15"
   cell: ["%outcome who_leads --must"]
 - issue: 2325
-  belief: Patroni simply goes on with another etcd
+  belief: Patroni needs a pause and a reload to learn of new arbiters
   chapter: "22"
-  cell: ["%outcome empty_dcs"]
+  cell: ["a Patroni that starts knows only those"]
 - issue: 2338
-  belief: deleting the data makes Patroni create the cluster again
+  belief: after a system ID mismatch, how does one make the DCS forget the cluster?
   chapter: "18"
-  cell: ["it would wait for ever"]
+  cell: ["%%solution task.shop-forgotten"]
 - issue: 2625
   belief: with failsafe mode, a machine with an arbiter and a member on it can be lost
   chapter: "14"
   cell: ["%outcome replica_hangs --must"]
 - issue: 3028
-  belief: the first site has to be rebuilt after a move
+  belief: what the promoted second site wrote flows back when the first one returns as primary
   chapter: "21"
-  cell: ["%%solution task.paris-writes"]
+  cell: ["%outcome hasty"]
 - issue: 3194
   belief: in synchronous mode, a row that others can read is on two machines
   chapter: "15"
@@ -128,7 +128,7 @@
   chapter: "14"
   cell: ["%outcome no_arbiter --must"]
 - issue: 3488
-  belief: Patroni leaves PostgreSQL's failover slots alone
+  belief: logical slots that are named anywhere in the configuration survive a switchover
   chapter: "24"
   cell: ["%%solution task.slots-synchronised"]
 - issue: 3572

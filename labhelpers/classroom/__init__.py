@@ -12,7 +12,7 @@ batches     runs chapters on all machines, and sums up their reports
 exchange    a trainee's lab, opened here and sent back
 standing    what a seat's documents say: how far it is, and since when somebody has been stuck
 figures     adds up the class: progress, everybody's outage, predictions
-page        ``class.html``: the class at a glance
+page        ``class.html``: the class at a glance; the login cards
 login       how a person comes to a seat
 cloud_init  user data for a machine that sets itself up
 selection   which class a command is for, and how a message names it

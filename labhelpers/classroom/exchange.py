@@ -78,6 +78,7 @@ def open_here(classroom: Classroom, lab: Lab, seat: str, file: Path, report: Rep
     file.unlink()
     note_guest(classroom, Guest(seat, save.layers[0], own))
     saves.goto(lab, FETCHED, progress=report)
+    note_guest(classroom, Guest(seat, present_layers(lab)[0], own))  # many layers are merged into a new one
 
 
 def note_guest(classroom: Classroom, whose: Guest) -> None:
@@ -126,7 +127,7 @@ def pack(classroom: Classroom, lab: Lab, seat: str, there: Answer, report: Repor
         known = set()  # another version of the course; the whole lab is sent
     saves.save(lab, RETURNED, replace=True, progress=report)
     save, file = saves.find(lab, RETURNED), _directory(classroom) / f"{seat}-returned.tar.gz"
-    note_guest(classroom, replace(whose, layer=save.layers[0]))  # a save of many layers merges them into a new one
+    note_guest(classroom, replace(whose, layer=present_layers(lab)[0]))
     return archive.export(save, lab.paths, file, without=known, progress=report)
 
 

@@ -1,5 +1,7 @@
 """Writes ``class.html``: a class at a glance, for the trainer. It needs no other file, no network and no server, and
 loads itself again, because ``workshop class status --watch`` may renew it.
+
+Also the login cards: a page to print and cut, with a card for each trainee in the trainee's language.
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ import shutil
 import click
 
 from labhelpers.cli.options import complete_nodes, lab_option, tell_what_was_cut_off
+from labhelpers.support import selected_lab
 from labhelpers.support.errors import HostProblem, LabAbsent, LabError
 from labhelpers.support.i18n import state_text, tr
 
@@ -34,7 +35,7 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     if not paths.exists or state == "absent" or not bridge_is_up(topology):
         raise LabAbsent(lab)
     if state != "running":
-        heal = command("heal", lab)
+        heal = selected_lab.command("heal", lab)
         raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=heal))
     tell_what_was_cut_off(lab)
     client = shutil.which("ssh")

@@ -41,7 +41,7 @@ Shared parts:
 base           the magics' base class, and what a notebook remembers between its cells
 arguments      how a magic's line is read
 completion     completion in that line
-errors         the errors that only the magics raise
+errors         the errors that only the magics raise, and the sentence for a variable that no cell has set yet
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The errors that only the magics raise."""
+"""The errors that only the magics raise, and the sentence for a variable that no cell has set yet."""
 
 from __future__ import annotations
 

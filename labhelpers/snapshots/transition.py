@@ -203,7 +203,12 @@ class Transition:
 
     def _shut_down(self, step: str, lab: Lab) -> None:
         lab.containers.unfreeze(*(node for node, state in lab.containers.states().items() if state == "frozen"))
-        for group in _stop_order(lab):
+        groups = _stop_order(lab)
+        self._report(step, lab.containers.states())
+        # A leader that stops asks its replicas how far they are. One that is off would keep it waiting.
+        for databases in groups[:-1]:
+            lab.nodes.try_run(databases, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
+        for group in (lab.topology.postgres, groups[-1]):
             self._report(step, lab.containers.states())
             lab.containers.stop(*group, timeout=STOP_SECONDS)
 

@@ -101,7 +101,7 @@ def test_long_chain_of_saves_starts_and_is_returned_to(machine: FreshMachine) ->
 
 def layers_of_pg_1(machine: FreshMachine) -> int:
     """The saves' layers below what the node writes now, as the kernel has mounted them; the last one is the image."""
-    mounted = re.search(r"^workshop-pg-1 .*lowerdir=([^, ]+)", typed(machine, "cat /proc/mounts"), re.MULTILINE)
+    mounted = re.search(r"^workshop-pg-1-.*lowerdir=([^, ]+)", typed(machine, "cat /proc/mounts"), re.MULTILINE)
     assert mounted
     return mounted[1].count(":")
 

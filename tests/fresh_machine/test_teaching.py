@@ -132,6 +132,17 @@ def test_a_broken_lab_is_fetched_mended_and_returned(lesson: Class) -> None:
     assert "trainer" not in typed(trainer, "./workshop saves"), "the trainee's lab takes no room here any more"
 
 
+@pytest.mark.long
+def test_a_shift_for_all_ends_on_the_class_page(lesson: Class) -> None:
+    ours = ",".join(lesson.seats)
+    typed(lesson.trainer, f"./workshop class goto {ours} 11")
+    typed(lesson.trainer, f"./workshop class shift {ours} --minutes 3 --seed 5 --chapters 07")
+    for seat in lesson.seats.values():
+        assert "The report: " in there(seat, "./workshop shift")
+    lesson.fails_for("status", FULL, ABSENT)
+    assert typed(lesson.trainer, "cat class/class.html").count("<code>--seed 5</code>") == len(lesson.seats)
+
+
 def test_labs_are_removed_and_reports_stay(lesson: Class) -> None:
     typed(lesson.trainer, f"./workshop class down {','.join(lesson.seats)}")
     for seat in lesson.seats.values():

@@ -26,7 +26,7 @@ from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import find_residues, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.nodes.ssh import Result
-from labhelpers.support.errors import LabError
+from labhelpers.support.errors import Busy, LabError
 from labhelpers.support.process_identity import Owner
 from labhelpers.support.waiting import slowness
 from tests.support.clock import Clock
@@ -595,11 +595,11 @@ def test_auto_undo_outlives_a_journal_that_is_busy(engine: Engine, driver: Scrip
         rewrite(engine, entry, since_monotonic=entry.since_monotonic - 60)
     driver.containers["pg-1"] = "running"
 
-    class Busy(Engine):
+    class Waiting(Engine):
         def close_if_gone(self, entry: Incident) -> bool:
-            raise Busy("Another process has held the incident journal for 60 s.")
+            raise Busy("Another process (another) has held the incident journal for 60 s.")
 
-    assert AutoUndo(Busy(driver, ensure_auto_undo=lambda: None), lab_exists=lambda: True).look()
+    assert AutoUndo(Waiting(driver, ensure_auto_undo=lambda: None), lab_exists=lambda: True).look()
     assert [entry.id for entry in engine.active()] == [first.id] and driver.containers.states()["e3"] == "running"
     assert "(another)" in told(driver)
 

@@ -204,7 +204,7 @@ def test_a_file_that_its_holder_has_just_removed_is_not_the_lock(
 ) -> None:
     path, really_open = tmp_path / "lock", locks._open
 
-    def open_and_lose(wanted: Path) -> int:
+    def open_and_lose(wanted: Path) -> object:
         monkeypatch.undo()
         handle = really_open(wanted)
         wanted.unlink()

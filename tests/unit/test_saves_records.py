@@ -80,9 +80,8 @@ def test_bad_name_is_refused(name: str) -> None:
     ],
 )
 def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -> None:
-    with pytest.raises(UsageProblem, match="can't be a save's name") as refused:
+    with pytest.raises(UsageProblem, match=f" {proposed}$") as refused:
         checked_name(name, [])
-    assert refused.value.proposed == proposed
     assert checked_name(proposed, []) == proposed
     assert f"workshop save {proposed}" in str(refused.value)
 

@@ -16,6 +16,7 @@ from labhelpers.course import chapter_states
 from labhelpers.lab.lab import Lab
 from labhelpers.shift.cases import draw
 from labhelpers.snapshots import saves
+from tests.trials.cells import Kernel
 from tests.wrong_states.terminal import terminal
 
 pytestmark = pytest.mark.live
@@ -107,6 +108,18 @@ def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
     assert call["points"] == 1 and call["repaired_at"] is None
     assert call["by_repair"]["lost"] > 20 and call["by_repair"]["seconds"] > 1
     assert "patronictl remove 17-main" in page
+
+
+@pytest.mark.long
+def test_a_cell_takes_the_pager_over_until_the_end(lab: Lab) -> None:
+    kernel = Kernel(lab.name)
+    try:
+        kernel.run("%load_ext labhelpers")
+        workshop(lab, "shift", "--next")
+        assert kernel.run("%%capture shown\n%shift", PATIENCE_SECONDS) == ("result", "")
+        assert kernel.run("assert 'PAGE 1' in shown.stdout and 'srcdoc' in str(shown.outputs[0].data)")[0] == "result"
+    finally:
+        kernel.close()
 
 
 @pytest.mark.long

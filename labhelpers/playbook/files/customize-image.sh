@@ -13,12 +13,14 @@ Acquire::http::Timeout "5";
 Acquire::Retries "0";
 Dpkg::Progress-Fancy "0";
 APT::Keep-Downloaded-Packages "true";
+// Each installation would write these 44 MB again, into every save.
+Dir::Cache::pkgcache "";
 CONF
 printf 'LANG=C.UTF-8\n' >"$root/etc/default/locale"
 printf 'LANG=C.UTF-8\nDEBIAN_FRONTEND=noninteractive\n' >"$root/etc/environment"
 
 apt_in() { chroot "$root" apt-get -y -qq "$@"; }
-rm -f "$root"/var/cache/apt/archives/*.deb
+rm -f "$root"/var/cache/apt/{archives/*.deb,pkgcache.bin}
 # shellcheck disable=SC2086  # a list of words
 apt_in --download-only install $taught
 dependencies=()
@@ -33,6 +35,14 @@ rm -f "${dependencies[@]/#/$root}"
 # here); without the mask, systemd says "degraded".
 chroot "$root" systemctl -q mask systemd-modules-load.service sys-kernel-debug.mount sys-kernel-config.mount \
   dev-mqueue.mount dev-hugepages.mount systemd-networkd-wait-online.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer
+# These have nothing to do in a container, and seven nodes would run them at every goto. logind starts when it is asked.
+chroot "$root" systemctl -q mask modprobe@.service systemd-remount-fs.service systemd-tmpfiles-setup-dev{,-early}.service \
+  ldconfig.service systemd-sysusers.service systemd-journal-catalog-update.service systemd-update-done.service getty.target
+mkdir -p "$root"/etc/systemd/{system-generators,system/multi-user.target.wants}
+ln -sf /dev/null "$root/etc/systemd/system/multi-user.target.wants/systemd-logind.service"
+for name in debug getty gpt-auto hibernate-resume run ssh system-update tpm2; do
+  ln -sf /dev/null "$root/etc/systemd/system-generators/systemd-$name-generator"
+done
 mkdir -p "$root/etc/ssh/sshd_config.d"
 printf 'MaxSessions 100\nMaxStartups 100:30:200\nUseDNS no\nHostKey /etc/ssh/ssh_host_ed25519_key\n' >"$root/etc/ssh/sshd_config.d/workshop.conf"
 rm -f "$root"/etc/ssh/ssh_host_* "$root/etc/hostname" "$root/etc/resolv.conf" "$root/etc/machine-id" "$root/var/lib/dbus/machine-id"
