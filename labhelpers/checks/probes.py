@@ -96,7 +96,7 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     state = lab.containers.state(node)
     if state == "running":
         return None
-    path = "" if lab.topology.lab == MAIN else f" -P {lab.topology.lxc_path}"
+    path = lxc_option(lab)
     remedy = {
         "frozen": f"sudo lxc-unfreeze{path} {node}",
         "stopped": f"sudo lxc-start{path} {node}",
@@ -213,3 +213,8 @@ def started(unit: str, enabled: str) -> str:
 def magic(nodes: str, command: str, options: str = "") -> str:
     """The text of a cell: a magic line and the command below it."""
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
+
+
+def lxc_option(lab: Lab) -> str:
+    """What follows the name of an LXC command, so that it finds this lab's nodes."""
+    return "" if lab.topology.lab == MAIN else f" -P {lab.topology.lxc_path}"

@@ -6,11 +6,12 @@ hints: where to look, and the ``tool`` to use. The third is the chapter's soluti
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.probes import PROBE_SECONDS, ask
+from labhelpers.checks.probes import PROBE_SECONDS, ask, lxc_option
 from labhelpers.checks.registry import TASK, Finding, check
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import Message, tr
@@ -60,8 +61,9 @@ def task(name: str, title: Message, goal: Goal, hint: Message, tool: str) -> Non
 
     @check(f"{TASK}.{name}", chapter=TASK, title=title)
     def body(lab: Lab) -> Iterator[Finding]:
+        here = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
         for node in goal(lab):
-            yield _open(node, tr("not done yet"), title, hint, tool)
+            yield _open(node, tr("not done yet"), title, hint, here)
 
 
 @dataclass(slots=True)
@@ -98,7 +100,8 @@ def question(name: str, title: Message, asked: Question, hint: Message, tool: st
 
 
 def _plain(answer: str) -> str:
-    return answer.strip(" \t\"'`.").casefold()
+    """Without quotes, capitals, or the unit that the question has named."""
+    return re.sub(r"^(\d+)\s*(s|seconde?s?|bytes|octets)$", r"\1", answer.strip(" \t\"'`.").casefold())
 
 
 def _open(node: str, found: str, title: Message, hint: Message, tool: str) -> Finding:

@@ -238,8 +238,9 @@ class Outage:
         else:
             leader = self.old_leader or tr("the leader")
             said = tr("{leader} is still the leader; clients waited {waited}", leader=leader, waited=waited)
-        parts = ", ".join(f"{layer.title} {written(layer.seconds)}" for layer in self.layers)
-        said += f" ({parts})" if len(self.layers) > 1 else ""
+        waiting = [layer for layer in self.layers if layer.name != "writes go on"]
+        parts = ", ".join(f"{layer.title} {written(layer.seconds)}" for layer in waiting)
+        said += f" ({parts})" if len(waiting) > 1 else ""
         explained = [] if self.is_measured else [self._standstill_words()]
         return " ".join([f"{said}.", *explained, *self._verdicts()])
 

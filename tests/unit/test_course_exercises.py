@@ -7,9 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.checks import checks_of, find_check
+from labhelpers.checks import checks_of, find_check, run_check
+from labhelpers.checks.tasks import QUESTIONS, Question
 from labhelpers.course.chapters import read_course
 from labhelpers.course.source import Chapter, read_chapter
+from tests.support import scripted_lab
 from tests.support.tasks import complaint
 
 SOURCES = Path(__file__).parents[2] / "notebooks" / "src"
@@ -46,6 +48,14 @@ def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
                 assert (card, empty) == (f"%task {name}", ""), chapter.name
                 used.add(name)
     assert {name for name in used if name.startswith("task.")} == {check.name for check in checks_of("task")}
+
+
+@pytest.mark.parametrize(("given", "right"), [("30", True), ("30 s", True), ("30 secondes", True), ("30 ms", False)])
+def test_an_answer_may_have_its_unit(given: str, right: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    find_check("task.ttl")
+    monkeypatch.setattr(Question, "answers", lambda *_: ["30"])
+    monkeypatch.setattr(QUESTIONS["task.ttl"], "given", given)
+    assert run_check(scripted_lab.lab(), "task.ttl").passed == right
 
 
 def test_a_task_that_cannot_fail_and_an_answer_that_nothing_shows_are_noticed() -> None:
