@@ -1,4 +1,4 @@
-"""The tests' runner, ``./workshop test``: three lanes at a time, and one summary with the command for each failed test.
+"""The tests' runner, ``./workshop test``: four lanes at a time, and one summary with the command for each failed test.
 
 A *part* is one pytest. The parts of a *lane* share a lab and run one after the other.
 
@@ -53,16 +53,17 @@ ARGUMENTS = {
 """What pytest is told for a part; for any other, its folder below ``tests``."""
 
 LANES = (
-    ("live", "browser", "trials"),
+    ("live", "browser"),
     ("papermill", "wrong_states", "nbval-en"),  # the wrong states take over the lab that papermill has built
     ("nbval", "papermill-fr"),
     ("tour",),
-    ("image",),
     ("fresh_machine",),
+    ("trials",),
     ("lab",),
+    ("image",),
     ("static", "fuzz", "processes", "simulation", "unit"),
 )
-"""The longest first, so that the three at a time end at much the same time: most of a lane is waiting for its lab."""
+"""The longest first, so that the four at a time end at much the same time: most of a lane is waiting for its lab."""
 
 NAMES = ("notebooks", *itertools.chain(*LANES))
 COURSE = {"papermill", "papermill-fr", "nbval", "nbval-en"}
@@ -115,7 +116,7 @@ class Runner:
         self._running: set[subprocess.Popen[str]] = set()
         self._stopped = False
 
-    def run(self, lanes: Iterable[Sequence[str]], at_once: int = 3) -> None:
+    def run(self, lanes: Iterable[Sequence[str]], at_once: int = 4) -> None:
         """Run all parts of all lanes.
 
         Raises:
@@ -175,6 +176,8 @@ def environment(part: str, lane: Sequence[str]) -> dict[str, str]:
     found["PYTHONUNBUFFERED"] = "1"
     if part not in WITHOUT_LAB:
         found.setdefault("WORKSHOP_SLOWNESS", "2")  # other lanes run beside it
+    if part == "trials":
+        found["WORKSHOP_TEST_LAB"] = "test-trials"  # "live" may still be at work on the usual one
     if "papermill-fr" in lane:
         found["WORKSHOP_TEST_PAPERMILL"] = "fr"
     if part.startswith("papermill") and "wrong_states" in lane:

@@ -23,6 +23,7 @@ from labhelpers.support.i18n import state_text, tr
     help=tr("What to run there; without it, a shell."),
 )
 def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
+    from labhelpers.lab import on_call
     from labhelpers.nodes.containers import Containers
     from labhelpers.nodes.host import bridge_is_up
     from labhelpers.nodes.topology import load_topology
@@ -36,6 +37,8 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
         raise LabAbsent(lab)
     if state != "running":
         heal = selected_lab.command("heal", lab)
+        if on_call.holder(paths):  # a shift is practice for a place that has no `heal`
+            heal = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
         raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=heal))
     tell_what_was_cut_off(lab)
     client = shutil.which("ssh")

@@ -21,9 +21,9 @@
 The lab's own user can become root of this machine anyway. Only the form of their files is checked, in order that a
 damaged one does not block every command.
 
-A node's disk is an overlay (:mod:`labhelpers.snapshots.generations`).
-A layer may say that a directory had another place in the layers below
-(``redirect_dir``); what reads layers follows that as the kernel does (:mod:`.overlay`), and never out of them.
+A node's disk is an overlay (:mod:`labhelpers.snapshots.generations`). A layer may say that a directory had another
+place in the layers below (``redirect_dir``); what reads layers follows that as the kernel does
+(:mod:`.overlay`), and never out of them.
 
 >>> call(lab.paths, "sizes", {})
 {'5f0c1a2b': 41230336}
