@@ -69,7 +69,7 @@ def shift(
             (desk.hurry if action == "next" else desk.acknowledge)(paths)
         click.echo(tr("Noted."))
     else:
-        if minutes or chapters or exam or seed is not None or not on_call.holder(paths):
+        if minutes or chapters or exam or seed is not None or not (no_wait or desk.has_news(paths)):
             with steps() as progress:
                 desk.begin(opened, minutes or desk.MINUTES, seed, taught, exam=exam, progress=progress)
         try:

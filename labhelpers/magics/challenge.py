@@ -65,7 +65,7 @@ class ChallengeMagics(WorkshopMagics):
 
         given = parse(self.shift, line)
         taught, lab = desk.chapters_in(given.chapters or desk.FIRST_YEAR), self.session.lab()
-        if not on_call.holder(lab.paths):
+        if not desk.has_news(lab.paths):
             desk.begin(lab, given.minutes or desk.MINUTES, given.seed, taught, exam=given.exam)
         try:
             desk.listen(lab.paths, print)

@@ -93,6 +93,12 @@ def _require_no_remains(paths: LabPaths) -> None:
         )  # fmt: skip
 
 
+def has_news(paths: LabPaths) -> bool:
+    """Whether a shift runs, or has ended while nobody listened. Whoever comes back then wants no new one."""
+    book = logbook.last(paths)
+    return book is not None and not book.was_reported
+
+
 def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) -> None:
     """Say what has happened so far and, with ``wait``, what happens until the shift is over."""
     said = set()
@@ -105,6 +111,8 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
                 say(news)
         if book.is_over:
             say(report.text(paths, book))
+            with changing(paths) as told:
+                told.was_reported = True
         if book.is_over or not wait:
             return
         time.sleep(1.0)

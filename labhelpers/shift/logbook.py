@@ -92,6 +92,7 @@ class Logbook:
     began: float = 0.0
     hurry: bool = False
     is_over: bool = False
+    was_reported: bool = False
     problem: str = ""
     recording: str = ""
     calls: list[Call] = field(default_factory=list)

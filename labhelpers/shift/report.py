@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers.course.html_pages import environment
 from labhelpers.observe.records import Mark
-from labhelpers.shift.cases import CAUSES
+from labhelpers.shift.cases import CAUSES, FALSE_ALARM
 from labhelpers.shift.logbook import BUDGET_SECONDS, POINTS, Call, Command, Harm, Logbook
 from labhelpers.support import state_files
 from labhelpers.support.i18n import duration, language, tr
@@ -51,7 +51,7 @@ def figures(call: Call) -> dict[str, str]:
     return {
         tr("noticed after"): after(call.noticed_at),
         tr("named after"): after(call.named_at) + answer,
-        tr("repaired after"): after(call.repaired_at),
+        tr("repaired after"): after(None if call.case == FALSE_ALARM else call.repaired_at),
         tr("by the fault"): harm(call.by_fault),
         tr("by the repair"): harm(call.by_repair),
         tr("points earned"): f"{call.points}/{POINTS}",
@@ -80,8 +80,8 @@ def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
         recording.add(Mark(moment, f"shift-{at}", "shift", (), label, label, is_incident=False))
     ends = [*(call.fault_at for call in book.calls[1:]), book.now]
     calls = [
-        (call, _picture(recording, call, end), _commands(book, call.fault_at, end))
-        for call, end in zip(book.calls, ends, strict=False)
+        (call, _picture(recording, call, end), _commands(book, begin, end))
+        for call, begin, end in zip(book.calls, [0.0, *ends], ends, strict=False)
     ]
     template = environment(language(), "labhelpers.shift").get_template("shift.html.j2")
     page = template.render(book=book, calls=calls, verdict=verdict(book), truth=truth, figures=figures)

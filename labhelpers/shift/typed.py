@@ -46,7 +46,8 @@ def so_far(lab: Lab, began: float) -> set[Command]:
         for secret in lab.paths.keys.glob("*.secret"):
             text = text.replace(lab.secret(secret.stem), "••••••••")
         for at, typed in re.findall(r"^([0-9]{10}\.[0-9]+) (.+)", text, re.M):
-            found.add(Command(float(at) - began, answer.node, typed[:LONGEST_CHARACTERS]))
+            shown = typed if len(typed) <= LONGEST_CHARACTERS else f"{typed[:LONGEST_CHARACTERS]} …"
+            found.add(Command(float(at) - began, answer.node, shown))
     return found
 
 

@@ -57,6 +57,7 @@ EXCUSED = {
     "experiment.wait_for_writes": "takes a recording that runs",
     "experiment.finish": "takes a recording",
     "experiment.recall": "only compares a name with those of files",
+    "etcd.release_leader_key": "ends the leadership; every goto tries it",
     "etcd.scopes": "etcd.contents, filtered",
     "patroni.runs_another": "patroni.node_status, compared",
     "lab.beside": "asks no node; what it returns is tried as the lab is",

@@ -39,9 +39,9 @@ from labhelpers.support import documents
 from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import wait_until
+from tests.lab import kills
 from tests.support.documents import read_document
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
-from tests.trials import kills
 
 LAB = "test-saves"
 MARK = "/root/mark"

@@ -230,7 +230,7 @@ def test_etcd_that_stays_full_is_told_once_with_the_way_out(engine: Engine, driv
     )
     report = heal(engine)
     assert not report.ok and report.repaired == []
-    assert [line.count("ETCD_QUOTA_BACKEND_BYTES") for line in report.unresolved] == [1]
+    assert [line.count("still has no room") for line in report.unresolved] == [1]
 
 
 def test_etcd_that_wants_a_password_makes_a_cluster_unhealthy_that_looks_well(

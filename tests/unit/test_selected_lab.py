@@ -42,7 +42,7 @@ def shell(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 @click.argument("node")
 def thaw(lab: str, node: str) -> None:
     """As a command of ours; what it meets deep down does not know the lab."""
-    click.echo(f"{default_lab()} {load_topology().lab} {lab} {node}: {command('heal')}")
+    click.echo(f"{default_lab()} {load_topology().lab} {lab} {node} is stopped. Bring it back: {command('heal')}")
 
 
 def test_the_trainees_lab_needs_no_option() -> None:

@@ -12,11 +12,14 @@ from labhelpers.challenges.commissions import COMMISSIONS
 from labhelpers.checks import find_check
 from labhelpers.incidents import CATALOGUE
 from labhelpers.observe.records import Attempt
+from labhelpers.shift import desk, logbook
 from labhelpers.shift.bill import Count, divide
 from labhelpers.shift.cases import CASES, CAUSES, FALSE_ALARM, draw
 from labhelpers.shift.desk import FIRST_YEAR, chapters_in
 from labhelpers.shift.logbook import Call, Harm
+from labhelpers.support import state_files
 from labhelpers.support.errors import UsageProblem
+from labhelpers.support.paths import LabPaths
 
 WELL_DONE = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
 
@@ -72,3 +75,12 @@ def test_no_seed_spares_a_commission_its_deciding_trials(chapter: str) -> None:
     draws = {frozenset(commission.draw(seed)) for seed in range(20)}
     assert len(draws) > 1 and all(len(trials) == 3 and trials >= set(commission.always) for trials in draws)
     assert {trial.incident for trials in draws for trial in trials} <= set(CATALOGUE)
+
+
+@pytest.mark.usefixtures("state")
+def test_whoever_comes_back_after_the_end_gets_the_report_before_a_new_shift() -> None:
+    paths, said = LabPaths("test-x"), list[str]()
+    state_files.write(logbook.path_of(paths), logbook.Logbook(1, 45, ("07",), False, "", "mine", 6, is_over=True))
+    assert desk.has_news(paths)
+    desk.listen(paths, said.append)
+    assert "Points: 0 of 60" in said[-1] and not desk.has_news(paths)

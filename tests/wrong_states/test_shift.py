@@ -16,7 +16,6 @@ from labhelpers.course import chapter_states
 from labhelpers.lab.lab import Lab
 from labhelpers.shift.cases import draw
 from labhelpers.snapshots import saves
-from tests.trials.cells import Kernel
 from tests.wrong_states.terminal import terminal
 
 pytestmark = pytest.mark.live
@@ -112,14 +111,10 @@ def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
 
 @pytest.mark.long
 def test_a_cell_takes_the_pager_over_until_the_end(lab: Lab) -> None:
-    kernel = Kernel(lab.name)
-    try:
-        kernel.run("%load_ext labhelpers")
-        workshop(lab, "shift", "--next")
-        assert kernel.run("%%capture shown\n%shift", PATIENCE_SECONDS) == ("result", "")
-        assert kernel.run("assert 'PAGE 1' in shown.stdout and 'srcdoc' in str(shown.outputs[0].data)")[0] == "result"
-    finally:
-        kernel.close()
+    workshop(lab, "shift", "--next")
+    cell = [sys.executable, "-m", "IPython", "--ext", "labhelpers", "-c", "%shift"]
+    shown = subprocess.check_output(["env", f"WORKSHOP_LAB={lab.name}", *cell], text=True, timeout=PATIENCE_SECONDS)
+    assert "PAGE 1" in shown and "The report: " in shown
 
 
 @pytest.mark.long

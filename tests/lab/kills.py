@@ -1,6 +1,6 @@
 """Kills ``goto`` and ``save`` at random moments. After ``up``, the lab must be healthy, and wholly old or new.
 
-    python -m tests.trials.kills --lab NAME --times 200
+    python -m tests.lab.kills --lab NAME --times 200
 
 Each state has its own mark on all nodes and, if the lab has a cluster, in a committed row.
 """
