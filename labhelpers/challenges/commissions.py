@@ -60,9 +60,9 @@ COMMISSIONS = {
         True, _each(30, "primary-frozen"), _each(30, "primary-power-cut", "postgres-crash", "replica-power-cut"),
     ),
     "08": Commission(
-        Message("An extension of ours crashes PostgreSQL now and then. That must not cost more than eight "
+        Message("An extension of ours crashes PostgreSQL now and then. That must not cost more than ten "
                 "seconds, and neither may the loss of a replica or of an arbiter."),
-        True, _each(8, "postgres-crash"), _each(8, "replica-frozen", "replica-power-cut", "etcd-node-lost"),
+        True, _each(10, "postgres-crash"), _each(10, "replica-frozen", "replica-power-cut", "etcd-node-lost"),
         needs=("04.client",),
     ),
     "11": Commission(

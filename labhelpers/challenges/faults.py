@@ -501,6 +501,7 @@ STANDBY_CLUSTER = RepairableFault(
     wrong=(
         _stored("standby_cluster.host=backup", "standby_cluster.port=$port"),
         Script("pg-1", "until curl -s pg-1:8008/cluster | grep -q standby_leader; do sleep 0.5; done"),
+        Script("leader", "until pg_isready -q; do sleep 0.5; done"),
     ),
     repair=(Script("pg-1", "patronictl edit-config --force -s standby_cluster=null", "postgres"),),
 )

@@ -14,17 +14,23 @@ from dataclasses import dataclass
 from labhelpers.observe.records import Attempt
 from labhelpers.shift.logbook import Call, Harm
 
+OUTAGE_SECONDS = 1.5
+"""A shorter pause is a slow commit. On a busy machine, hundreds of them would add up to an outage that nobody had."""
+
 
 @dataclass(frozen=True, slots=True)
 class Count:
-    """The numbers of the commits that the leader of that ``timeline`` lacked, of those up to the number ``last``."""
+    """The numbers of the commits that the ``leader`` of that ``timeline`` lacked, of those up to ``last``."""
 
     lost: frozenset[int] = frozenset()
     last: int = 0
     timeline: int = 0
+    leader: str = ""
 
     def dooms(self, commit: Attempt) -> bool:
-        return commit.sequence in self.lost or (commit.sequence > self.last and (commit.timeline or 0) < self.timeline)
+        # A leader that has only just taken the key is still listed with the old timeline.
+        by_former_leader = commit.node != self.leader and (commit.timeline or 0) <= self.timeline
+        return commit.sequence in self.lost or (commit.sequence > self.last and by_former_leader)
 
 
 def divide(
@@ -32,6 +38,7 @@ def divide(
 ) -> tuple[Harm, Harm]:
     """The harm by the fault, and by the repair. ``pauses``: their seconds by their beginning, in the shift's time.
     ``lost`` None: nobody could count."""
+    pauses = {at: seconds for at, seconds in pauses.items() if seconds >= OUTAGE_SECONDS}
     since = math.inf if call.noticed_at is None else call.noticed_at
     own = sum(seconds for at, seconds in pauses.items() if since <= at < (call.closed_at or math.inf))
     rest = sum(pauses.values()) - own

@@ -137,6 +137,8 @@ def _news(book: Logbook) -> Iterator[str]:
         elif call.closed_at is not None:
             took = duration(call.closed_at - call.paged_at)
             yield tr("Page {number}: closed after {took}.", number=number, took=took) + f" {report.truth(call)}"
+    if len(book.calls) == book.planned and not book.open_call and not book.is_over:
+        yield tr("That was the last page. The report is being written.")
 
 
 @contextmanager

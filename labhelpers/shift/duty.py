@@ -124,7 +124,7 @@ class Duty:
             values = challenge.draw(self._book.seed, lab.topology, lab.patroni.known_leader())
             carry_out(lab, challenge.wrong, values)
             finding = wait_until(lambda: self._wrong(case), what=case.name, within=SHOWS_SECONDS, every=1.0)
-            return values, tr("{node}: {message}", node=finding.node, message=finding.found)
+            return values, tr("seen from {node}: {message}", node=finding.node, message=finding.found)
         incident = incidents.inject(lab, case.name, minutes=LONGEST_MINUTES)
         # As a pager does, it leaves the cluster the time to help itself.
         time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
@@ -164,7 +164,7 @@ class Duty:
         last = max(each.sequence for each in self._session.recording.attempts)
         with suppress(LabError):
             if (leader := self._lab.patroni.cluster().leader) and (accounts := self._session.account((), leader.node)):
-                return Count(frozenset(accounts[0].lost), last, leader.timeline or 0)
+                return Count(frozenset(accounts[0].lost), last, leader.timeline or 0, leader.node)
         return None
 
     def _bill(self, at_page: Count) -> None:

@@ -208,7 +208,10 @@ class Transition:
         # A leader that stops asks its replicas how far they are. One that is off would keep it waiting.
         for databases in groups[:-1]:
             lab.nodes.try_run(databases, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
-        for group in (lab.topology.postgres, groups[-1]):
+        # etcd's leader comes last: it would wait seven seconds for a follower that is stopping to take its place.
+        last = lab.etcd.leader()
+        rest = [node for node in groups[-1] if node != last]
+        for group in (lab.topology.postgres, rest, lab.topology.etcd):
             self._report(step, lab.containers.states())
             lab.containers.stop(*group, timeout=STOP_SECONDS)
 

@@ -54,10 +54,21 @@ def test_an_outage_belongs_to_whoever_began_it() -> None:
     assert divide(replace(WELL_DONE, noticed_at=None), by_trainee, None, Count()) == (Harm(4, None), Harm(0, None))
 
 
+def test_slow_commits_are_no_outage() -> None:
+    assert divide(WELL_DONE, dict.fromkeys(map(float, range(200)), 0.9), [], Count()) == (Harm(), Harm())
+
+
+def test_an_orphan_is_known_before_the_new_leader_has_its_timeline() -> None:
+    assert divide(WELL_DONE, {}, [commit(11, 2)], Count(last=10, timeline=2, leader="new")) == (Harm(0, 1), Harm())
+
+
 def test_an_orphans_commits_are_the_faults_and_those_that_the_leader_had_are_the_repairs() -> None:
-    at_page = Count(frozenset({8}), last=10, timeline=3)
+    at_page = Count(frozenset({8}), last=10, timeline=3, leader="new")
     assert divide(WELL_DONE, {}, [commit(8, 2), commit(11, 2)], at_page) == (Harm(0, 2), Harm(0, 0))
-    assert divide(WELL_DONE, {}, [commit(2, 2), commit(12, 3)], at_page) == (Harm(0, 0), Harm(0, 2))
+    assert divide(WELL_DONE, {}, [commit(2, 2), replace(commit(12, 3), node="new")], at_page) == (
+        Harm(0, 0),
+        Harm(0, 2),
+    )
 
 
 @pytest.mark.parametrize(

@@ -75,7 +75,7 @@ def result(lab: Lab, *last_words: str) -> tuple[dict[str, Any], str]:
         rows = set(leader.execute("select client, sequence from commits").fetchall())
     fault, repair = call["by_fault"], call["by_repair"]
     assert fault["lost"] + repair["lost"] == sum((each["client"], each["sequence"]) not in rows for each in confirmed)
-    assert fault["seconds"] + repair["seconds"] == pytest.approx(sum(gap for gap in gaps if gap > 0.3), abs=3)
+    assert fault["seconds"] + repair["seconds"] == pytest.approx(sum(gap for gap in gaps if gap >= 1.5), abs=3)
     assert fault["seconds"] > 15 and fault["lost"] < 10
     return call, page.read_text(encoding="utf-8")
 
