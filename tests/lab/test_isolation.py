@@ -81,7 +81,8 @@ def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Pa
     state.mkdir()
     tried = subprocess.run([kernel.TRY], env=environ, capture_output=True, text=True, check=False)
     assert (tried.stdout, tried.stderr) == ("slow-link\tno such qdisc\n", "")
-    assert list(state.iterdir()) == list(Path("/sys/fs/cgroup").glob("**/workshop-trial-*")) == []
+    groups = Path("/sys/fs/cgroup")  # not searched in depth: those of other labs come and go meanwhile
+    assert [*state.iterdir(), *groups.glob("workshop-trial-*"), *groups.glob("freezer/workshop-trial-*")] == []
     assert "trial" not in output_of("ip", "link") + output_of("nft", "list", "tables")
 
 
