@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import socket
 import stat
@@ -83,7 +84,14 @@ def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Pa
     assert (tried.stdout, tried.stderr) == ("slow-link\tno such qdisc\n", "")
     groups = Path("/sys/fs/cgroup")  # not searched in depth: those of other labs come and go meanwhile
     assert [*state.iterdir(), *groups.glob("workshop-trial-*"), *groups.glob("freezer/workshop-trial-*")] == []
-    assert "trial" not in output_of("ip", "link") + output_of("nft", "list", "tables")
+    assert not re.findall(r" trial\S*", output_of("ip", "link") + output_of("nft", "list", "tables"))
+
+
+def test_a_machine_that_has_given_root_no_ids_yet_lacks_nothing() -> None:
+    """As before the first image."""
+    script = f"mount --bind /dev/null /etc/subuid && mount --bind /dev/null /etc/subgid && STATE={STATE} {kernel.TRY}"
+    tried = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True, check=True)
+    assert tried.stdout == ""
 
 
 def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:

@@ -7,21 +7,23 @@ import json
 import os
 import platform
 import random
+import shutil
 import signal
 import subprocess
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lab_lock import is_held
 from labhelpers.lab.provision import is_up
-from labhelpers.nodes.topology import load_topology
+from labhelpers.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.operations.down import destroy
 from labhelpers.operations.up import ensure_up
 from labhelpers.support import documents
-from labhelpers.support.paths import LabPaths
+from labhelpers.support.paths import STATE, LabPaths
 from labhelpers.support.waiting import wait_until
 from tests.support.documents import read_document
 from tests.support.this_machine import (
@@ -173,6 +175,24 @@ def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -
         done = workshop("up", "--lab", LAB)
         assert done.returncode == 0, f"cut off after {moment:.2f} s: {done.stderr}"
         assert is_up(load_topology(LAB)), f"cut off after {moment:.2f} s"
+
+
+def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
+    destroy(LAB)
+    topology = load_topology(LAB)
+    (tmp_path / "ip").write_text(f'#!/bin/sh\n{shutil.which("ip")} "$@"\nkill -KILL $PPID\n')
+    (tmp_path / "ip").chmod(0o755)
+    settings = {
+        "LAB": LAB, "NETWORK": topology.network, "BRIDGE": topology.bridge, "PREFIX": topology.prefix, "NODES": "",
+        "STATE": str(STATE), "PATH": f"{tmp_path}:{os.environ['PATH']}",
+    }  # fmt: skip
+    cut_off = subprocess.run([PLAYBOOK / "files" / "network.sh", "up"], env=settings, check=False)
+    assert cut_off.returncode == -signal.SIGKILL
+    assert any(line.startswith("interface") for line in residues(LAB))
+    ensure_up(LAB)
+    assert is_up(topology)
+    destroy(LAB)
+    assert residues(LAB) == []
 
 
 def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:

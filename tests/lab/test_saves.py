@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import stat
 import subprocess
@@ -238,15 +239,17 @@ def test_up_waits_for_a_goto_that_nobody_waited_for(lab: Lab, two: tuple[str, st
 def test_a_node_that_cannot_start_says_why(lab: Lab, two: tuple[str, str]) -> None:
     """Its disk can't be laid together. Neither a return nor `up` waits for it, and the way back is told."""
     lab.containers.stop("e1")
-    root = lab.paths.nodes / "e1" / "root"
-    root.rename(root.with_name("away"))
+    links = lab.paths.nodes / "e1" / "below"
+    links.rename(links.with_name("away"))
+    links.touch()
     try:
         left, up = workshop("goto", "--lab", LAB, "a"), workshop("up", "--lab", LAB)
     finally:
-        root.with_name("away").rename(root)
+        links.unlink()
+        links.with_name("away").rename(links)
     for told in (left, up):
         assert told.returncode == 1
-        assert f"Can't start e1: mount: {root}: mount point" in told.stderr
+        assert re.search(f"Can't start e1: mkdir: .*{links}", told.stderr)
     [kept] = names(lab, "automatic")
     assert f"workshop goto {kept} --lab {LAB}" in left.stderr
     assert workshop("up", "--lab", LAB).returncode == 0

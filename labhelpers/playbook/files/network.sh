@@ -18,11 +18,16 @@ bridge_is_ours() { [ "$(cat "/sys/class/net/$BRIDGE/ifalias" 2>/dev/null || true
 forward_drops() { command -v iptables >/dev/null && iptables -S FORWARD 2>/dev/null | grep -qx -- '-P FORWARD DROP'; }
 accept_rules() { printf '%s\n' "-i $BRIDGE" "-o $BRIDGE"; }
 
+# The bridge gets its name after its mark: one that was left without the mark would pass for somebody else's for ever.
+unfinished="$PREFIX-new"
+create_bridge() {
+  [ -d "/sys/class/net/$unfinished" ] || ip link add name "$unfinished" type bridge
+  ip link set dev "$unfinished" alias "$mark"
+  ip link set dev "$unfinished" name "$BRIDGE"
+}
+
 up() {
-  if [ ! -d "/sys/class/net/$BRIDGE" ]; then
-    ip link add name "$BRIDGE" type bridge
-    ip link set dev "$BRIDGE" alias "$mark"
-  fi
+  [ -d "/sys/class/net/$BRIDGE" ] || create_bridge
   if bridge_is_ours; then
     ip addr replace "$NETWORK.1/24" brd + dev "$BRIDGE"
     ip link set dev "$BRIDGE" up
@@ -71,6 +76,7 @@ down() {
   ip link del dev "$PREFIX-client" 2>/dev/null || true
   ip netns del "workshop-$LAB-client" 2>/dev/null || true
   ip route del unreachable "$subnet" metric 4294967294 2>/dev/null || true
+  ip link del dev "$unfinished" 2>/dev/null || true
   if bridge_is_ours; then ip link del dev "$BRIDGE"; fi
 }
 

@@ -28,7 +28,8 @@ cut() { nft "$cuts" || [ -e /proc/sys/net/bridge ] || modprobe br_netfilter; }
 freeze() { mkdir "$group" && { [ ! -e "$group/cgroup.freeze" ] || echo 1 >"$group/cgroup.freeze"; }; }
 
 try overlay mount -t overlay trial -o "lowerdir=$here/image,upperdir=$here/upper,workdir=$here/work" "$here/root"
-try users lxc-usernsexec -m "b:0:${ids:-1048576}:65536" -- true
+# Root gets its range of ids with the first image, and LXC maps none before.
+if [ -n "$ids" ]; then try users lxc-usernsexec -m "b:0:$ids:65536" -- true; else try users unshare --map-root-user true; fi
 try bridge ip link add trial-br type bridge
 try veth ip link add trial0 type veth peer name trial1
 try nat nft "$forward_and_masquerade"
