@@ -19,7 +19,6 @@ from labhelpers.course.comparison import compare, writers
 from labhelpers.observe.client_process import RATE, ClientSpec
 from labhelpers.observe.cost import Cost, await_commit, cost_of
 from labhelpers.observe.lease_settings import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
-from labhelpers.observe.manual_freezes import mark_manual_freezes
 from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Mark
@@ -107,7 +106,7 @@ def mark_by_hand(session: Session, within: float = SEEN_WITHIN_SECONDS) -> Mark:
 
     def seen() -> Mark | None:
         session.check()
-        return mark_manual_freezes(session)
+        return session.marks.by_hand()
 
     try:
         return wait_until(seen, what=tr("a frozen node"), within=within)

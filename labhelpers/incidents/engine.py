@@ -131,7 +131,7 @@ class Engine:
             taken = any(node in entry.nodes for entry in self.active())
             if taken or self.driver.containers.states().get(node) != "frozen":
                 return None
-            entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=minutes, owner=owner, adopted=True)
+            entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=minutes, owner=owner)
             self.journal.write(entry)
         self.say(tr("{node} was frozen by hand", node=node))
         return entry

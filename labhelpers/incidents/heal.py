@@ -429,6 +429,3 @@ def _wait_until_healthy(
         report.notes += told
     silent = tr("Patroni does not answer")
     report.cluster = str(outcome.seen) if outcome.seen else outcome.refused or silent
-
-
-__all__ = ["HealReport", "Residue", "find_residues", "heal"]

@@ -63,7 +63,6 @@ class Incident:
     until_monotonic: float
     boot: str
     owner: Owner | None = None
-    adopted: bool = False
     acted_monotonic: float | None = None
     sides: tuple[Group, ...] = ()
     """The sides of a partition; ``nodes`` has the nodes of all sides."""
@@ -109,15 +108,7 @@ class Incident:
         }  # fmt: skip
 
 
-def new_incident(
-    kind: str,
-    groups: Sequence[Group],
-    act: Act,
-    *,
-    minutes: float,
-    owner: Owner | None,
-    adopted: bool = False,
-) -> Incident:
+def new_incident(kind: str, groups: Sequence[Group], act: Act, *, minutes: float, owner: Owner | None) -> Incident:
     """A new incident that begins now and ends after ``minutes``; nothing is written yet."""
     now = time.monotonic()
     return Incident(
@@ -130,7 +121,6 @@ def new_incident(
         until_monotonic=now + 60 * minutes,
         boot=boot_id(),
         owner=owner,
-        adopted=adopted,
         sides=tuple(groups) if len(groups) > 1 else (),
     )
 

@@ -200,6 +200,3 @@ def _sick(seen: Cluster, expected: Sequence[str], troubles: Sequence[Trouble]) -
     return [
         member for member in seen.replicas if member.node in expected and (not member.works or member.node in diverged)
     ]
-
-
-__all__ = ["Recovery", "wait_for_health"]

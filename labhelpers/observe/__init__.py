@@ -12,8 +12,7 @@ recordings        a recording's file: written while things happen, and readable 
 records           the observations in a recording, one data class for each kind
 marks             the marks on its time axis, each with its prediction
 standstills       when the recording's own processes did not run
-recording_lock    one recording of a lab at a time
-early_end         ends a recording when the lab is put into another state or removed
+early_end         one recording of a lab at a time, which ends when the lab is put into another state or removed
 latest_recording  the latest recording, and the panel's place for its chart
 interactive       whether a person is watching
 lease_settings    the lease's length and the client's pace, which a batch can set

@@ -8,11 +8,13 @@ https://patroni.readthedocs.io/en/latest/replication_modes.html)
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from labhelpers.observe.records import Attempt, Reading
+from labhelpers.observe.recordings import Recording
+from labhelpers.observe.records import TABLE, Attempt, Reading
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import number, plural, seconds, tr
 from labhelpers.support.selected_lab import command
@@ -123,9 +125,6 @@ def account_for(
             refused += 1
     unknown -= acknowledged.keys()
     lost = tuple(sorted(acknowledged.keys() - present))
-    by: dict[str, int] = {}
-    for sequence in lost:
-        by[acknowledged[sequence]] = by.get(acknowledged[sequence], 0) + 1
     lost_at = [finished[sequence] for sequence in lost]
     were_read = {reading.sequence for reading in readings if reading.client == client}
     still = {
@@ -141,7 +140,7 @@ def account_for(
         unknown_present=len(unknown & present),
         unknown_absent=len(unknown - present),
         refused_attempts=refused,
-        lost_acknowledged_by=by,
+        lost_acknowledged_by=dict(Counter(acknowledged[sequence] for sequence in lost)),
         lost_still_on=still,
         lost_within_seconds=max(lost_at) - min(lost_at) if lost_at else 0.0,
         cancelled_present=len(cancelled & present),
@@ -150,10 +149,10 @@ def account_for(
     )
 
 
-def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str], table: str) -> dict[str, dict[str, set[int]]]:
+def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str]) -> dict[str, dict[str, set[int]]]:
     """The rows of these clients on each node that answers; other nodes are left out, not counted as empty."""
     names = ", ".join("'" + client.replace("'", "''") + "'" for client in clients)
-    query = f"select client, sequence from {table} where client in ({names})"
+    query = f"select client, sequence from {TABLE} where client in ({names})"
     found: dict[str, dict[str, set[int]]] = {}
     for node in nodes:
         try:
@@ -168,28 +167,20 @@ def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str], table: s
 
 
 def account_on(
-    lab: Lab,
-    attempts: Collection[Attempt],
-    clients: Collection[str],
-    *,
-    table: str,
-    nodes: Iterable[str] | None = None,
-    leader: str | None = None,
-    readings: Collection[Reading] = (),
+    lab: Lab, recording: Recording, clients: Collection[str], nodes: Iterable[str], leader: str | None
 ) -> list[Account]:
-    """Read the table on the leader and on ``nodes`` (all that answer, unless said) and account for every
-    client.
+    """Read the table on the leader (the present one, unless given) and on ``nodes``, and account for every client.
 
     Raises :class:`LabError` if there is no leader, or it does not answer.
     """
     leader = leader or lab.patroni.leader()
     if leader is None:
         raise _not_countable(tr("there is no leader"), lab.name)
-    asked = list(dict.fromkeys([leader, *(nodes if nodes is not None else lab.topology.postgres)]))
-    rows = read_rows(lab, asked, clients, table)
+    asked = list(dict.fromkeys([leader, *nodes]))
+    rows = read_rows(lab, asked, clients)
     if leader not in rows:
         raise _not_countable(tr("{leader} does not answer", leader=leader), lab.name)
-    return [account_for(client, attempts, rows, leader, readings) for client in clients]
+    return [account_for(client, recording.attempts, rows, leader, recording.readings) for client in clients]
 
 
 def _not_countable(reason: str, lab: str | None = None) -> LabError:

@@ -33,9 +33,13 @@ from typing import Any
 import psycopg
 from psycopg import pq
 
-from labhelpers.observe.records import Attempt, Reading, Record, to_json
+from labhelpers.observe.records import TABLE, Attempt, Reading, Record, to_json
 from labhelpers.observe.standstills import BEAT_SECONDS, Heartbeat
 
+CREATE_TABLE = (
+    f"create table if not exists {TABLE} (client text not null, sequence bigint not null, "
+    "at timestamptz not null default clock_timestamp(), primary key (client, sequence))"
+)
 GRACE_SECONDS = 2.5
 """How long the current attempt may take after the order to stop."""
 IN_DOUBT = frozenset({"57P01", "57P02", "40003", "08006", "08007"})
@@ -57,7 +61,6 @@ class ClientSettings:
     client: str
     conninfo: str
     nodes: Mapping[str, str]  # address -> name
-    table: str
     pinned_to: str | None = None
     rate: float | None = 20.0
     statement_timeout_seconds: float | None = 1.5
@@ -134,7 +137,7 @@ class Writer:
         self._connection: psycopg.Connection[Any] | None = None
         self._warning: str | None = None
         self._insert = (
-            f"insert into {settings.table} (client, sequence) values ($1, $2) "
+            f"insert into {TABLE} (client, sequence) values ($1, $2) "
             "returning host(inet_server_addr()), pg_walfile_name(pg_current_wal_lsn())"
         ).encode()
 
@@ -174,7 +177,7 @@ class Writer:
             except Refused as refused:
                 if refused.sqlstate != UNDEFINED_TABLE:
                     raise
-                connection.execute(create_table(self.settings.table))
+                connection.execute(CREATE_TABLE)
                 address, walfile = self._commit(connection, sequence)
         except Refused as refused:
             if self.settings.pinned_to is None:
@@ -260,8 +263,7 @@ class Reader:
     def __init__(self, settings: ClientSettings, say: Callable[[Reading], None], stopping: threading.Event) -> None:
         self._settings, self._say, self._stopping = settings, say, stopping
         self._query = (
-            f"select sequence, host(inet_server_addr()) from {settings.table} where client = %s "
-            "order by sequence desc limit 1"
+            f"select sequence, host(inet_server_addr()) from {TABLE} where client = %s order by sequence desc limit 1"
         )
 
     def run(self) -> None:
@@ -286,14 +288,6 @@ def keep_beating(heart: Heartbeat, stopping: threading.Event) -> None:
     while not stopping.wait(BEAT_SECONDS):
         heart.beat()
     heart.tell()
-
-
-def create_table(table: str) -> str:
-    """Create the table of commits if it does not exist: the client, its number, and the server's time."""
-    return (
-        f"create table if not exists {table} (client text not null, sequence bigint not null, "
-        "at timestamptz not null default clock_timestamp(), primary key (client, sequence))"
-    )
 
 
 def _watch_parent(stopping: threading.Event) -> None:

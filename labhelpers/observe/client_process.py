@@ -24,7 +24,6 @@ from labhelpers.support.i18n import tr
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-TABLE = "commits"
 RATE = 20.0
 """Commits a second of an ordinary client."""
 PINNED_RATE = 50.0
@@ -48,7 +47,6 @@ class ClientSpec:
     pinned_to: str | None = None
     name: str | None = None
     rate: float | None = None
-    namespace: str | None = None
     own_network: bool = False  # in the lab's client namespace, which can be cut off from a node
     proxy: tuple[str, int] | None = None  # the node and port of a proxy that leads to the leader
 
@@ -71,7 +69,6 @@ class Client:
         name: str | None = None,
         rate: float | None = None,
         namespace: str | None = None,
-        table: str = TABLE,
         statement_timeout_seconds: float = STATEMENT_TIMEOUT_SECONDS,
         proxy: tuple[str, int] | None = None,
     ) -> None:
@@ -95,7 +92,6 @@ class Client:
             client=self.name,
             conninfo=make_conninfo(conninfo, application_name=self.name),
             nodes={topology.node(member).address: member for member in topology.postgres},
-            table=table,
             pinned_to=pinned_to,
             rate=self.rate,
             statement_timeout_seconds=None if pinned_to else statement_timeout_seconds,
@@ -174,14 +170,11 @@ def _as_this_user(argv: list[str]) -> list[str]:
     return ["setpriv", f"--reuid={os.getuid()}", f"--regid={os.getgid()}", "--init-groups", *argv]
 
 
-def make_client(lab: Lab, wanted: ClientSpec | Client | str) -> Client:
-    """A client from its description; a bare name of a node stands for a client pinned to it."""
-    if isinstance(wanted, Client):
-        return wanted
-    spec = ClientSpec(pinned_to=wanted) if isinstance(wanted, str) else wanted
-    namespace = spec.namespace
-    if spec.own_network and namespace is None:
-        namespace = ClientNetwork(lab.topology).ensure()
+def make_client(lab: Lab, spec: ClientSpec | Client) -> Client:
+    """A client from its description."""
+    if isinstance(spec, Client):
+        return spec
+    namespace = ClientNetwork(lab.topology).ensure() if spec.own_network else None
     return Client(lab, spec.pinned_to, name=spec.name, rate=spec.rate, namespace=namespace, proxy=spec.proxy)
 
 

@@ -1,4 +1,4 @@
-"""Ends a recording before its lab is put into another state or removed.
+"""A lab has one recording at a time, and it ends before the lab is put into another state or removed.
 
 The command that changes the lab announces it in a file and waits until the recording has ended. So commits are counted
 while they still exist; after the change they would wrongly count as lost.
@@ -11,15 +11,15 @@ import sys
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Literal, TypeAlias
+from typing import IO, Literal, TypeAlias
 
-from labhelpers.observe.recording_lock import lock_of
 from labhelpers.support import state_files
-from labhelpers.support.errors import WaitTimeout
+from labhelpers.support.errors import Busy, WaitTimeout
 from labhelpers.support.i18n import tr
-from labhelpers.support.locks import is_locked
+from labhelpers.support.locks import is_locked, take
 from labhelpers.support.waiting import wait_until
 
+LOCK = ".lock"
 ENDS_WITHIN_SECONDS = 20.0
 """Clients and sampler end within 10 s; then the nodes' logs are read."""
 
@@ -41,18 +41,31 @@ class LabChange:
         return tr("The recording ended when the lab was put into another state (goto).")
 
 
+def take_lock(directory: Path, lab: str) -> IO[bytes]:
+    """Take the lock for recording this lab, until the returned file is closed or the process ends.
+
+    Raises :class:`Busy` if another recording has it.
+    """
+    lock = take(directory / LOCK, "recording")
+    if lock is None:
+        raise Busy(
+            tr("A recording of the lab {lab!r} is under way. End it first: rec.stop(), or close its notebook.", lab=lab)
+        )
+    return lock
+
+
 def end_recording(directory: Path, command: Command) -> None:
     """End the running recording of the lab with this directory, because the command is about to change the lab. This is
     reported on stderr. A recording that does not end in time is ignored."""
     if not directory.is_dir():
         return
     change = LabChange(command)
-    if is_locked(lock_of(directory)):
+    if is_locked(directory / LOCK):
         print(tr("A recording of this lab is under way: it ends now."), file=sys.stderr, flush=True)
         state_files.write(_file(directory), change)
         with suppress(WaitTimeout):
             wait_until(
-                lambda: not is_locked(lock_of(directory)),
+                lambda: not is_locked(directory / LOCK),
                 what=tr("the recording's end"),
                 within=ENDS_WITHIN_SECONDS,
                 every=0.1,

@@ -9,15 +9,8 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
-
-from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.incidents.situation import Situation
-from labhelpers.observe.records import Mark
-from labhelpers.prediction import Question, healthy
-from labhelpers.support.i18n import LANGUAGES, Message
 
 
 class IncidentFollower:
@@ -59,31 +52,3 @@ class IncidentFollower:
             if identity not in self._running or self._running[identity] != entry.acted_monotonic:
                 self._running[identity] = entry.acted_monotonic
                 self._began(entry)
-
-
-def question_by_hand(mark: Mark, before: Situation, leader: str | None) -> Question | None:
-    """The question for an incident that was made by hand. None for a kind that is not in the catalogue.
-
-    Nobody looked at the cluster just before it. So it is taken as it was ``before``, when the recording began; or as
-    healthy, if it has another ``leader`` by now.
-    """
-    declared, topology = CATALOGUE.get(mark.what), before.topology
-    if declared is None or declared.aim == "groups" or not mark.nodes:  # the sides of such a partition are unknown
-        return None
-    if leader in topology.postgres and leader != before.leader:
-        members = sorted(topology.postgres, key=lambda node: node != leader)
-        before = replace(before, cluster=healthy(members, topology.etcd, before.settings).cluster, active=())
-    return declared.question(before, mark.nodes)
-
-
-def labels_of(kind: str, where: str, en: str, fr: str) -> tuple[str, str]:
-    """The label on the time axis: the given one, else the catalogue's title and the nodes.
-
-    For a freeze, the figure's own label "pg-1 frozen" is used, which is shorter.
-    """
-    declared = CATALOGUE.get(kind)
-    if en or declared is None or declared.freezes:
-        return en, fr
-    label = Message("{nodes}: {title}")
-    english, french = (label.told(of, nodes=where, title=declared.title.told(of)) for of in LANGUAGES)
-    return english, french

@@ -8,17 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from labhelpers.incidents.catalogue import freezing
 from labhelpers.incidents.situation import Aim
 from labhelpers.observe.outage import BEFORE_SECONDS, last_holder
 from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Mark
-
-if TYPE_CHECKING:
-    from labhelpers.observe.session import Session
-
 
 TOGETHER_SECONDS = 10.0
 """Freezes that begin within this time of each other are one incident, even if the first was already thawed."""
@@ -33,21 +28,16 @@ class ManualFreeze:
     end: float | None
 
 
-def mark_manual_freezes(session: Session) -> Mark | None:
-    """Mark the latest nodes frozen manually, and the end once all of them run again; None if there are none."""
-    found = _last_together(_manual_freezes(session.recording))
+def manual_mark(recording: Recording) -> Mark | None:
+    """The mark for the latest nodes frozen manually, with an end once all of them run again; None if there are none."""
+    found = _last_together(_manual_freezes(recording))
     if not found:
         return None
     nodes = tuple(sorted({one.node for one in found}))
     begin = min(one.begin for one in found)
-    identity = f"by-hand-{begin:.3f}"
-    known = next((mark for mark in session.recording.marks if mark.id == identity), None)
-    if known is None or known.nodes != nodes:
-        known = session.mark(Mark(begin, identity, _kind(session, nodes, begin), nodes, origin="by-hand"))
     ends = [one.end for one in found if one.end is not None]
-    if len(ends) == len(found):
-        session.unmark(known, at=max(ends))
-    return known
+    until = max(ends) if len(ends) == len(found) else None
+    return Mark(begin, f"by-hand-{begin:.3f}", _kind(recording, nodes, begin), nodes, until=until, origin="by-hand")
 
 
 def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
@@ -80,14 +70,14 @@ def _last_together(found: Sequence[ManualFreeze]) -> list[ManualFreeze]:
     return together
 
 
-def _kind(session: Session, nodes: Sequence[str], begin: float) -> str:
+def _kind(recording: Recording, nodes: Sequence[str], begin: float) -> str:
     """The corresponding incident in the catalogue."""
-    whole = len(session.header.etcd)
-    etcd = sum(node in session.header.etcd for node in nodes)
+    arbiters = recording.header.etcd if recording.header else ()
+    whole, etcd = len(arbiters), sum(node in arbiters for node in nodes)
     aim: Aim
     if etcd:
         aim = "etcd-all" if etcd == whole else "etcd-majority" if etcd > whole // 2 else "etcd-follower"
     else:
-        key = last_holder(session.recording.keys, begin)
+        key = last_holder(recording.keys, begin)
         aim = "leader" if key is not None and key.holder in nodes else "replica"
     return freezing(aim).id

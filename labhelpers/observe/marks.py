@@ -11,30 +11,89 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE
 from labhelpers.incidents.journal import Incident
-from labhelpers.observe.incident_follower import labels_of
+from labhelpers.incidents.situation import Situation
+from labhelpers.observe.manual_freezes import manual_mark
+from labhelpers.observe.outage import last_holder
+from labhelpers.observe.recordings import Recording
 from labhelpers.observe.records import Mark
-from labhelpers.prediction import Question, foresee
+from labhelpers.prediction import Question, foresee, healthy
+from labhelpers.support.i18n import LANGUAGES, Message
 
 
 class Marks:
-    """Those of one recording, to which ``write`` appends. Any thread may call."""
+    """Those of one recording, which ``read`` gives and to which ``write`` appends. Any thread may call.
 
-    def __init__(self, write: Callable[[Mark], None]) -> None:
-        self._write = write
+    ``ask``: the question for a mark that is not in the incidents' journal, given who led before it.
+    """
+
+    def __init__(
+        self,
+        read: Callable[[], Recording],
+        write: Callable[[Mark], None],
+        ask: Callable[[Mark, str | None], Question | None],
+    ) -> None:
+        self._read, self._write, self._ask = read, write, ask
         self._lock = threading.RLock()
         self._marks: dict[str, Mark] = {}
         self._predicting: list[threading.Thread] = []
         self.questions: dict[str, Question] = {}
         """By the mark's id."""
 
-    def __len__(self) -> int:
-        return len(self._marks)
+    def add(self, what: str, nodes: tuple[str, ...]) -> Mark:
+        """Mark what a person does now to these nodes, such as a switchover."""
+        identity = f"{what}-{len(self._marks) + 1}"
+        return self._put_own(Mark(time.monotonic(), identity, what, nodes, *labels_of(what, " ".join(nodes))))
 
-    def __contains__(self, identity: str) -> bool:
-        return identity in self._marks
+    def began(self, entry: Incident) -> None:
+        """Mark an entry of the journal. The mark moves to the time of the fault once the act is done."""
+        with self._lock:
+            if entry.kind == BY_HAND:  # LXC gives the exact time, and the nodes together are one incident
+                self.by_hand()
+                return
+            if entry.id not in self._marks:
+                labels = labels_of(entry.kind, entry.where)
+                self._put(Mark(entry.since_monotonic, entry.id, entry.kind, entry.nodes, *labels), entry.question)
+            if entry.acted_monotonic is not None and self._marks[entry.id].ordered_at is None:
+                self.change(entry.id, at=entry.acted_monotonic, ordered_at=entry.since_monotonic)
 
-    def put(self, mark: Mark, question: Question | None) -> Mark:
+    def ended(self, identity: str) -> None:
+        """That entry has left the journal."""
+        if identity in self._marks:
+            self.change(identity, until=time.monotonic())
+        else:
+            self.by_hand()
+
+    def by_hand(self) -> Mark | None:
+        """Mark the latest nodes frozen manually, and their end; None if there are none."""
+        with self._lock:
+            found = manual_mark(self._read())
+            if found is None:
+                return None
+            known = self._marks.get(found.id)
+            if known is None or known.nodes != found.nodes:
+                self._put_own(found)
+            elif known.until is None and found.until is not None:
+                self.change(found.id, until=found.until)
+            return self._marks[found.id]
+
+    def change(self, identity: str, **values: Any) -> None:
+        """Write the mark again, with these values."""
+        with self._lock:
+            self._put(replace(self._marks[identity], **values), None)
+
+    def wait_for_predictions(self) -> None:
+        """Until each mark has its own."""
+        for predicting in self._predicting:
+            predicting.join()
+
+    def _put_own(self, mark: Mark) -> Mark:
+        key = last_holder(self._read().keys, mark.at)
+        self._put(mark, self._ask(mark, key.holder if key else None))
+        return mark
+
+    def _put(self, mark: Mark, question: Question | None) -> None:
         """Write the mark, in place of one with its id. Nobody waits for its prediction."""
         with self._lock:
             self._marks[mark.id] = mark
@@ -44,34 +103,6 @@ class Marks:
                 predicting = threading.Thread(target=self._predict, args=(mark.id, question), daemon=True)
                 predicting.start()
                 self._predicting.append(predicting)
-        return mark
-
-    def follow(self, entry: Incident) -> Mark:
-        """The mark for an entry of the journal. It moves to the time of the fault once the act is done."""
-        with self._lock:
-            if entry.id not in self._marks:
-                labels = labels_of(entry.kind, entry.where, "", "")
-                self.put(Mark(entry.since_monotonic, entry.id, entry.kind, entry.nodes, *labels), entry.question)
-            if entry.acted_monotonic is not None and self._marks[entry.id].ordered_at is None:
-                self.change(entry.id, at=entry.acted_monotonic, ordered_at=entry.since_monotonic)
-            return self._marks[entry.id]
-
-    def end(self, identity: str | None, at: float | None) -> None:
-        """That mark is over, by default the latest and now (monotonic seconds)."""
-        with self._lock:
-            lasting = [key for key, mark in self._marks.items() if mark.until is None and identity in (None, key)]
-            if lasting:
-                self.change(lasting[-1], until=time.monotonic() if at is None else at)
-
-    def change(self, identity: str, **values: Any) -> None:
-        """Write the mark again, with these values."""
-        with self._lock:
-            self.put(replace(self._marks[identity], **values), None)
-
-    def wait_for_predictions(self) -> None:
-        """Until each mark has its own."""
-        for predicting in self._predicting:
-            predicting.join()
 
     def _predict(self, identity: str, question: Question) -> None:
         told = foresee(question)
@@ -81,3 +112,31 @@ class Marks:
                     identity, low_seconds=told.low_seconds, high_seconds=told.high_seconds,
                     leaders=tuple(sorted(told.leaders)), simulated=told.simulated,
                 )  # fmt: skip
+
+
+def question_by_hand(before: Situation, mark: Mark, leader: str | None) -> Question | None:
+    """The question for an incident that was made by hand. None for a kind that is not in the catalogue.
+
+    Nobody looked at the cluster just before it. So it is taken as it was ``before``, when the recording began; or as
+    healthy, if it has another ``leader`` by now.
+    """
+    declared, topology = CATALOGUE.get(mark.what), before.topology
+    if declared is None or declared.aim == "groups" or not mark.nodes:  # the sides of such a partition are unknown
+        return None
+    if leader in topology.postgres and leader != before.leader:
+        members = sorted(topology.postgres, key=lambda node: node != leader)
+        before = replace(before, cluster=healthy(members, topology.etcd, before.settings).cluster, active=())
+    return declared.question(before, mark.nodes)
+
+
+def labels_of(kind: str, where: str) -> tuple[str, str]:
+    """The label on the time axis: the catalogue's title and the nodes, in English and in French.
+
+    For a freeze, the figure's own label "pg-1 frozen" is used, which is shorter.
+    """
+    declared = CATALOGUE.get(kind)
+    if declared is None or declared.freezes:
+        return "", ""
+    label = Message("{nodes}: {title}")
+    english, french = (label.told(of, nodes=where, title=declared.title.told(of)) for of in LANGUAGES)
+    return english, french

@@ -338,12 +338,9 @@ def measure_outage(
     *,
     prediction: Prediction | None = None,
     client: str | None = None,
-    until: float | None = None,
 ) -> Outage | None:
     """The outage after ``fault`` (the latest marked incident, else the one that LXC or the leader key shows), up to
-    ``until``.
-
-    ``until`` defaults to the next incident's beginning, else the recording's end. None if there was no fault.
+    the next incident's beginning or the recording's end. None if there was no fault.
     """
     fault = fault or find_fault(recording)
     at, source = _marked_fault(recording, fault) if fault else _unmarked_fault(recording)
@@ -355,7 +352,7 @@ def measure_outage(
         ordered = min(ordered, hidden.begin)
     others = [mark for mark in recording.marks if mark.is_incident and not (fault and mark.id == fault.id)]
     later = [mark.at for mark in others if mark.at > at]
-    end = until if until is not None else min(later, default=recording.end)
+    end = min(later, default=recording.end)
     before = last_holder(recording.keys, ordered)
     begun_until = fault.until + AFTERMATH_SECONDS if fault and fault.until is not None else float("inf")
     measured = _measured_client(recording, client, at)

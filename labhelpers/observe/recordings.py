@@ -155,29 +155,6 @@ class Recording:
         """The attempts of one client, in order of their end."""
         return sorted((a for a in self.attempts if a.client == client), key=lambda a: a.finished)
 
-    def save(self, path: Path | str) -> Path:
-        """Write the recording to a new file. An existing one is replaced only when the new one is complete.
-
-        Raises :class:`LabError`.
-        """
-        path = Path(path)
-        try:
-            if path.exists() and not path.is_file():
-                found = tr("it is not a regular file")
-                raise _not_written(path, found)
-            part = path.with_name(path.name + ".part")
-            part.unlink(missing_ok=True)
-            writer = RecordingWriter(part)
-            try:
-                for record in self.records:
-                    writer.write(record)
-                os.fsync(writer.descriptor)
-            finally:
-                writer.close()
-            return part.replace(path)
-        except (OSError, ValueError) as error:  # no file can have such a name
-            raise _not_written(path, getattr(error, "strerror", None) or str(error)) from error
-
     @classmethod
     def load(cls, path: Path | str) -> Recording:
         """Read a recording, also one that is still being written. Raises :class:`LabError`."""
@@ -195,7 +172,3 @@ def _not_a_recording(path: Path) -> LabError:
     return LabError(
         tr("{path} is not a recording: it has no header line. Recordings are files named *.jsonl.", path=path)
     )
-
-
-def _not_written(path: Path, reason: str) -> LabError:
-    return LabError(tr("The recording can't be written to {path}: {reason}.", path=path, reason=reason))

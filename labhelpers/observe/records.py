@@ -15,11 +15,14 @@ from __future__ import annotations
 import json
 import time
 from dataclasses import dataclass, fields
-from typing import Any, ClassVar, Literal, TypeAlias
+from typing import Any, ClassVar, Literal, TypeAlias, get_args
 
 import msgspec
 
 from labhelpers.support.i18n import language, tr
+
+TABLE = "commits"
+"""Where clients commit: a row for each, with the client, its number, and the server's time."""
 
 NodeState: TypeAlias = Literal["running", "frozen", "stopped", "absent"]
 Role: TypeAlias = Literal["leader", "replica", "standby_leader"]
@@ -267,23 +270,7 @@ Record: TypeAlias = (
     | Mark
 )
 
-_KINDS: dict[str, type[Any]] = {
-    cls.kind: cls
-    for cls in (
-        Header,
-        MemberSample,
-        NodeChange,
-        EtcdSample,
-        KeyEvent,
-        NodeEvent,
-        ClientInfo,
-        ClientEnd,
-        Awake,
-        Attempt,
-        Reading,
-        Mark,
-    )
-}
+_KINDS: dict[str, type[Any]] = {cls.kind: cls for cls in get_args(Record)}
 _FIELDS: dict[str, tuple[str, ...]] = {kind: tuple(f.name for f in fields(cls)) for kind, cls in _KINDS.items()}
 _encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 

@@ -2,8 +2,7 @@
 
     with observe.recording(lab, name="07-freeze", clients=[observe.ClientSpec()]) as rec:
         charts.show(rec)                 # live in JupyterLab; frozen into the notebook at the end
-        entry = incidents.inject(lab, "primary-frozen")
-        rec.mark(entry)
+        incidents.inject(lab, "primary-frozen")
         lab.patroni.wait_for_leader("pg-2", "pg-3", within=60)
     print(rec.outage().sentence())
 
@@ -21,34 +20,27 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
-from labhelpers.incidents.catalogue import BY_HAND
-from labhelpers.incidents.journal import Incident
 from labhelpers.nodes.container_states import StatesReader
 from labhelpers.nodes.host import bridge_is_up
 from labhelpers.observe import latest_recording
 from labhelpers.observe.accounting import Account, account_on
-from labhelpers.observe.client_process import TABLE, Client, ClientSpec, leave_client_network, make_client
-from labhelpers.observe.early_end import LabChange, LabChangeWatch
+from labhelpers.observe.client_process import Client, ClientSpec, leave_client_network, make_client
+from labhelpers.observe.early_end import LabChange, LabChangeWatch, take_lock
 from labhelpers.observe.findings import note_outage, outage_finding, without_commit
-from labhelpers.observe.incident_follower import (
-    IncidentFollower,
-    labels_of,
-    question_by_hand,
-)
+from labhelpers.observe.incident_follower import IncidentFollower
 from labhelpers.observe.invariants import Report, report
 from labhelpers.observe.leader_key_watch import KeyLog
-from labhelpers.observe.manual_freezes import mark_manual_freezes
-from labhelpers.observe.marks import Marks
+from labhelpers.observe.marks import Marks, question_by_hand
 from labhelpers.observe.node_logs import read_events
-from labhelpers.observe.outage import Outage, find_fault, last_holder, measure_outage
-from labhelpers.observe.recording_lock import take_lock
+from labhelpers.observe.outage import Outage, find_fault, measure_outage
 from labhelpers.observe.recordings import Follower, Recording, RecordingWriter
 from labhelpers.observe.records import ClientEnd, Header, KeyEvent, Mark, Record
-from labhelpers.observe.sampler import SAMPLE_SECONDS, Sampler
+from labhelpers.observe.sampler import Sampler
 from labhelpers.prediction import Prediction, Question, Settings, foresee
 from labhelpers.support.errors import LabError
 from labhelpers.support.i18n import seconds, tr
@@ -68,17 +60,15 @@ node."""
 class Session:
     """A recording, while it runs and afterwards. Create it with :func:`start` or :func:`recording`.
 
-    ``every`` is the seconds between two samples. ``cluster`` is the scope whose leader key is followed, by default the
-    course's. Raises :class:`Busy`.
+    ``cluster`` is the scope whose leader key is followed, by default the course's. Raises :class:`Busy`.
     """
 
     def __init__(
         self,
         lab: Lab,
         name: str = "recording",
-        clients: Sequence[ClientSpec | Client | str] = (),
+        clients: Sequence[ClientSpec | Client] = (),
         *,
-        every: float = SAMPLE_SECONDS,
         directory: Path | None = None,
         cluster: str | None = None,
     ) -> None:
@@ -86,7 +76,7 @@ class Session:
         recorded = lab.cluster(cluster)
         self.name = re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "recording"
         self.settings = _settings(recorded.patroni)
-        self._before = replace(incidents.engine(lab).situation(), settings=self.settings, active=())
+        before = replace(incidents.engine(lab).situation(), settings=self.settings, active=())
         topology, timing = lab.topology, self.settings.timing
         directory = directory or lab.paths.recordings
         directory.mkdir(parents=True, exist_ok=True)
@@ -115,11 +105,10 @@ class Session:
             states=StatesReader(lab.containers, topology.names),
             conninfo=lambda node: lab.postgres.conninfo([node]),
             may_send=lambda: bridge_is_up(topology),
-            every=every,
             on_look=self._look_around,
         )
-        self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), self._began, self._ended)
-        self._marks = Marks(self._writer.write)
+        self.marks = marks = Marks(lambda: self.recording, self._writer.write, partial(question_by_hand, before))
+        self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), marks.began, marks.ended)
         self.viewers: list[Callable[[Session], None]] = []
         """Told of this recording when it has ended and was counted, and whenever it is counted again."""
         self._was_told = False
@@ -191,10 +180,10 @@ class Session:
                 leave_client_network(self.lab)
 
     def _compare_with_predictions(self) -> None:
-        self._marks.wait_for_predictions()
+        self.marks.wait_for_predictions()
         for mark in [mark for mark in self.recording.marks if mark.simulated]:
             if outage := self.outage(mark):
-                self._marks.change(mark.id, measured_seconds=outage.measured_seconds)
+                self.marks.change(mark.id, measured_seconds=outage.measured_seconds)
 
     def __enter__(self) -> Session:
         return self
@@ -204,44 +193,10 @@ class Session:
 
     # While it runs
 
-    def mark(
-        self,
-        what: Incident | Mark | str,
-        *nodes: str,
-        at: float | None = None,
-        label_en: str = "",
-        label_fr: str = "",
-        is_incident: bool = True,
-    ) -> Mark:
-        """Write an incident on the time axis: an entry of the incidents' journal, a mark, or a word and its nodes.
-
-        A word's time ``at`` (monotonic seconds) is now, unless given.
-        """
-        if isinstance(what, Incident):
-            return self._marks.follow(what)
-        if isinstance(what, str):
-            labels = labels_of(what, " ".join(nodes), label_en, label_fr)
-            identity, begin = f"{what}-{len(self._marks) + 1}", time.monotonic() if at is None else at
-            what = Mark(begin, identity, what, nodes, *labels, is_incident=is_incident)
-        key = last_holder(self.recording.keys, what.at)
-        question = question_by_hand(what, self._before, key.holder if key else None) if what.is_incident else None
-        return self._marks.put(what, question)
-
-    def unmark(self, what: Incident | Mark | str | None = None, at: float | None = None) -> None:
-        """Mark an incident as over: the latest one, unless an entry, a mark or an id is given."""
-        self._marks.end(what.id if isinstance(what, Incident | Mark) else what, at)
-
-    def _began(self, entry: Incident) -> None:
-        if entry.kind == BY_HAND:  # LXC gives the exact time, and the nodes together are one incident
-            mark_manual_freezes(self)
-        else:
-            self._marks.follow(entry)
-
-    def _ended(self, identity: str) -> None:
-        if identity in self._marks:
-            self.unmark(identity)
-        else:
-            mark_manual_freezes(self)
+    def mark(self, what: str, *nodes: str) -> Mark:
+        """Write on the time axis what happens now to these nodes, such as ``switchover``. Incidents get there by
+        themselves."""
+        return self.marks.add(what, nodes)
 
     def _seen(self, record: Record) -> None:
         self._writer.write(record)
@@ -249,15 +204,12 @@ class Session:
             self._key_log.add(record)
 
     def _look_around(self) -> None:
-        self._look_for_incidents()
+        with contextlib.suppress(LabError, OSError):
+            self._incidents.look()
         if self._ended_by is None and not self.stopped:
             self._ended_by = self._lab_changes.change()
             if self._ended_by is not None:  # in a new thread, because this one belongs to the sampler, which has to end
                 threading.Thread(target=self.stop, name="workshop-recording-end", daemon=True).start()
-
-    def _look_for_incidents(self) -> None:
-        with contextlib.suppress(LabError, OSError):
-            self._incidents.look()
 
     def check(self) -> None:
         """Raises :class:`LabError` if the lab was put into another state, or if a client has
@@ -284,7 +236,7 @@ class Session:
     def question(self, mark: Mark | None = None) -> Question | None:
         """What the simulation was asked about ``mark`` (the latest incident, unless given)."""
         mark = mark or find_fault(self.recording)
-        return self._marks.questions.get(mark.id) if mark else None
+        return self.marks.questions.get(mark.id) if mark else None
 
     def prediction(self, mark: Mark | None = None) -> Prediction | None:
         """Its answer."""
@@ -311,10 +263,7 @@ class Session:
         if nodes is None:
             states = self.lab.containers.states()
             nodes = [name for name in self.lab.topology.postgres if states[name] == "running"]
-        seen = self.recording
-        counted = account_on(
-            self.lab, seen.attempts, names, table=TABLE, nodes=nodes, leader=leader, readings=seen.readings
-        )
+        counted = account_on(self.lab, self.recording, names, nodes, leader)
         if self._is_elsewhere():
             return self.accounts
         self.accounts = counted
@@ -370,7 +319,7 @@ class Session:
 def start(
     lab: Lab,
     name: str = "recording",
-    clients: Sequence[ClientSpec | Client | str] = (ClientSpec(),),
+    clients: Sequence[ClientSpec | Client] = (ClientSpec(),),
     **options: Any,
 ) -> Session:
     """Start a recording with its clients (one ordinary client, unless said). Raises
@@ -383,7 +332,7 @@ def start(
 def recording(
     lab: Lab,
     name: str = "recording",
-    clients: Sequence[ClientSpec | Client | str] = (ClientSpec(),),
+    clients: Sequence[ClientSpec | Client] = (ClientSpec(),),
     **options: Any,
 ) -> Iterator[Session]:
     """Like :func:`start`, as a context manager that always stops the recording at its end."""

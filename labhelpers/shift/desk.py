@@ -16,7 +16,7 @@ from labhelpers.challenges.under_way import require_no_challenge
 from labhelpers.checks import check_in_order
 from labhelpers.lab import on_call
 from labhelpers.lab.provision import Report, silent
-from labhelpers.observe.recording_lock import take_lock
+from labhelpers.observe.early_end import take_lock
 from labhelpers.shift import logbook, report
 from labhelpers.shift.cases import CASES, CAUSES
 from labhelpers.shift.logbook import Call, Logbook, changing

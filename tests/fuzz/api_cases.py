@@ -152,14 +152,14 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),
         "observe.Client": (lambda name, rate: observe.Client(lab, name, rate=rate), (node, numbers)),
         "observe.ClientSpec": (lambda name: observe.ClientSpec(pinned_to=name), (node,)),
-        "observe.start": (lambda name, to: observe.start(lab, name, [to]), (raw_words, no_node.filter(bool))),
+        "observe.start": (lambda name, to: observe.start(lab, name, [observe.ClientSpec(to)]),
+                          (raw_words, no_node.filter(bool))),
         "experiment.start": (lambda name, to: experiment.start(lab, name, pinned_to=to),
                              (raw_words, no_node.filter(bool))),
         "experiment.adjust": (lambda ttl, pace: experiment.adjust(lab, ttl, pace), (no_seconds, numbers)),
         "experiment.compare": (lambda _: experiment.compare(), (raw_words,)),
         "panel.press": (panel.press, (kind, node)),
         "Panel.press": (panel.Panel(lab).press, (kind, node)),
-        "Recording.save": (lambda name: Recording().save(Path(A_FILE, "none", name.lstrip("/"))), (raw_words,)),
         "Recording.load": (lambda name: Recording.load(Path("/nonexistent") / name.lstrip("/")), (raw_words,)),
     }  # fmt: skip
 

@@ -21,9 +21,8 @@ from labhelpers.course import experiment
 from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.observe.accounting import account_on, read_rows
-from labhelpers.observe.client_process import TABLE
 from labhelpers.observe.early_end import end_recording
-from labhelpers.observe.records import Attempt
+from labhelpers.observe.records import TABLE, Attempt
 from labhelpers.support.errors import Busy, LabError, UnknownNode
 from labhelpers.support.waiting import slowness, wait_until
 from tests.live.recount import lost_and_acknowledged
@@ -88,14 +87,14 @@ def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
     (account,) = session.account()
     assert account.lost == ()
     assert account.acknowledged >= 60
-    rows = read_rows(lab, [account.counted_on], [account.client], TABLE)[account.counted_on][account.client]
+    rows = read_rows(lab, [account.counted_on], [account.client])[account.counted_on][account.client]
     assert rows <= {attempt.sequence for attempt in seen.attempts}, "each row is in the client's log"
     assert session.outage() is None
 
 
 def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(within=30)
-    with observe.recording(lab, "frozen", [observe.ClientSpec(), leader]) as session:
+    with observe.recording(lab, "frozen", [observe.ClientSpec(), observe.ClientSpec(leader)]) as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, "primary-frozen", leader)
@@ -209,7 +208,7 @@ def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) 
 
 def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
     with pytest.raises(UnknownNode):
-        observe.start(lab, "failed", [observe.ClientSpec(own_network=True), "pg-99"])
+        observe.start(lab, "failed", [observe.ClientSpec(own_network=True), observe.ClientSpec("pg-99")])
     assert not ClientNetwork(lab.topology).exists
     observe.start(lab, "after", []).stop()
 
@@ -268,7 +267,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
         seen = observe.Recording.load(path)
         clients = sorted({attempt.client for attempt in seen.attempts if attempt.outcome == "acknowledged"})
         if clients:
-            ours = account_on(lab, seen.attempts, clients, table=TABLE, nodes=[], leader=leader)
+            ours = account_on(lab, seen, clients, nodes=[], leader=leader)
             theirs = lost_and_acknowledged(path, str(lab.topology.lxc_path), leader)
             assert {each.client: (len(each.lost), each.acknowledged) for each in ours} == theirs, path.name
             compared += 1

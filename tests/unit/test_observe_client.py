@@ -19,6 +19,7 @@ import pytest
 from psycopg.pq.abc import PGconn
 
 from labhelpers.observe.client import (
+    CREATE_TABLE,
     ClientSettings,
     InDoubt,
     NoReply,
@@ -26,7 +27,6 @@ from labhelpers.observe.client import (
     Refused,
     Writer,
     classify,
-    create_table,
     one_line,
 )
 from labhelpers.observe.recordings import Follower, Recording
@@ -49,7 +49,7 @@ def test_broken_connection_leaves_a_doubt(sqlstate: str | None) -> None:
 
 
 def test_orders_come_back_from_their_line() -> None:
-    settings = ClientSettings("app-1", NOBODY, {"10.0.3.201": "pg-1"}, "commits", "pg-1", 50.0, None)
+    settings = ClientSettings("app-1", NOBODY, {"10.0.3.201": "pg-1"}, "pg-1", 50.0, None)
     assert ClientSettings.from_line(settings.to_line()) == settings
 
 
@@ -83,7 +83,7 @@ def test_client_that_was_held_up_does_not_burst(clock: Clock) -> None:
 
 
 def test_table_is_made_only_where_it_is_missing() -> None:
-    assert create_table("commits").startswith("create table if not exists commits")
+    assert CREATE_TABLE.startswith("create table if not exists commits")
 
 
 @pytest.fixture
@@ -96,7 +96,7 @@ def client(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], Path]]:
             stdin=subprocess.PIPE, stdout=file, cwd=Path(__file__).parents[2],
         )  # fmt: skip
     assert process.stdin is not None
-    process.stdin.write(ClientSettings("app-1", NOBODY, {}, "commits").to_line().encode())
+    process.stdin.write(ClientSettings("app-1", NOBODY, {}).to_line().encode())
     process.stdin.flush()
     yield process, log
     process.stdin.close()
@@ -146,7 +146,7 @@ def test_answer_that_came_while_the_client_was_suspended_is_read(answered: bool)
     """After the standstill the time-out is over, and the answer has been waiting."""
     ours, servers = socket.socketpair()
     with ours, servers:
-        writer = Writer(ClientSettings("app-1", NOBODY, {}, "commits"), lambda _: None, threading.Event())
+        writer = Writer(ClientSettings("app-1", NOBODY, {}), lambda _: None, threading.Event())
         link = cast(PGconn, SimpleNamespace(socket=ours.fileno()))
         if answered:
             servers.send(b"Z")

@@ -9,7 +9,8 @@ from pathlib import Path
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.usual import in_health
 from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.incident_follower import IncidentFollower, labels_of, question_by_hand
+from labhelpers.observe.incident_follower import IncidentFollower
+from labhelpers.observe.marks import labels_of, question_by_hand
 from labhelpers.observe.records import Mark
 from labhelpers.prediction import foresee
 
@@ -81,21 +82,20 @@ def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) ->
 
 def test_what_a_hand_did_is_predicted_from_a_healthy_cluster() -> None:
     before = in_health(load_topology("test-unit"), {})
-    prediction = foresee(question_by_hand(Mark(0, "m", "primary-frozen", ("pg-2",)), before, "pg-2"))
+    prediction = foresee(question_by_hand(before, Mark(0, "m", "primary-frozen", ("pg-2",)), "pg-2"))
     assert (prediction.interval, prediction.leaders) == ("22–34 s", ("pg-1", "pg-3"))
-    assert question_by_hand(Mark(0, "m", "something of the trainee's", ("pg-2",)), before, "pg-2") is None
+    assert question_by_hand(before, Mark(0, "m", "something of the trainee's", ("pg-2",)), "pg-2") is None
 
 
 def test_label_is_the_catalogues_title_in_both_languages() -> None:
-    en, fr = labels_of("primary-power-cut", "pg-1", "", "")
+    en, fr = labels_of("primary-power-cut", "pg-1")
     assert en == "pg-1: Power cut"
     assert fr == "pg-1 : Coupure de courant"
-    assert labels_of("primary-power-cut", "pg-1", "mine", "le mien") == ("mine", "le mien")
-    assert labels_of("primary-frozen", "pg-1", "", "") == ("", "")
+    assert labels_of("primary-frozen", "pg-1") == ("", "")
 
 
 def test_words_come_from_the_declaration_not_from_the_id() -> None:
     """Patroni alone is frozen, not its node; and an id may be any word."""
-    assert labels_of("patroni-frozen", "pg-1", "", "")[0] == "pg-1: Patroni frozen"
+    assert labels_of("patroni-frozen", "pg-1")[0] == "pg-1: Patroni frozen"
     for name, kind in CATALOGUE.items():
-        assert (labels_of(name, "pg-1", "", "") == ("", "")) == kind.freezes, name
+        assert (labels_of(name, "pg-1") == ("", "")) == kind.freezes, name

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any, cast
 
 import pytest
 
 from labhelpers.course import experiment
-from labhelpers.observe.manual_freezes import mark_manual_freezes
+from labhelpers.observe.marks import Marks
 from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, ClientInfo, Header, KeyEvent, Mark, NodeChange, Record
+from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
 from labhelpers.observe.session import Session
 from labhelpers.support.errors import LabError, WaitTimeout
 from tests.support import scenes
@@ -29,20 +29,12 @@ class Scripted:
     name: str = "07-scene"
     accounts: list[Any] = field(default_factory=list)
 
-    @property
-    def header(self) -> Header:
-        return scenes.header()
+    def __post_init__(self) -> None:
+        self.marks = Marks(lambda: self.recording, self.records.append, lambda mark, leader: None)
 
     @property
     def recording(self) -> Recording:
         return Recording(self.records)
-
-    def mark(self, mark: Mark) -> Mark:
-        self.records.append(mark)
-        return mark
-
-    def unmark(self, mark: Mark, at: float) -> None:
-        self.records.append(replace(mark, until=at))
 
     def outage(self) -> Outage | None:
         return measure_outage(self.recording)
@@ -74,30 +66,30 @@ def frozen(*nodes: str, at: float = 10.0) -> list[Record]:
     ],
 )
 def test_what_a_hand_froze_has_the_catalogues_name(nodes: tuple[str, ...], kind: str) -> None:
-    mark = mark_manual_freezes(session(*frozen(*nodes)))
+    mark = session(*frozen(*nodes)).marks.by_hand()
     assert mark is not None
     assert (mark.what, mark.nodes, mark.at, mark.until) == (kind, nodes, Z + 10, None)
 
 
 def test_nodes_that_freeze_one_after_the_other_are_one_incident_that_ends_with_the_last_thaw() -> None:
     one = session(*frozen("e1"))
-    first = mark_manual_freezes(one)
+    first = one.marks.by_hand()
     cast(Scripted, one).records += [*frozen("e2", "e3", at=10.5)[2:], NodeChange(Z + 20, "e1", "running")]
-    second = mark_manual_freezes(one)
+    second = one.marks.by_hand()
     assert first is not None
     assert second is not None
     assert (first.id, second.what) == (second.id, "dcs-lost")
     assert [mark.until for mark in one.recording.marks] == [None]
     cast(Scripted, one).records += [NodeChange(Z + at, node, "running") for at, node in ((21, "e2"), (22, "e3"))]
-    mark_manual_freezes(one)
+    one.marks.by_hand()
     assert [mark.until for mark in one.recording.marks] == [Z + 22]
 
 
 def test_later_freeze_is_an_incident_of_its_own() -> None:
     one = session(*frozen("e1"), NodeChange(Z + 20, "e1", "running"))
-    first = mark_manual_freezes(one)
+    first = one.marks.by_hand()
     cast(Scripted, one).records += frozen("pg-1", at=60.0)
-    second = mark_manual_freezes(one)
+    second = one.marks.by_hand()
     assert first is not None
     assert second is not None
     assert (second.what, second.nodes, second.at) == ("primary-frozen", ("pg-1",), Z + 60)
@@ -107,7 +99,7 @@ def test_later_freeze_is_an_incident_of_its_own() -> None:
 def test_same_node_frozen_again_is_an_incident_of_its_own() -> None:
     again = [NodeChange(Z + 20, "pg-2", "running"), NodeChange(Z + 60, "pg-2", "frozen")]
     one = session(*frozen("pg-2"), *again, NodeChange(Z + 70, "pg-2", "running"))
-    mark = mark_manual_freezes(one)
+    mark = one.marks.by_hand()
     assert mark is not None
     assert [(each.at, each.until) for each in one.recording.marks] == [(Z + 60, Z + 70)]
 
@@ -115,9 +107,9 @@ def test_same_node_frozen_again_is_an_incident_of_its_own() -> None:
 def test_freeze_by_the_panel_is_not_a_hands() -> None:
     engine = Mark(Z + 9.5, "primary-frozen-1a2b3c", "primary-frozen", ("pg-1",))
     one = session(engine, *frozen("pg-1"))
-    assert mark_manual_freezes(one) is None
+    assert one.marks.by_hand() is None
     cast(Scripted, one).records += frozen("e2", at=12.0)
-    mark = mark_manual_freezes(one)
+    mark = one.marks.by_hand()
     assert mark is not None
     assert (mark.what, mark.nodes) == ("etcd-node-lost", ("e2",))
 

@@ -32,24 +32,6 @@ def test_recording_loads_what_was_written(tmp_path: Path) -> None:
     assert loaded.marks == original.marks
 
 
-def test_saved_recording_is_the_same_again(tmp_path: Path) -> None:
-    recording = Recording(scenes.two_leaders())
-    path = recording.save(tmp_path / "saved.jsonl")
-    assert Recording.load(path).marks == recording.marks
-    assert [entry.name for entry in tmp_path.iterdir()] == ["saved.jsonl"]
-
-
-def test_what_is_no_file_is_never_replaced_by_a_recording(tmp_path: Path) -> None:
-    """root may rename a file over a device."""
-    os.mkfifo(tmp_path / "pipe")
-    for path in (tmp_path / "pipe", tmp_path):
-        with pytest.raises(LabError, match="not a regular file"):
-            Recording().save(path)
-    assert (tmp_path / "pipe").is_fifo()
-    with pytest.raises(LabError, match="The recording can't be written"):
-        Recording().save(tmp_path / "pipe" / "x")
-
-
 def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
     path = tmp_path / "a.jsonl"
     write(path, scenes.header())
@@ -116,7 +98,7 @@ def test_later_mark_of_the_same_id_replaces_the_earlier() -> None:
 
 
 def test_pandas_reads_the_file_itself(tmp_path: Path) -> None:
-    path = Recording(scenes.frozen_primary(end=30, thaw=29)).save(tmp_path / "a.jsonl")
+    write(path := tmp_path / "a.jsonl", *scenes.frozen_primary(end=30, thaw=29))
     frame = pandas.read_json(path, lines=True)
     assert set(frame["record"]) >= {"header", "member", "attempt", "key"}
 

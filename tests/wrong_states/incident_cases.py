@@ -5,8 +5,8 @@ from __future__ import annotations
 from labhelpers.challenges import faults
 from labhelpers.checks import run_check
 from labhelpers.lab.lab import Lab
-from labhelpers.observe.client import create_table
-from labhelpers.observe.client_process import TABLE
+from labhelpers.observe.client import CREATE_TABLE
+from labhelpers.observe.records import TABLE
 from tests.wrong_states.case import Case, Step, container, edited, faulty, on, psql, right, stored, wrong
 
 CONFIG = "/etc/patroni/17-main.yml"
@@ -53,7 +53,7 @@ REWIND = _where_missing(
 COMMITS = _where_missing(
     "07.one-history",
     psql(
-        f"{create_table(TABLE)}; grant all on {TABLE} to app",
+        f"{CREATE_TABLE}; grant all on {TABLE} to app",
         "drop table commits",
         database="app",
     ),
