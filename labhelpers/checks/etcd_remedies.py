@@ -116,6 +116,3 @@ _HINTS = {
         "etcdctl --user root:PASSWORD auth disable",
     ),
 }
-
-
-__all__ = ["etcd_wide_findings", "rejoin_instructions"]

@@ -334,15 +334,3 @@ def _decoded(line: str) -> str:
     with suppress(ValueError):
         return base64.b64decode(line).decode(errors="replace")
     return ""
-
-
-__all__ = [
-    "ANYBODY",
-    "Endpoint",
-    "Identity",
-    "Service",
-    "etcd_service",
-    "is_of_tls",
-    "patroni_service",
-    "yaml_document",
-]

@@ -138,6 +138,3 @@ def health(cluster: Cluster, expected: Collection[str]) -> Health:
     leads = leader if leader and leader.works and timeline is not None else None
     working = {member.node for member in (leads, *streaming) if member}
     return Health(leads, streaming, tuple(node for node in expected if node not in working))
-
-
-__all__ = ["LEADER_ROLES", "WRITABLE_ROLES", "Cluster", "Health", "Member", "health"]

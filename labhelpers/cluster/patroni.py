@@ -342,6 +342,3 @@ class Patroni:
 
 def _said(answer: httpx.Response) -> str:
     return f"{answer.status_code} {answer.text.strip()[:200]}".strip()
-
-
-__all__ = ["HistoryLine", "Patroni"]

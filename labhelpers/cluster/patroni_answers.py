@@ -125,8 +125,3 @@ def _text(value: object) -> str | None:
 def _not(path: str, document: object) -> BadAnswer:
     kind = type(document).__name__
     return BadAnswer(tr("its answer to GET {path} is not Patroni's: a {kind}", path=path, kind=kind))
-
-
-__all__ = [
-    "BadAnswer", "HistoryLine", "integer", "read_cluster", "read_config", "read_history", "read_status",
-]  # fmt: skip

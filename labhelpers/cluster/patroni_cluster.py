@@ -48,6 +48,3 @@ class PatroniCluster:
         own = (self.patroni.node_status(leader.node) if leader else None) or {}
         system = own.get("database_system_identifier")
         return next((found for found in self._pgbackrest.info() if str(found.system_id) == system), None)
-
-
-__all__ = ["PatroniCluster"]

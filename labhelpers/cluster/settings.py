@@ -203,6 +203,3 @@ def _silence(name: str) -> Iterator[None]:
         yield
     finally:
         logger.removeFilter(from_elsewhere)
-
-
-__all__ = ["TIMES", "Settings", "Timing", "dynamic_configuration", "is_on", "may_lead", "streams", "unreadable_times"]

@@ -283,6 +283,3 @@ def rejoin(node: str, members: Sequence[EtcdMember], others: Sequence[str], topo
         "ETCD_INITIAL_CLUSTER_STATE='existing'\nEND\n"
         "systemctl start etcd"
     )
-
-
-__all__ = ["ServiceReport", "member_of", "peer_url", "read", "rejoin", "why_etcd_fails"]

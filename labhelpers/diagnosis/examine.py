@@ -169,6 +169,3 @@ def _unreadable(patroni: Patroni, running: list[str], scope: str) -> list[Troubl
                    setting=", ".join(f"{name}: {value}" for name, value in wrong.items())),
                 remedy=f"patronictl edit-config {scope} {defaults}", lasts=True)
     ] if wrong else []  # fmt: skip
-
-
-__all__ = ["diagnose"]

@@ -158,6 +158,3 @@ def _last_words_seconds(report: NodeReport) -> float:
 def _said(line: LogLine) -> str:
     """The line without its time and process, so that several nodes say the same."""
     return _LEVEL.sub("", line.text).strip()
-
-
-__all__ = ["KNOWN", "why_it_fails"]

@@ -300,6 +300,3 @@ def _timelines(
     elif end is not None:
         lead += tr(", which left {timeline} at {end}", timeline=timeline, end=lsn_text(end))
     return tr("{own_part}; {lead}", own_part=own_part, lead=lead)
-
-
-__all__ = ["DIVERGED", "why_not_following", "why_not_listed"]

@@ -66,6 +66,3 @@ def _trouble(node: str, process: str) -> Trouble:
         tr("its PostgreSQL does not answer new connections, though Patroni's old one may still work"),
         remedy="systemctl status 'patroni@*'; uptime; df -h", endangers=True,
     )  # fmt: skip
-
-
-__all__ = ["is_ignored", "without_answer"]

@@ -142,6 +142,3 @@ def _told(
         tr("there is no leader. {why}", why=text[0].upper() + text[1:]),
         log, line, remedy, lasts=all_barred, bars=True,
     )  # fmt: skip
-
-
-__all__ = ["paused", "why_nobody_leads"]

@@ -154,6 +154,3 @@ def reports(nodes: Runs, names: Sequence[str], topology: Topology) -> dict[str, 
         for result in nodes.try_run(list(names), script(topology), timeout=SECONDS)
         if result.exited is not None
     }
-
-
-__all__ = ["LogLine", "NodeReport", "log_path", "lsn", "read", "reports", "script"]

@@ -115,6 +115,3 @@ def _script(passed: Sequence[Passed], timeline: int, topology: Topology) -> str:
 
 def _xlog(status: Mapping[str, Any]) -> Mapping[str, Any]:
     return status.get("xlog") or {}
-
-
-__all__ = ["is_in_doubt", "present_end", "strayed"]

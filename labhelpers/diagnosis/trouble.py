@@ -68,6 +68,3 @@ def joined(names: Sequence[str]) -> str:
 def lsn_text(position: int) -> str:
     """The position in PostgreSQL's notation, ``0/3000060``."""
     return f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"
-
-
-__all__ = ["Trouble", "joined", "listed", "lsn_text"]
