@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("00.nodes", chapter="00", title=Message("The nodes run and answer"))
+@check("00.nodes", title=Message("The nodes run and answer"))
 def nodes(lab: Lab) -> Iterator[Finding]:
     stopped = list(all_running(lab, lab.topology.names))
     yield from stopped

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-@check("02.nodes", chapter="02", title=Message("Seven nodes run, each with its address"))
+@check("02.nodes", title=Message("Seven nodes run, each with its address"))
 def nodes(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.names, {"addresses": "ip -4 -o addr show scope global | awk '{print $4}'"})
     yield from silent
@@ -36,7 +36,7 @@ def nodes(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("02.hosts", chapter="02", title=Message("Every node knows all names"))
+@check("02.hosts", title=Message("Every node knows all names"))
 def hosts(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.names, {"hosts": "cat /etc/hosts"})
     yield from silent
@@ -78,7 +78,7 @@ def hosts(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("02.scratch-gone", chapter="02", title=Message("The second lab is gone, and its network with it"))
+@check("02.scratch-gone", title=Message("The second lab is gone, and its network with it"))
 def scratch_gone(lab: Lab) -> Iterator[Finding]:
     scratch = load_topology(scratch_lab_name(lab.topology.lab))
     left = [node for node, state in Containers(scratch).states().items() if state != "absent"]

@@ -39,7 +39,7 @@ ETCD_ADVERTISE_CLIENT_URLS='http://{{ address }}:2379'
 """
 
 
-@check("03.packages", chapter="03", title=Message("etcd is installed on the three arbiters"))
+@check("03.packages", title=Message("etcd is installed on the three arbiters"))
 def packages(lab: Lab) -> Iterator[Finding]:
     found = "for c in " + " ".join(COMMANDS) + "; do command -v $c >/dev/null && echo $c; done"
     facts, silent = ask(lab, lab.topology.etcd, {"commands": found, "unit": "systemctl cat etcd"})
@@ -60,7 +60,7 @@ def packages(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("03.config", chapter="03", title=Message("The three configurations describe one cluster"))
+@check("03.config", title=Message("The three configurations describe one cluster"))
 def config(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.etcd, {"file": f"cat {FILE}", "state": "systemctl is-active etcd"})
     yield from silent
@@ -161,7 +161,7 @@ _HINTS = {
 }
 
 
-@check("03.compaction", chapter="03", title=Message("etcd forgets old values, so that it does not run full"))
+@check("03.compaction", title=Message("etcd forgets old values, so that it does not run full"))
 def compaction(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.etcd, {"file": f"cat {FILE}"})
     yield from silent
@@ -171,7 +171,7 @@ def compaction(lab: Lab) -> Iterator[Finding]:
             yield _explain(EtcdFault("config-compaction", node, RETENTION, retention, "1h"))
 
 
-@check("03.cluster", chapter="03", title=Message("One cluster of three members with one leader"))
+@check("03.cluster", title=Message("One cluster of three members with one leader"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(
         lab,
@@ -282,7 +282,7 @@ def _together(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[Finding]:
             )
 
 
-@check("03.enabled", chapter="03", title=Message("etcd starts with its node"))
+@check("03.enabled", title=Message("etcd starts with its node"))
 def enabled(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.etcd, {"enabled": "systemctl is-enabled etcd"})
     yield from silent

@@ -22,7 +22,7 @@ def _addresses(lab: Lab) -> dict[str, str]:
     return {spec.name: spec.address for spec in lab.topology.nodes}
 
 
-@check("04.packages", chapter="04", title=Message("PostgreSQL, Patroni and pgBackRest are installed"))
+@check("04.packages", title=Message("PostgreSQL, Patroni and pgBackRest are installed"))
 def packages(lab: Lab) -> Iterator[Finding]:
     wanted = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
     facts, silent = ask(lab, lab.topology.postgres, {"installed": installed(wanted)})
@@ -41,7 +41,7 @@ def packages(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("04.disabled", chapter="04", title=Message("Only Patroni starts PostgreSQL"))
+@check("04.disabled", title=Message("Only Patroni starts PostgreSQL"))
 def disabled(lab: Lab) -> Iterator[Finding]:
     version = lab.topology.postgres_version
     unit = f"postgresql@{version}-main"
@@ -94,7 +94,7 @@ def disabled(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("04.dcs", chapter="04", title=Message("Patroni knows the three arbiters"))
+@check("04.dcs", title=Message("Patroni knows the three arbiters"))
 def dcs(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
     yield from silent
@@ -129,7 +129,7 @@ def _dcs_hints(key: str) -> tuple[str, str]:
     )
 
 
-@check("04.config", chapter="04", title=Message("Each node has its Patroni configuration"))
+@check("04.config", title=Message("Each node has its Patroni configuration"))
 def config(lab: Lab) -> Iterator[Finding]:
     path = lab.topology.patroni_config
     facts, silent = ask(lab, lab.topology.postgres, {"config": f"cat {path}"})
@@ -157,7 +157,7 @@ def config(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("04.replication", chapter="04", title=Message("The role for replication can replicate"))
+@check("04.replication", title=Message("The role for replication can replicate"))
 def replication(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(
         lab, lab.topology.postgres, {"config": f"cat {lab.topology.patroni_config}", "roles": _psql(_ROLES)}
@@ -269,7 +269,7 @@ def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> 
             )
 
 
-@check("04.enabled", chapter="04", title=Message("Patroni runs on the three nodes, and starts with each of them"))
+@check("04.enabled", title=Message("Patroni runs on the three nodes, and starts with each of them"))
 def enabled(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     questions = {"enabled": f"systemctl is-enabled {unit}", "active": f"systemctl is-active {unit}"}

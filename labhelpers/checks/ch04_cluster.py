@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-@check("04.cluster", chapter="04", title=Message("A leader and two streaming replicas"))
+@check("04.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
@@ -228,7 +228,7 @@ def _not_streaming(lab: Lab, node: str, found: str, wanted: str, remedy: str) ->
     )
 
 
-@check("04.client", chapter="04", title=Message("An application can connect to each node"))
+@check("04.client", title=Message("An application can connect to each node"))
 def client(lab: Lab) -> Iterator[Finding]:
     yield from all_running(lab, lab.topology.postgres)
     said_for_all: set[str] = set()
@@ -327,7 +327,7 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachable) -> Finding:
     return no_answer(error)
 
 
-@check("04.profile", chapter="04", title=Message("patronictl finds its configuration"))
+@check("04.profile", title=Message("patronictl finds its configuration"))
 def profile(lab: Lab) -> Iterator[Finding]:
     path = lab.topology.patroni_config
     # What the login itself prints goes nowhere.

@@ -17,12 +17,12 @@ if TYPE_CHECKING:
 SWITCHOVERS = 3
 
 
-@check("05.timelines", chapter="05", title=Message("Everybody follows the leader's timeline"))
+@check("05.timelines", title=Message("Everybody follows the leader's timeline"))
 def timelines(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("05.history", chapter="05", title=Message("Each node has been the leader"))
+@check("05.history", title=Message("Each node has been the leader"))
 def history(lab: Lab) -> Iterator[Finding]:
     seen = lab.patroni.cluster().leader
     if seen is None:
@@ -86,7 +86,7 @@ def _unknown(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader:
     )  # fmt: skip
 
 
-@check("05.leader", chapter="05", title=Message("The first node is the leader again"))
+@check("05.leader", title=Message("The first node is the leader again"))
 def leader(lab: Lab) -> Iterator[Finding]:
     wanted, found = lab.topology.postgres[0], lab.patroni.leader()
     if found is None:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("06.arbiters", chapter="06", title=Message("The three arbiters run and agree"))
+@check("06.arbiters", title=Message("The three arbiters run and agree"))
 def arbiters(lab: Lab) -> Iterator[Finding]:
     stopped = list(all_running(lab, lab.topology.etcd))
     yield from stopped
@@ -64,12 +64,12 @@ def _silent(lab: Lab, node: str, error: EtcdUnreachable, trouble: Trouble | None
     )
 
 
-@check("06.cluster", chapter="06", title=Message("A leader and two streaming replicas"))
+@check("06.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("06.writers", chapter="06", title=Message("One database accepts writes, and it is the leader"))
+@check("06.writers", title=Message("One database accepts writes, and it is the leader"))
 def writers(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader()
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]

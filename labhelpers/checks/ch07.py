@@ -60,12 +60,12 @@ SQL"""
 )
 
 
-@check("07.cluster", chapter="07", title=Message("A leader and two streaming replicas"))
+@check("07.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("07.home", chapter="07", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("07.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
@@ -97,7 +97,7 @@ def home_findings(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("07.rewind", chapter="07", title=Message("Patroni can use pg_rewind"))
+@check("07.rewind", title=Message("Patroni can use pg_rewind"))
 def rewind(lab: Lab) -> Iterator[Finding]:
     yield from rewind_findings(lab)
 
@@ -180,7 +180,7 @@ def _open_pg_hba() -> str:
     )
 
 
-@check("07.one-history", chapter="07", title=Message("The three databases hold the same data"))
+@check("07.one-history", title=Message("The three databases hold the same data"))
 def one_history(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader() or HOME
     try:

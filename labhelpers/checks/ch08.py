@@ -21,7 +21,7 @@ _RECOVERY = ("restore_command", "recovery_target", "recovery_end_command", "arch
 """What pgBackRest and Patroni write into postgresql.auto.conf by themselves."""
 
 
-@check("08.applied", chapter="08", title=Message("max_connections is stored and in use on all three"))
+@check("08.applied", title=Message("max_connections is stored and in use on all three"))
 def applied(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(
         lab, lab.topology.postgres,
@@ -161,7 +161,7 @@ def _pending(lab: Lab, node: str) -> Finding:
     )
 
 
-@check("08.one-source", chapter="08", title=Message("No instance has settings of its own"))
+@check("08.one-source", title=Message("No instance has settings of its own"))
 def one_source(lab: Lab) -> Iterator[Finding]:
     auto = f"{lab.topology.data_directory}/postgresql.auto.conf"
     facts, silent = ask(lab, lab.topology.postgres, {"auto": f"cat {auto}", "there": f"test -r {auto}"})
@@ -192,7 +192,7 @@ def _altered(fact: Facts) -> dict[str, str]:
     return own
 
 
-@check("08.timeouts", chapter="08", title=Message("ttl, loop_wait and retry_timeout agree"))
+@check("08.timeouts", title=Message("ttl, loop_wait and retry_timeout agree"))
 def timeouts(lab: Lab) -> Iterator[Finding]:
     """``loop_wait + 2 * retry_timeout <= ttl``: https://patroni.readthedocs.io/en/latest/dynamic_configuration.html"""
     config = lab.patroni.config()

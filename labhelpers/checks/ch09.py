@@ -33,7 +33,7 @@ REFUSED = re.compile("WAL file '([0-9A-F]{24})' already exists")
 """pgBackRest's error 045, ``ArchiveDuplicateError``."""
 
 
-@check("09.config", chapter="09", title=Message("pgBackRest knows the instance and the repository"))
+@check("09.config", title=Message("pgBackRest knows the instance and the repository"))
 def config(lab: Lab) -> Iterator[Finding]:
     nodes = (*lab.topology.postgres, *lab.topology.backup)
     which = f"if [ -e {READ_FIRST} ]; then echo {READ_FIRST}; else echo {CONFIG}; fi"
@@ -143,7 +143,7 @@ def _repo_host(node: str, host: str, expected: str, write: str) -> Finding:
     )
 
 
-@check("09.keys", chapter="09", title=Message("postgres logs in without a password, both ways"))
+@check("09.keys", title=Message("postgres logs in without a password, both ways"))
 def keys(lab: Lab) -> Iterator[Finding]:
     backup = lab.topology.backup[0]
     ssh = f"{AS_POSTGRES} ssh -o BatchMode=yes -o ConnectTimeout=4"
@@ -173,7 +173,7 @@ def _ssh_refused(node: str, other: str, said: str) -> Finding:
     )
 
 
-@check("09.stanza", chapter="09", title=Message("The stanza belongs to this cluster"))
+@check("09.stanza", title=Message("The stanza belongs to this cluster"))
 def stanza(lab: Lab) -> Iterator[Finding]:
     yield from _stanza(lab)[1]
 
@@ -249,7 +249,7 @@ def _stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     return found, []
 
 
-@check("09.archiving", chapter="09", title=Message("Every node can archive, and the leader does"))
+@check("09.archiving", title=Message("Every node can archive, and the leader does"))
 def archiving(lab: Lab) -> Iterator[Finding]:
     _, missing = _stanza(lab)
     if missing:
@@ -339,7 +339,7 @@ def _refused_segment(fact: Facts) -> str | None:
     return refused[-1] if refused and int(refused[-1][:8], 16) < int(fact["timeline"] or 0) else None
 
 
-@check("09.leader-script", chapter="09", title=Message("leader.sh on the backup server names the leader"))
+@check("09.leader-script", title=Message("leader.sh on the backup server names the leader"))
 def leader_script(lab: Lab) -> Iterator[Finding]:
     backup, leader = lab.topology.backup[0], lab.patroni.leader()
     facts, silent = ask(lab, [backup], {
@@ -384,7 +384,7 @@ def leader_script(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("09.backup", chapter="09", title=Message("There is a full backup, and it is sound"))
+@check("09.backup", title=Message("There is a full backup, and it is sound"))
 def backup(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.backup[0]
     found, missing = _stanza(lab)

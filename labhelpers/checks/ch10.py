@@ -31,12 +31,12 @@ _COUNT = (
 """Prints how many rows there are, and how many of the thousand customers."""
 
 
-@check("10.cluster", chapter="10", title=Message("The cluster is whole, on one timeline"))
+@check("10.cluster", title=Message("The cluster is whole, on one timeline"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("10.rows", chapter="10", title=Message("The dropped table is back on every node"))
+@check("10.rows", title=Message("The dropped table is back on every node"))
 def rows(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.postgres, {"rows": _COUNT})
     yield from silent
@@ -72,7 +72,7 @@ def rows(lab: Lab) -> Iterator[Finding]:
             )  # fmt: skip
 
 
-@check("10.config-kept", chapter="10", title=Message("The configuration survived, archiving included"))
+@check("10.config-kept", title=Message("The configuration survived, archiving included"))
 def config_kept(lab: Lab) -> Iterator[Finding]:
     stored = lab.patroni.config()
     leader = leader_or_first(lab)
@@ -98,7 +98,7 @@ def config_kept(lab: Lab) -> Iterator[Finding]:
         )  # fmt: skip
 
 
-@check("10.backup-after", chapter="10", title=Message("A full backup was taken since the restore"))
+@check("10.backup-after", title=Message("A full backup was taken since the restore"))
 def backup_after(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.backup[0]
     stanza, silent = held(lab)
@@ -150,7 +150,7 @@ def restored_onto(text: str) -> int:
     return max((new for line, new in zip(lines, began, strict=True) if not line[-1].startswith(NO_TARGET)), default=0)
 
 
-@check("10.method", chapter="10", title=Message("A replica can be built from the backup"))
+@check("10.method", title=Message("A replica can be built from the backup"))
 def method(lab: Lab) -> Iterator[Finding]:
     path, databases = lab.topology.patroni_config, lab.topology.postgres
     facts, silent = ask(lab, databases, {"config": f"cat {path}"})

@@ -18,17 +18,17 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("11.cluster", chapter="11", title=Message("A leader and two streaming replicas"))
+@check("11.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("11.home", chapter="11", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("11.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
 
-@check("11.settings", chapter="11", title=Message("Replication is as it was before"))
+@check("11.settings", title=Message("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     if Settings.from_config(lab.patroni.config()).synchronous != "off":
         yield Finding(

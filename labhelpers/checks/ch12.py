@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-@check("12.writers", chapter="12", title=Message("One database accepts writes, and it is the leader"))
+@check("12.writers", title=Message("One database accepts writes, and it is the leader"))
 def writers(lab: Lab) -> Iterator[Finding]:
     yield from one_writer(lab) or ()
 
 
-@check("12.restart", chapter="12", title=Message("systemd starts a killed Patroni again"))
+@check("12.restart", title=Message("systemd starts a killed Patroni again"))
 def restart(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     facts, silent = ask(
@@ -68,7 +68,7 @@ def restart(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("12.alive", chapter="12", title=Message("No Patroni is frozen"))
+@check("12.alive", title=Message("No Patroni is frozen"))
 def alive(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     state = f"ps -o stat= -p $(systemctl show --value -p MainPID {unit})"
@@ -87,7 +87,7 @@ def alive(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("12.watchdog", chapter="12", title=Message("Every member has the watchdog that it requires"))
+@check("12.watchdog", title=Message("Every member has the watchdog that it requires"))
 def watchdog(lab: Lab) -> Iterator[Finding]:
     for node in lab.topology.postgres:
         if not (lab.patroni.node_status(node, timeout=3) or {}).get("watchdog_failed"):
@@ -108,16 +108,16 @@ def watchdog(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("12.cluster", chapter="12", title=Message("A leader and two streaming replicas"))
+@check("12.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("12.home", chapter="12", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("12.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
 
-@check("12.settings", chapter="12", title=Message("Replication is as it was before"))
+@check("12.settings", title=Message("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     yield from asynchronous(lab) or ()

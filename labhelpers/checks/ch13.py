@@ -24,7 +24,7 @@ done
 wait"""
 
 
-@check("13.network", chapter="13", title=Message("Every database reaches the arbiters and the other databases"))
+@check("13.network", title=Message("Every database reaches the arbiters and the other databases"))
 def network(lab: Lab) -> Iterator[Finding]:
     """A cut of one link is in no list of Patroni's or etcd's, so each node tries each way itself."""
     arbiters, databases = lab.topology.etcd, lab.topology.postgres
@@ -45,16 +45,16 @@ def network(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("13.cluster", chapter="13", title=Message("A leader and two streaming replicas"))
+@check("13.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("13.home", chapter="13", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("13.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
 
-@check("13.settings", chapter="13", title=Message("Replication is as it was before"))
+@check("13.settings", title=Message("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     yield from asynchronous(lab) or ()

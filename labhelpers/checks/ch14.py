@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("14.writer", chapter="14", title=Message("One database accepts writes"))
+@check("14.writer", title=Message("One database accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
     """Nodes that do not answer are no matter here: the cluster may do without them."""
     states = lab.containers.states()
@@ -36,17 +36,17 @@ def writer(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("14.cluster", chapter="14", title=Message("A leader and two streaming replicas"))
+@check("14.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("14.home", chapter="14", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("14.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
 
-@check("14.settings", chapter="14", title=Message("Failsafe mode is off, as before"))
+@check("14.settings", title=Message("Failsafe mode is off, as before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     if Settings.from_config(lab.patroni.config()).failsafe:
         yield Finding(

@@ -30,7 +30,7 @@ or exists (select from pg_stat_activity where wait_event = 'SyncRep' and state_c
 replies every 10 s (``wal_receiver_status_interval``)."""
 
 
-@check("15.commits", chapter="15", title=Message("No commit waits in vain for a standby"))
+@check("15.commits", title=Message("No commit waits in vain for a standby"))
 def commits(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     facts, silent = ask(lab, [leader], {"names": f'{AS_POSTGRES} psql -XAtc "{_WAITS_FOR}"'})
@@ -56,7 +56,7 @@ def commits(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("15.promise", chapter="15", title=Message("The application's commits wait for what they should"))
+@check("15.promise", title=Message("The application's commits wait for what they should"))
 def promise(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     _, rows = lab.postgres.query(leader, "show synchronous_commit")
@@ -73,17 +73,17 @@ def promise(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("15.cluster", chapter="15", title=Message("A leader and two streaming replicas"))
+@check("15.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("15.home", chapter="15", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("15.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
 
-@check("15.settings", chapter="15", title=Message("Replication is as it was before"))
+@check("15.settings", title=Message("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     config = lab.patroni.config()
     read = Settings.from_config(config)

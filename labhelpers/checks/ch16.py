@@ -24,7 +24,7 @@ _LAG = "maximum_lag_on_failover"
 _UNUSED = "select string_agg(slot_name, ', ' order by slot_name) from pg_replication_slots where not active"
 
 
-@check("16.writer", chapter="16", title=Message("A database accepts writes"))
+@check("16.writer", title=Message("A database accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
     """Nodes that do not run do not matter here: the cluster may do without them."""
     states = lab.containers.states()
@@ -41,17 +41,17 @@ def writer(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("16.cluster", chapter="16", title=Message("A leader and two streaming replicas"))
+@check("16.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("16.home", chapter="16", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("16.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)
 
 
-@check("16.slots", chapter="16", title=Message("Somebody reads from each slot of the leader"))
+@check("16.slots", title=Message("Somebody reads from each slot of the leader"))
 def slots(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     facts, silent = ask(lab, [leader], {"unused": f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"'})
@@ -72,7 +72,7 @@ def slots(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("16.settings", chapter="16", title=Message("The limits are as they were before"))
+@check("16.settings", title=Message("The limits are as they were before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     config = lab.patroni.config()
     default = Settings().maximum_lag_bytes

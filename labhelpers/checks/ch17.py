@@ -37,7 +37,7 @@ _LOADED = (
 """A reload starts a new process; one older than the file has not read it."""
 
 
-@check("17.haproxy", chapter="17", title=Message("HAProxy leads to the leader, and to no other node"))
+@check("17.haproxy", title=Message("HAProxy leads to the leader, and to no other node"))
 def haproxy(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     facts, silent = ask(lab, lab.topology.backup, {"status": STATUS})
@@ -70,7 +70,7 @@ def haproxy(lab: Lab) -> Iterator[Finding]:
                 )
 
 
-@check("17.pooler", chapter="17", title=Message("PgBouncer goes through HAProxy"))
+@check("17.pooler", title=Message("PgBouncer goes through HAProxy"))
 def pooler(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.backup, {"file": f"cat {PGBOUNCER}", "runs": "systemctl is-active pgbouncer"})
     yield from silent
@@ -100,7 +100,7 @@ def pooler(lab: Lab) -> Iterator[Finding]:
             )  # fmt: skip
 
 
-@check("17.quick", chapter="17", title=Message("HAProxy notices a new leader within two seconds"))
+@check("17.quick", title=Message("HAProxy notices a new leader within two seconds"))
 def quick(lab: Lab) -> Iterator[Finding]:
     facts, silent = ask(lab, lab.topology.backup, {"file": f"cat {HAPROXY}", "loaded": _LOADED})
     yield from silent
@@ -143,7 +143,7 @@ def _seconds(number: str, unit: str) -> float:
     return int(number) * {"": 0.001, "ms": 0.001, "s": 1.0, "m": 60.0}[unit]
 
 
-@check("17.orders", chapter="17", title=Message("An order that is sent twice is stored once"))
+@check("17.orders", title=Message("An order that is sent twice is stored once"))
 def orders(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     try:
@@ -174,11 +174,11 @@ def orders(lab: Lab) -> Iterator[Finding]:
         )  # fmt: skip
 
 
-@check("17.cluster", chapter="17", title=Message("A leader and two streaming replicas"))
+@check("17.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("17.home", chapter="17", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("17.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)

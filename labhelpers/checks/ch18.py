@@ -15,6 +15,6 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("18.cluster", chapter="18", title=Message("A leader and two streaming replicas"))
+@check("18.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)

@@ -29,7 +29,7 @@ and pg_relation_size(oid) > 0 and not exists (select from pg_statistic where sta
 """Autovacuum analyses the other tables by itself, once enough of their rows have changed."""
 
 
-@check("19.sequences", chapter="19", title=Message("Each sequence is ahead of its table"))
+@check("19.sequences", title=Message("Each sequence is ahead of its table"))
 def sequences(lab: Lab) -> Iterator[Finding]:
     for node, repair in selected(lab, [leader_or_first(lab)], _BEHIND):
         yield Finding(
@@ -43,7 +43,7 @@ def sequences(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("19.statistics", chapter="19", title=Message("No table waits in vain for statistics"))
+@check("19.statistics", title=Message("No table waits in vain for statistics"))
 def statistics(lab: Lab) -> Iterator[Finding]:
     for node, table in selected(lab, [leader_or_first(lab)], _UNKNOWN):
         yield Finding(
@@ -57,6 +57,6 @@ def statistics(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("19.cluster", chapter="19", title=Message("A leader and two streaming replicas"))
+@check("19.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)

@@ -21,7 +21,7 @@ started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
 [ -z "$started" ] || [ "${{started#@}}" -ge "$(stat -c %Y /var/lib/dpkg/info/patroni.list)" ] || echo outdated"""
 
 
-@check("20.running", chapter="20", title=Message("The installed Patroni is the one that runs"))
+@check("20.running", title=Message("The installed Patroni is the one that runs"))
 def running(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     for node, _ in printed(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
@@ -36,11 +36,11 @@ def running(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("20.cluster", chapter="20", title=Message("A leader and two streaming replicas"))
+@check("20.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("20.home", chapter="20", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("20.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("21.writes", chapter="21", title=Message("The cluster follows no other"))
+@check("21.writes", title=Message("The cluster follows no other"))
 def writes(lab: Lab) -> Iterator[Finding]:
     if lab.patroni.config().get("standby_cluster"):
         node = leader_or_first(lab)
@@ -31,6 +31,6 @@ def writes(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("21.cluster", chapter="21", title=Message("A leader and two streaming replicas"))
+@check("21.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)

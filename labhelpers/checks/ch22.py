@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("22.members", chapter="22", title=Message("etcd has no member besides the three arbiters"))
+@check("22.members", title=Message("etcd has no member besides the three arbiters"))
 def members(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.etcd[0]
     for member in lab.etcd.members():
@@ -32,6 +32,6 @@ def members(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("22.cluster", chapter="22", title=Message("A leader and two streaming replicas"))
+@check("22.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)

@@ -19,7 +19,7 @@ LEAVES_NO_TRACE = True
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
 
 
-@check("23.candidates", chapter="23", title=Message("Every member may become leader"))
+@check("23.candidates", title=Message("Every member may become leader"))
 def candidates(lab: Lab) -> Iterator[Finding]:
     for member in lab.patroni.cluster().members:
         if not member.may_lead:
@@ -34,7 +34,7 @@ def candidates(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("23.replay", chapter="23", title=Message("No replica delays its replay"))
+@check("23.replay", title=Message("No replica delays its replay"))
 def replay(lab: Lab) -> Iterator[Finding]:
     for node, delay in selected(lab, lab.topology.postgres, _DELAY):
         yield Finding(
@@ -52,11 +52,11 @@ def replay(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("23.cluster", chapter="23", title=Message("A leader and two streaming replicas"))
+@check("23.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("23.home", chapter="23", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("23.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     yield from home_findings(lab)

@@ -21,7 +21,7 @@ _OFF = (
 )
 
 
-@check("24.slots", chapter="24", title=Message("Each logical slot is copied to the replicas"))
+@check("24.slots", title=Message("Each logical slot is copied to the replicas"))
 def slots(lab: Lab) -> Iterator[Finding]:
     leader, permanent = leader_or_first(lab), lab.patroni.config().get("slots") or {}
     for _, slot in selected(lab, [leader], f"{_LOGICAL} and not failover"):
@@ -52,6 +52,6 @@ def slots(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("24.cluster", chapter="24", title=Message("A leader and two streaming replicas"))
+@check("24.cluster", title=Message("A leader and two streaming replicas"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)

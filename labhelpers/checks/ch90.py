@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 TAG = "nofailover"
 
 
-@check("90.never-leads", chapter="90", title=Message("The last database never becomes leader"))
+@check("90.never-leads", title=Message("The last database never becomes leader"))
 def never_leads(lab: Lab) -> Iterator[Finding]:
     node, path = lab.topology.postgres[-1], lab.topology.patroni_config
     facts, silent = ask(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})

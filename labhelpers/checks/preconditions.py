@@ -70,22 +70,22 @@ def _done(node: str, found: str) -> Finding:
     return Finding(ALREADY_DONE, node, found, tr("nothing of this chapter yet"), "")
 
 
-@check("start.nodes", chapter="start", title=Message("seven running nodes"))
+@check("start.nodes", title=Message("seven running nodes"))
 def nodes(lab: Lab) -> Iterator[Finding]:
     yield from all_running(lab, lab.topology.names)
 
 
-@check("start.no-etcd", chapter="start", title=Message("no etcd yet"))
+@check("start.no-etcd", title=Message("no etcd yet"))
 def no_etcd(lab: Lab) -> Iterator[Finding]:
     yield from _not_installed(lab, lab.topology.etcd, "etcd")
 
 
-@check("start.etcd", chapter="start", title=Message("one etcd cluster with a leader"))
+@check("start.etcd", title=Message("one etcd cluster with a leader"))
 def etcd(lab: Lab) -> Iterator[Finding]:
     yield from etcd_cluster(lab) or ()
 
 
-@check("start.no-patroni", chapter="start", title=Message("no Patroni yet"))
+@check("start.no-patroni", title=Message("no Patroni yet"))
 def no_patroni(lab: Lab) -> Iterator[Finding]:
     yield from _not_installed(lab, lab.topology.postgres, "patroni")
 
@@ -99,12 +99,12 @@ def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[F
         yield _done(there[0], tr("{program} is installed on {listed}", program=program, listed=listed))
 
 
-@check("start.healthy", chapter="start", title=Message("a leader and two streaming replicas"))
+@check("start.healthy", title=Message("a leader and two streaming replicas"))
 def healthy(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("start.default-connections", chapter="start", title=Message("max_connections at its default"))
+@check("start.default-connections", title=Message("max_connections at its default"))
 def default_connections(lab: Lab) -> Iterator[Finding]:
     stored = parameters_of(lab.patroni.config()).get(PARAMETER)
     if stored is not None:
@@ -112,18 +112,18 @@ def default_connections(lab: Lab) -> Iterator[Finding]:
         yield _done(node, tr("{parameter}: {stored} is stored already", parameter=PARAMETER, stored=stored))
 
 
-@check("start.no-archiving", chapter="start", title=Message("no archiving yet"))
+@check("start.no-archiving", title=Message("no archiving yet"))
 def no_archiving(lab: Lab) -> Iterator[Finding]:
     if stores_archiving(lab.patroni.config()):
         node = leader_or_first(lab)
         yield _done(node, tr("the WAL is archived already"))
 
 
-@check("start.backup", chapter="start", title=Message("a backup to restore"))
+@check("start.backup", title=Message("a backup to restore"))
 def backup(lab: Lab) -> Iterator[Finding]:
     yield from full_backup(lab) or ()
 
 
-@check("start.rewind", chapter="start", title=Message("pg_rewind ready to use"))
+@check("start.rewind", title=Message("pg_rewind ready to use"))
 def rewind(lab: Lab) -> Iterator[Finding]:
     yield from rewind_findings(lab)

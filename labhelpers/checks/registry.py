@@ -3,7 +3,7 @@
 A check looks at the nodes, never at the notebook: it does not matter how the state was reached. It yields a
 :class:`Finding` for each thing that is wrong, from cause to consequence, and nothing when all is well::
 
-    @check("03.packages", chapter="03", title=Message("etcd is installed"))
+    @check("03.packages", title=Message("etcd is installed"))
     def packages(lab: Lab) -> Iterator[Finding]:
         ...
 
@@ -119,11 +119,11 @@ _MODULES = {"start": "preconditions", TASK: "tasks"}
 """The checks that belong to no chapter: of the states that chapters start from, and of tasks."""
 
 
-def check(name: str, *, chapter: str, title: Message) -> Callable[[Body], Body]:
-    """Register the function as the check of that name."""
+def check(name: str, *, title: Message) -> Callable[[Body], Body]:
+    """Register the function as the check of that name, which begins with its chapter and a dot."""
 
     def register(body: Body) -> Body:
-        _checks[name] = Check(name, chapter, title, body)
+        _checks[name] = Check(name, name.partition(".")[0], title, body)
         return body
 
     return register

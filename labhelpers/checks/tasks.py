@@ -59,7 +59,7 @@ def state(nodes: str, wanted: str) -> Goal:
 def task(name: str, title: Message, goal: Goal, hint: Message, tool: str) -> None:
     """Register the check ``task.<name>``."""
 
-    @check(f"{TASK}.{name}", chapter=TASK, title=title)
+    @check(f"{TASK}.{name}", title=title)
     def body(lab: Lab) -> Iterator[Finding]:
         here = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
         for node in goal(lab):
@@ -91,7 +91,7 @@ def question(name: str, title: Message, asked: Question, hint: Message, tool: st
     """Register the check ``task.<name>``, which passes once the right answer was given."""
     QUESTIONS[f"{TASK}.{name}"] = asked
 
-    @check(f"{TASK}.{name}", chapter=TASK, title=title)
+    @check(f"{TASK}.{name}", title=title)
     def body(lab: Lab) -> Iterator[Finding]:
         if not asked.given:
             yield _open("", tr("no answer yet"), title, hint, tool)
