@@ -21,10 +21,6 @@ if TYPE_CHECKING:
 
 
 @check("04.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
 def cluster_findings(lab: Lab) -> Iterator[Finding]:
     """The problems of the cluster. Also used by the chapters that need a healthy one."""
     stopped = list(all_running(lab, lab.topology.postgres + lab.topology.etcd))

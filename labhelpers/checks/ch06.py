@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
 from labhelpers.checks.etcd_remedies import rejoin_instructions
 from labhelpers.checks.probes import all_running, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.diagnosis import Trouble, why_etcd_fails
 from labhelpers.support.errors import EtcdUnreachable
 from labhelpers.support.i18n import Message, tr
@@ -64,9 +63,7 @@ def _silent(lab: Lab, node: str, error: EtcdUnreachable, trouble: Trouble | None
     )
 
 
-@check("06.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
+repeat("06.cluster", of="04.cluster")
 
 
 @check("06.writers", title=Message("One database accepts writes, and it is the leader"))

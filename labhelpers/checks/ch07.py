@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers.checks.ch04_cluster import cluster_findings, heal_only_the_diverged
 from labhelpers.checks.probes import ask, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.cluster.postgres import SqlError
 from labhelpers.support.i18n import Message, tr
 from labhelpers.support.selected_lab import command
@@ -60,18 +60,12 @@ SQL"""
 )
 
 
-@check("07.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
+repeat("07.cluster", of="04.cluster")
 
 
 @check("07.home", title=Message("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
-
-
-def home_findings(lab: Lab) -> Iterator[Finding]:
-    """The reasons why the experiments can't start with pg-1 as the leader. Also used by chapters 11 and 14."""
+    """The reasons why the experiments can't start with pg-1 as the leader."""
     seen = lab.patroni.cluster()
     if seen.leader is None:
         yield from cluster_findings(lab)
@@ -98,10 +92,6 @@ def home_findings(lab: Lab) -> Iterator[Finding]:
 
 
 @check("07.rewind", title=Message("Patroni can use pg_rewind"))
-def rewind(lab: Lab) -> Iterator[Finding]:
-    yield from rewind_findings(lab)
-
-
 def rewind_findings(lab: Lab) -> Iterator[Finding]:
     """The reasons why Patroni can't use pg_rewind. Also used by the start of chapter 11."""
     leader = lab.patroni.leader() or HOME

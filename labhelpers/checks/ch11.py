@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import HOME, home_findings
+from labhelpers.checks.ch07 import HOME
 from labhelpers.checks.probes import magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.cluster.settings import Settings
 from labhelpers.support.i18n import Message, tr
 
@@ -18,14 +17,8 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("11.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("11.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
+repeat("11.cluster", of="04.cluster")
+repeat("11.home", of="07.home")
 
 
 @check("11.settings", title=Message("Replication is as it was before"))

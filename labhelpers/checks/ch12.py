@@ -8,12 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch06 import writers as one_writer
-from labhelpers.checks.ch07 import home_findings
-from labhelpers.checks.ch11 import settings as asynchronous
 from labhelpers.checks.probes import ask, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.incidents.acts import RESTARTED_AFTER_SIGKILL
 from labhelpers.support.i18n import Message, tr
 
@@ -21,9 +17,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-@check("12.writers", title=Message("One database accepts writes, and it is the leader"))
-def writers(lab: Lab) -> Iterator[Finding]:
-    yield from one_writer(lab) or ()
+repeat("12.writers", of="06.writers")
 
 
 @check("12.restart", title=Message("systemd starts a killed Patroni again"))
@@ -108,16 +102,6 @@ def watchdog(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("12.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("12.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
-
-
-@check("12.settings", title=Message("Replication is as it was before"))
-def settings(lab: Lab) -> Iterator[Finding]:
-    yield from asynchronous(lab) or ()
+repeat("12.cluster", of="04.cluster")
+repeat("12.home", of="07.home")
+repeat("12.settings", of="11.settings")

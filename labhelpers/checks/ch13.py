@@ -5,11 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import home_findings
-from labhelpers.checks.ch11 import settings as asynchronous
 from labhelpers.checks.probes import ask, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.support.i18n import Message, tr
 
 if TYPE_CHECKING:
@@ -45,16 +42,6 @@ def network(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("13.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("13.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
-
-
-@check("13.settings", title=Message("Replication is as it was before"))
-def settings(lab: Lab) -> Iterator[Finding]:
-    yield from asynchronous(lab) or ()
+repeat("13.cluster", of="04.cluster")
+repeat("13.home", of="07.home")
+repeat("13.settings", of="11.settings")

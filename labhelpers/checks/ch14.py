@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import HOME, home_findings
+from labhelpers.checks.ch07 import HOME
 from labhelpers.checks.probes import accepts_writes, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.cluster.settings import Settings
 from labhelpers.support.i18n import Message, tr
 from labhelpers.support.selected_lab import command
@@ -36,14 +35,8 @@ def writer(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("14.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("14.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
+repeat("14.cluster", of="04.cluster")
+repeat("14.home", of="07.home")
 
 
 @check("14.settings", title=Message("Failsafe mode is off, as before"))

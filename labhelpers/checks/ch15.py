@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import HOME, home_findings
+from labhelpers.checks.ch07 import HOME
 from labhelpers.checks.ch09 import AS_POSTGRES
 from labhelpers.checks.probes import ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.cluster.settings import Settings
 from labhelpers.support.i18n import Message, tr
 
@@ -73,14 +72,8 @@ def promise(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("15.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("15.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
+repeat("15.cluster", of="04.cluster")
+repeat("15.home", of="07.home")
 
 
 @check("15.settings", title=Message("Replication is as it was before"))

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import HOME, home_findings
+from labhelpers.checks.ch07 import HOME
 from labhelpers.checks.ch08 import parameters_of
 from labhelpers.checks.ch09 import AS_POSTGRES
 from labhelpers.checks.probes import accepts_writes, ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.cluster.settings import Settings
 from labhelpers.support.i18n import Message, tr
 
@@ -41,14 +40,8 @@ def writer(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("16.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("16.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
+repeat("16.cluster", of="04.cluster")
+repeat("16.home", of="07.home")
 
 
 @check("16.slots", title=Message("Somebody reads from each slot of the leader"))

@@ -9,11 +9,9 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import home_findings
 from labhelpers.checks.ch09 import read_ini
 from labhelpers.checks.probes import ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.cluster.postgres import SqlError
 from labhelpers.support.i18n import Message, tr
 
@@ -174,11 +172,5 @@ def orders(lab: Lab) -> Iterator[Finding]:
         )  # fmt: skip
 
 
-@check("17.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("17.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
+repeat("17.cluster", of="04.cluster")
+repeat("17.home", of="07.home")

@@ -5,10 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import home_findings
 from labhelpers.checks.probes import magic, selected
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.support.i18n import Message, tr
 
 if TYPE_CHECKING:
@@ -52,11 +50,5 @@ def replay(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("23.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
-
-
-@check("23.home", title=Message("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
-    yield from home_findings(lab)
+repeat("23.cluster", of="04.cluster")
+repeat("23.home", of="07.home")

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
 from labhelpers.checks.probes import leader_or_first, magic, selected
-from labhelpers.checks.registry import Finding, check
+from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.support.i18n import Message, tr
 
 if TYPE_CHECKING:
@@ -52,6 +51,4 @@ def slots(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("24.cluster", title=Message("A leader and two streaming replicas"))
-def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
+repeat("24.cluster", of="04.cluster")

@@ -82,7 +82,7 @@ def no_etcd(lab: Lab) -> Iterator[Finding]:
 
 @check("start.etcd", title=Message("one etcd cluster with a leader"))
 def etcd(lab: Lab) -> Iterator[Finding]:
-    yield from etcd_cluster(lab) or ()
+    yield from etcd_cluster(lab)
 
 
 @check("start.no-patroni", title=Message("no Patroni yet"))
@@ -121,7 +121,7 @@ def no_archiving(lab: Lab) -> Iterator[Finding]:
 
 @check("start.backup", title=Message("a backup to restore"))
 def backup(lab: Lab) -> Iterator[Finding]:
-    yield from full_backup(lab) or ()
+    yield from full_backup(lab)
 
 
 @check("start.rewind", title=Message("pg_rewind ready to use"))

@@ -8,7 +8,7 @@ A check looks at the nodes, never at the notebook: it does not matter how the st
         ...
 
 A chapter is one module, ``chNN.py``, imported when the chapter is asked for; its checks stand in the order of the
-chapter's steps.
+chapter's steps. One that an earlier chapter has is repeated: ``repeat("11.cluster", of="04.cluster")``.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from __future__ import annotations
 import importlib
 import pkgutil
 import re
+import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
-from types import CodeType
-from typing import TYPE_CHECKING, Protocol
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 import labhelpers.checks
 from labhelpers.lab import ledger
@@ -50,13 +50,8 @@ class Finding:
     command: str = ""
 
 
-class Body(Protocol):
-    """A check's function."""
-
-    __module__: str
-    __code__: CodeType
-
-    def __call__(self, lab: Lab) -> Iterable[Finding] | None: ...
+Body = Callable[["Lab"], Iterable[Finding]]
+"""A check's function."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,6 +62,8 @@ class Check:
     chapter: str
     title: Message
     body: Body
+    place: tuple[str, int]
+    """The module and the line that declare it. They give the order, whichever module was imported first."""
 
     @property
     def own_chapter(self) -> str | None:
@@ -121,12 +118,24 @@ _MODULES = {"start": "preconditions", TASK: "tasks"}
 
 def check(name: str, *, title: Message) -> Callable[[Body], Body]:
     """Register the function as the check of that name, which begins with its chapter and a dot."""
+    place = _caller()
 
     def register(body: Body) -> Body:
-        _checks[name] = Check(name, name.partition(".")[0], title, body)
+        _checks[name] = Check(name, name.partition(".")[0], title, body, place)
         return body
 
     return register
+
+
+def repeat(name: str, *, of: str) -> None:
+    """Register an earlier chapter's check again under this name, with its title."""
+    _checks[name] = replace(find_check(of), name=name, chapter=name.partition(".")[0], place=_caller())
+
+
+def _caller() -> tuple[str, int]:
+    """The module and the line that called :func:`check` or :func:`repeat`."""
+    frame = sys._getframe(2)
+    return frame.f_globals["__name__"], frame.f_lineno
 
 
 def chapters() -> list[str]:
@@ -146,11 +155,6 @@ def _load(chapter: str) -> None:
             importlib.import_module(f"labhelpers.checks.{module}")
 
 
-def _place(found: Check) -> tuple[str, int]:
-    """The sort key of a check: the order in the modules, independent of the order of imports."""
-    return found.body.__module__, found.body.__code__.co_firstlineno
-
-
 def checks_of(chapter: str) -> list[Check]:
     """The chapter's checks, in the order of its steps.
 
@@ -158,7 +162,7 @@ def checks_of(chapter: str) -> list[Check]:
     ['02.nodes', '02.hosts', '02.scratch-gone']
     """
     _load(chapter)
-    return sorted((each for each in _checks.values() if each.chapter == chapter), key=_place)
+    return sorted((each for each in _checks.values() if each.chapter == chapter), key=lambda each: each.place)
 
 
 def leaves_no_trace(chapter: str) -> bool:
@@ -235,7 +239,7 @@ def _findings(lab: Lab, found: Check) -> Iterator[Finding]:
     from labhelpers.checks.probes import no_answer, why_silent
 
     try:
-        yield from found.body(lab) or ()
+        yield from found.body(lab)
     except ServiceUnreachable as error:
         yield why_silent(lab, error.node) or no_answer(error)
     except LabError as error:
