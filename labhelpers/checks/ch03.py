@@ -13,7 +13,7 @@ from labhelpers.checks.probes import Facts, ask, magic
 from labhelpers.checks.registry import Finding, check
 from labhelpers.cluster.etcd import EtcdMember, EtcdStatus
 from labhelpers.diagnosis import why_etcd_fails
-from labhelpers.diagnosis.arbiters import LAST_RUN, OUTSIDE, member_of, peer_url
+from labhelpers.diagnosis.arbiters import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of
 from labhelpers.support.errors import EtcdUnreachable
 from labhelpers.support.i18n import Message, tr
 
@@ -179,13 +179,8 @@ def cluster(lab: Lab) -> Iterator[Finding]:
         {"state": "systemctl is-active etcd", "log": LAST_RUN},
     )
     yield from silent
-    statuses: dict[str, EtcdStatus] = {}
-    unreachable: dict[str, EtcdUnreachable] = {}
-    for node in (node for node, fact in facts.items() if fact["state"] == "active"):
-        try:
-            statuses[node] = lab.etcd.status(node)
-        except EtcdUnreachable as error:
-            unreachable[node] = error
+    active = [node for node, fact in facts.items() if fact["state"] == "active"]
+    statuses, unreachable = statuses_of(lab.etcd, active)
     members = next((lab.etcd.members(via=node) for node, status in statuses.items() if status.leader_id), ())
     for node, fact in facts.items():
         if node in unreachable:

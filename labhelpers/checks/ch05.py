@@ -32,7 +32,6 @@ def history(lab: Lab) -> Iterator[Finding]:
     leader, timeline = seen.node, seen.timeline
     led = {line.new_leader for line in lines if line.new_leader} | {leader}
     missing = [node for node in lab.topology.postgres if node not in led]
-    scope = lab.topology.scope
     changes = max((line.timeline for line in lines), default=0)
     unknown = unexplained_timelines(lines, timeline)
     if missing and unknown:
@@ -50,12 +49,13 @@ def history(lab: Lab) -> Iterator[Finding]:
             tr("at least {switchovers}, each node once", switchovers=SWITCHOVERS),
             tr("patronictl history tells who was leader, and when."),
             tr("Switch over to {node}, then continue.", node=node),
-            magic(
-                leader,
-                f"patronictl switchover {scope} --leader {leader} --candidate {node} --force",
-                "--user postgres",
-            ),
+            _switchover(lab, leader, node),
         )
+
+
+def _switchover(lab: Lab, leader: str, candidate: str) -> str:
+    typed = f"patronictl switchover {lab.topology.scope} --leader {leader} --candidate {candidate} --force"
+    return magic(leader, typed, "--user postgres")
 
 
 def unexplained_timelines(lines: Sequence[HistoryLine], timeline: int | None) -> list[int]:
@@ -80,9 +80,7 @@ def _unknown(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader:
         tr("each node once"),
         tr("How many lines does max_timelines_history keep?"),
         tr("Switch over to {node}, then back: the history will show it.", node=node),
-        magic(leader,
-              f"patronictl switchover {lab.topology.scope} --leader {leader} --candidate {node} --force",
-              "--user postgres"),
+        _switchover(lab, leader, node),
     )  # fmt: skip
 
 
@@ -99,9 +97,5 @@ def leader(lab: Lab) -> Iterator[Finding]:
             tr("{wanted} is the leader", wanted=wanted),
             tr("Which node is the target of the chapter's last switchover?"),
             tr("Switch over to {wanted}.", wanted=wanted),
-            magic(
-                found,
-                f"patronictl switchover {lab.topology.scope} --leader {found} --candidate {wanted} --force",
-                "--user postgres",
-            ),
+            _switchover(lab, found, wanted),
         )

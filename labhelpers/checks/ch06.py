@@ -9,6 +9,7 @@ from labhelpers.checks.etcd_remedies import rejoin_instructions
 from labhelpers.checks.probes import all_running, magic
 from labhelpers.checks.registry import Finding, check, repeat
 from labhelpers.diagnosis import Trouble, why_etcd_fails
+from labhelpers.diagnosis.arbiters import statuses_of
 from labhelpers.support.errors import EtcdUnreachable
 from labhelpers.support.i18n import Message, tr
 
@@ -24,13 +25,8 @@ def arbiters(lab: Lab) -> Iterator[Finding]:
     yield from stopped
     if stopped:
         return
-    leaders: dict[str, str | None] = {}
-    silent: dict[str, EtcdUnreachable] = {}
-    for node in lab.topology.etcd:
-        try:
-            leaders[node] = lab.etcd.status(node).leader_id
-        except EtcdUnreachable as error:
-            silent[node] = error
+    statuses, silent = statuses_of(lab.etcd, lab.topology.etcd)
+    leaders = {node: status.leader_id for node, status in statuses.items()}
     troubles = why_etcd_fails(lab.etcd, lab.nodes, lab.containers.states(), lab.topology) if silent else ()
     for node, problem in silent.items():
         yield _silent(lab, node, problem, next((each for each in troubles if each.node == node), None))

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from labhelpers.cluster.etcd import Etcd, EtcdMember, EtcdStatus
@@ -67,7 +67,8 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     not a problem but a step of a chapter.
     """
     running = [node for node in topology.etcd if states.get(node) == "running"]
-    statuses, refusals = _statuses(etcd, running)
+    statuses, errors = statuses_of(etcd, running)
+    refusals = {node: error.reason for node, error in errors.items() if isinstance(error, EtcdRefused)}
     leading = [status for status in statuses.values() if status.leader_id]
     members = _members(etcd, leading)
     found = [*_as_a_whole(etcd, leading, topology)]
@@ -103,17 +104,15 @@ def _no_majority(answering: Sequence[str], topology: Topology) -> Trouble:
     )  # fmt: skip
 
 
-def _statuses(etcd: Etcd, running: Sequence[str]) -> tuple[dict[str, EtcdStatus], dict[str, str]]:
-    """What the nodes answer, and the reasons of those that refuse to. The others are silent."""
-    found, refusals = {}, {}
-    for node in running:
+def statuses_of(etcd: Etcd, nodes: Iterable[str]) -> tuple[dict[str, EtcdStatus], dict[str, EtcdUnreachable]]:
+    """What the nodes answer, and the errors of those that are silent or refuse."""
+    found, errors = {}, {}
+    for node in nodes:
         try:
             found[node] = etcd.status(node)
-        except EtcdRefused as error:
-            refusals[node] = error.reason
-        except EtcdUnreachable:
-            continue
-    return found, refusals
+        except EtcdUnreachable as error:
+            errors[node] = error
+    return found, errors
 
 
 def _refuses(node: str | None, reason: str, topology: Topology) -> Trouble:
