@@ -163,7 +163,7 @@ def replication(lab: Lab) -> Iterator[Finding]:
         lab, lab.topology.postgres, {"config": f"cat {lab.topology.patroni_config}", "roles": _psql(_ROLES)}
     )
     yield from silent
-    primary = _primary(lab, {node: fact["roles"] for node, fact in facts.items()})
+    primary = _primary({node: fact["roles"] for node, fact in facts.items()})
     if primary is None:
         yield Finding(
             "no-primary",
@@ -219,7 +219,7 @@ def _psql(sql: str) -> str:
     return f"cd /; su postgres -c {shlex.quote('psql -XAt ' + statements)}"
 
 
-def _primary(lab: Lab, answers: dict[str, str]) -> str | None:
+def _primary(answers: dict[str, str]) -> str | None:
     """The node that accepts writes. If several do (before Patroni), the one that has the role, else the first."""
     writable = [node for node, text in answers.items() if text.splitlines()[:1] == ["f"]]
     for node in writable:

@@ -133,7 +133,7 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
         wanted = "running" if member is leader else "streaming"
         trouble = told.get(node)
         if trouble is not None and trouble.diverged:
-            yield _diverged(lab, trouble, leads)
+            yield _diverged(trouble, leads)
         elif member.state != wanted:
             why_not = f" — {trouble.said}" if trouble else ""
             remedy = trouble.remedy if trouble else ""
@@ -158,7 +158,7 @@ def heal_only_the_diverged() -> str:
     )
 
 
-def _diverged(lab: Lab, trouble: Trouble, leads: str) -> Finding:
+def _diverged(trouble: Trouble, leads: str) -> Finding:
     return Finding(
         "diverged",
         trouble.node or "",

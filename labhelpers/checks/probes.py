@@ -25,7 +25,6 @@ _MARK = "=====workshop:"
 class Facts:
     """What one node answered to named questions: each command's output, stripped, and its exit status."""
 
-    node: str
     texts: Mapping[str, str]
     statuses: Mapping[str, int]
 
@@ -52,11 +51,11 @@ def ask(lab: Lab, nodes: Iterable[str], questions: Mapping[str, str]) -> tuple[d
         if result.exited is None:
             silent.append(why_silent(lab, result.node) or _silent(lab, result.node, result.error or ""))
         else:
-            facts[result.node] = _read(result.node, result.stdout)
+            facts[result.node] = _read(result.stdout)
     return facts, silent
 
 
-def _read(node: str, output: str) -> Facts:
+def _read(output: str) -> Facts:
     texts: dict[str, str] = {}
     statuses: dict[str, int] = {}
     question: str | None = None
@@ -71,7 +70,7 @@ def _read(node: str, output: str) -> Facts:
                 question = None
         else:
             lines.append(line)
-    return Facts(node, texts, statuses)
+    return Facts(texts, statuses)
 
 
 def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:

@@ -2,7 +2,7 @@
 
 model             a cluster at one moment: its members, its leader, its health
 settings          Patroni's settings and tags, read as Patroni does
-patroni_cluster   one of the lab's clusters: its members, leader key, health, stanza
+patroni_cluster   one of the lab's clusters: its members, leader key, health
 access            how Patroni and etcd are asked: port, TLS, certificate and password
 patroni           a client for Patroni's REST API
 patroni_answers   Patroni's answers, converted to types

@@ -97,10 +97,6 @@ class Etcd:
         self._topology = topology
         self._scope = scope or topology.scope
 
-    def url(self, node: str) -> str:
-        """The client URL of the node's etcd. Raises :class:`UnknownNode`."""
-        return etcd_service(self._topology, node).endpoint.url
-
     @property
     def leader_key_path(self) -> str:
         return self.patroni_key("leader")

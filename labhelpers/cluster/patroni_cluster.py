@@ -5,7 +5,6 @@ from __future__ import annotations
 from labhelpers.cluster.etcd import Etcd, LeaderKey
 from labhelpers.cluster.model import Cluster, Health
 from labhelpers.cluster.patroni import Patroni
-from labhelpers.cluster.pgbackrest import PgBackRest, Stanza
 from labhelpers.nodes.topology import Topology
 
 
@@ -17,11 +16,10 @@ class PatroniCluster:
     ('pg-3', True)
     """
 
-    def __init__(self, topology: Topology, scope: str, pgbackrest: PgBackRest) -> None:
+    def __init__(self, topology: Topology, scope: str) -> None:
         self.scope = scope
         self.patroni = Patroni(topology, scope)
         self.etcd = Etcd(topology, scope)
-        self._pgbackrest = pgbackrest
 
     def now(self) -> Cluster:
         """The cluster's present state. Raises :class:`PatroniUnreachable`, also if no node runs this cluster."""
@@ -37,14 +35,3 @@ class PatroniCluster:
         Raises :class:`PatroniUnreachable`.
         """
         return self.patroni.health(self.now(), expected)
-
-    def stanza(self) -> Stanza | None:
-        """The repository's stanza of this cluster, None if there is none.
-
-        A standby cluster has the system identifier of the cluster that it follows, and so its stanza. Raises
-        :class:`BackupInfoUnreadable` and :class:`PatroniUnreachable`.
-        """
-        leader = self.now().leader
-        own = (self.patroni.node_status(leader.node) if leader else None) or {}
-        system = own.get("database_system_identifier")
-        return next((found for found in self._pgbackrest.info() if str(found.system_id) == system), None)

@@ -52,11 +52,11 @@ class Postgres:
 
     def conninfo(
         self, nodes: Sequence[str] | None = None, *, attributes: SessionAttributes = "any",
-        user: str = CLIENT_ROLE, dbname: str = CLIENT_DATABASE, connect_timeout: int = CONNECT_TIMEOUT,
+        user: str = CLIENT_ROLE, dbname: str = CLIENT_DATABASE,
     ) -> str:  # fmt: skip
         """The connection string for one of ``nodes`` (by default all database nodes). It contains a password.
 
-        ``connect_timeout`` is in whole seconds, for each node in turn. Raises :class:`UnknownNode`.
+        Each node in turn gets :data:`CONNECT_TIMEOUT`. Raises :class:`UnknownNode`.
         """
         from psycopg.conninfo import make_conninfo
 
@@ -65,14 +65,14 @@ class Postgres:
         return make_conninfo(
             host=",".join(host.name for host in hosts), hostaddr=",".join(host.address for host in hosts),
             port=self._topology.port, user=user, dbname=dbname, password=self._secret(user),
-            connect_timeout=connect_timeout, target_session_attrs=attributes, application_name="workshop", **LIBPQ,
+            connect_timeout=CONNECT_TIMEOUT, target_session_attrs=attributes, application_name="workshop", **LIBPQ,
         )  # fmt: skip
 
     def connect(
         self, *nodes: str, attributes: SessionAttributes = "any", user: str = CLIENT_ROLE,
-        dbname: str = CLIENT_DATABASE, autocommit: bool = True,
+        dbname: str = CLIENT_DATABASE,
     ) -> psycopg.Connection[Any]:  # fmt: skip
-        """A connection to one of ``nodes``. Raises :class:`PostgresUnreachable`."""
+        """A connection to one of ``nodes``, in autocommit mode. Raises :class:`PostgresUnreachable`."""
         import psycopg
 
         asked, lab = ", ".join(nodes or self._topology.postgres), self._topology.lab
@@ -80,7 +80,7 @@ class Postgres:
             raise PostgresUnreachable(asked, tr("the lab's network is down"), lab)
         try:
             return psycopg.connect(
-                self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname), autocommit=autocommit
+                self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname), autocommit=True
             )
         except psycopg.OperationalError as error:
             raise PostgresUnreachable(asked, " ".join(str(error).split()), lab) from error

@@ -43,7 +43,7 @@ class Lab:
 
     def cluster(self, scope: str | None = None) -> PatroniCluster:
         """The Patroni cluster of that scope, by default the course's. It need not exist."""
-        return PatroniCluster(self.topology, scope or self.topology.scope, self.pgbackrest)
+        return PatroniCluster(self.topology, scope or self.topology.scope)
 
     def beside(self, instance: str, port: int) -> Lab:
         """This lab as another instance on its nodes sees it. Recordings, incidents, the panel and healing take it as

@@ -87,7 +87,6 @@ def ssh_answers(address: str) -> bool:
     """Whether an SSH server answers there."""
     try:
         with socket.create_connection((address, 22), timeout=SSH_BANNER_SECONDS) as connection:
-            connection.settimeout(SSH_BANNER_SECONDS)
             return connection.recv(4) == b"SSH-"
     except OSError:
         return False

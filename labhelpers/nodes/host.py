@@ -35,7 +35,7 @@ class RootCommandFailed(HostProblem):
     """A command that this machine runs as root failed; ``exited`` and ``stderr`` say how."""
 
     def __init__(self, argv: Sequence[str], exited: int, stderr: str) -> None:
-        self.argv, self.exited, self.stderr = tuple(argv), exited, stderr
+        self.exited, self.stderr = exited, stderr
         last = " ".join(stderr.strip().splitlines()[-3:]) or "—"
         command = " ".join(argv[:6])
         super().__init__(

@@ -142,10 +142,10 @@ class Node:
             try:
                 done = self._execute(remote, timeout, (stdout, stderr))
             except Exception as error:
-                self._drop_connection()
+                self.close()
                 return result(None, self._explain(error, timeout))
             except BaseException:  # on an interrupt, closing the channel ends the remote command
-                self._drop_connection()
+                self.close()
                 raise
         if done.exited == TIMED_OUT and time.monotonic() - started >= timeout:
             return result(None, tr("the command did not finish within {timeout:g} s and was stopped", timeout=timeout))
@@ -181,9 +181,6 @@ class Node:
                 n=1,
             )
         )
-
-    def close(self) -> None:
-        self._drop_connection()
 
     def _trouble_before(self) -> str | None:
         """Why nothing should be sent to the node at all, or ``None``."""
@@ -252,7 +249,7 @@ class Node:
             if connection.is_connected and not isinstance(refused.__cause__, OSError | EOFError):
                 raise  # the node itself is silent
             # The open connection was to a node that has restarted since.
-            self._drop_connection()
+            self.close()
             connection = self._connect()
             promise = begin(connection)
         runner = promise.runner
@@ -272,7 +269,7 @@ class Node:
             for stream in streams:
                 stream.end()
 
-    def _drop_connection(self) -> None:
+    def close(self) -> None:
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.close()

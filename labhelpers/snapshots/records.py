@@ -197,10 +197,10 @@ def _proposed(name: str) -> str:
     return "my-save" if plain == "my" else plain[:LONGEST_NAME]
 
 
-def outdated(saves: Iterable[Save], stands_at: str | None = None, kept: int = AUTOMATIC_KEPT) -> list[Save]:
-    """The automatic saves to delete: all except the last ``kept`` and the one at which the lab is (given by id)."""
+def outdated(saves: Iterable[Save], stands_at: str | None = None) -> list[Save]:
+    """The automatic saves to delete: all except the last five and the one at which the lab is (given by id)."""
     automatic = [save for save in saves if save.kind == "automatic"]
-    return [save for save in automatic[: max(0, len(automatic) - kept)] if save.id != stands_at]
+    return [save for save in automatic[: max(0, len(automatic) - AUTOMATIC_KEPT)] if save.id != stands_at]
 
 
 def name_is_taken(name: str, way_on: str) -> UsageProblem:

@@ -96,9 +96,7 @@ def _finish(lab: Lab, name: str, progress: Report) -> Save | None:
     return next(reversed(_all_named(lab.paths, name)), None)
 
 
-def keep_to_return(
-    lab: Lab, name: str | None = None, *, progress: Report = silent, free: FreeBytes = free_bytes
-) -> Save:
+def keep_to_return(lab: Lab, name: str | None = None, *, progress: Report = silent) -> Save:
     """A save to which the lab can return: the one at which it is, or a new automatic one.
 
     With ``name``, one that stays until somebody deletes it; a new one has that name, with a number where it is taken.
@@ -112,7 +110,7 @@ def keep_to_return(
             return find(lab, where.save)
         taken = {save.name for save in read_saves(lab.paths)}
         new = free_name(name, taken) if name else automatic_name(taken)
-    kept = Transition(lab, progress, free).save(new, "named" if name else "automatic").save
+    kept = Transition(lab, progress).save(new, "named" if name else "automatic").save
     assert kept is not None
     return kept
 

@@ -37,7 +37,6 @@ EXCUSED = {
     "checks.leaves_no_trace": "no chapter leaves one where there is none",
     "checks.nothing_to_check": "declares a chapter without checks, at load time",
     "etcd.patroni_key": "makes a key's name; what reads it is tried",
-    "etcd.url": "makes an address; what asks there is tried",
     "patroni.health": "takes what patroni.cluster gave",
     "patroni.is_healthy": "takes what patroni.cluster gave",
     "patroni.is_confirmed": "takes what patroni.cluster gave",

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from labhelpers.cluster.model import Cluster, Member, health
-from labhelpers.cluster.patroni_cluster import PatroniCluster
-from labhelpers.cluster.pgbackrest import Stanza
-from labhelpers.nodes.topology import load_topology
 
 LEADER = Member("pg-1", "leader", "running", 3)
 REPLICA = Member("pg-2", "replica", "streaming", 3)
@@ -48,16 +44,3 @@ def test_tags_bar_a_member_as_patroni_reads_them(tags: dict[str, Any], may_lead:
 
 def test_nothing_is_healthy_without_a_leader() -> None:
     assert not health(Cluster("17-main", (REPLICA,)), []).ok
-
-
-@pytest.mark.parametrize(("system", "found"), [(7, "main"), (8, None)])
-def test_a_clusters_stanza_is_that_of_its_system(system: int, found: str | None) -> None:
-    repository: Any = SimpleNamespace(info=lambda: (Stanza("main", 0, "ok", 7, ()),))
-    standby = PatroniCluster(load_topology("test-unit"), "17-dr", repository)
-    answers: Any = SimpleNamespace(
-        cluster=lambda: Cluster("17-dr", (STANDBY,)),
-        node_status=lambda node: {"database_system_identifier": str(system)},
-    )
-    standby.patroni = answers
-    stanza = standby.stanza()
-    assert (stanza.name if stanza else None) == found
