@@ -1,4 +1,4 @@
-"""The frame that the reports of batches and the page of a class share: one look, and numbers in the page's language."""
+"""What all pages share: texts and numbers in the page's language and, for reports and a class's pages, one look."""
 
 from __future__ import annotations
 

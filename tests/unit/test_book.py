@@ -17,10 +17,9 @@ from labhelpers.course.book.building import _put
 from labhelpers.course.book.chapter import terms_of
 from labhelpers.course.book.executed import Edition
 from labhelpers.course.book.listing import listing
-from labhelpers.course.book.words import WORDS
 from labhelpers.course.chapters import notebooks_directory
 from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.support.i18n import LANGUAGES, Language, Message
 from tests.support import executed_course
 from tests.support.book_links import broken
 
@@ -83,16 +82,17 @@ def test_stopped_run_is_better_than_none_and_its_page_says_so(course: Path, tmp_
     executed_course.execute(course, tmp_path / "runs", "05_switchover", "en", stop=True)
     made = build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
     page = soup(made, "en/05_switchover.html")
-    assert first(page, ".notice").get_text() == WORDS["en"]["stopped"]
+    stopped = "The run that this chapter comes from did not finish; some cells have no outputs."
+    assert first(page, ".notice").get_text() == stopped
     assert "waited 30 s" in first(page, ".outputs .error").get_text()
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_chapter_without_a_run_says_so_on_its_page_and_in_the_contents(book: Book, language: Language) -> None:
-    words = WORDS[language]
-    assert first(soup(book, f"{language}/06_loss.html"), ".notice").get_text() == words["unexecuted"]
+    notice = Message("This chapter was not executed for this edition, so its cells have no outputs.")
+    assert first(soup(book, f"{language}/06_loss.html"), ".notice").get_text() == notice.told(language)
     listed = [item.get_text() for item in soup(book, f"{language}/index.html").select(".chapters li")]
-    assert [words["unexecuted_short"] in item for item in listed] == [False, True, False]
+    assert [Message("without outputs").told(language) in item for item in listed] == [False, True, False]
 
 
 def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:

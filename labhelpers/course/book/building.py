@@ -20,7 +20,6 @@ from labhelpers.course.book import pyodide, simulator
 from labhelpers.course.book.chapter import render_chapter, terms_of
 from labhelpers.course.book.executed import Edition, editions, read_notebook
 from labhelpers.course.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
-from labhelpers.course.book.words import TITLE
 from labhelpers.course.chapters import notebooks_directory, read_course
 from labhelpers.course.report_charts import plotly_js
 from labhelpers.support.errors import UsageProblem
@@ -31,7 +30,7 @@ from labhelpers.support.state_files import StateFileDamaged, read, write
 ASSETS = Path(__file__).parent / "assets"
 PYODIDE = "assets/pyodide"
 MARK = "book.json"
-KIND = f"{TITLE}: reading edition"
+KIND = "Patroni Workshop: reading edition"
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.charts.static_figure import PLOTLY_MIME
 from labhelpers.course.book.listing import is_folded, listing
-from labhelpers.course.book.words import WORDS
 from labhelpers.course.generate import other
-from labhelpers.support.i18n import Language
+from labhelpers.support.i18n import Language, Message, translator
 
 if TYPE_CHECKING:
     from bs4 import BeautifulSoup, Tag
@@ -57,8 +56,7 @@ def render_chapter(
     """
     from bs4 import BeautifulSoup
 
-    words = WORDS[language]
-    soup = BeautifulSoup(_cells_html(notebook, words), "html.parser")
+    soup = BeautifulSoup(_cells_html(notebook, language), "html.parser")
     make_inert(soup)
     _make_legible(soup)
     _drop_what_notebooks_need(soup)
@@ -67,7 +65,7 @@ def render_chapter(
     if page != glossary:
         _link_terms(soup, terms, glossary)
     _head_sections(soup, language, page)
-    _make_scrollable(soup, words)
+    _make_scrollable(soup, language)
     return ChapterHtml(str(soup), sections, soup.select_one("figure.chart") is not None)
 
 
@@ -89,7 +87,7 @@ def _names_of(words: str) -> Iterator[str]:
             yield name.strip()
 
 
-def _cells_html(notebook: Any, words: Mapping[str, str]) -> str:
+def _cells_html(notebook: Any, language: Language) -> str:
     from nbconvert.exporters import HTMLExporter
 
     kept = [cell for cell in notebook.cells if not OF_NOTEBOOKS_ONLY & set(cell.metadata.get("tags", ()))]
@@ -100,7 +98,7 @@ def _cells_html(notebook: Any, words: Mapping[str, str]) -> str:
         exclude_anchor_links=True,
         filters={"listing": listing, "is_folded": is_folded, "forms": best_form, "error_text": error_text},
     )
-    exporter.environment.globals["words"] = words
+    exporter.environment.globals["tr"] = translator(language)
     html, _ = exporter.from_notebook_node(type(notebook)({**notebook, "cells": kept}))
     return str(html)
 
@@ -184,19 +182,20 @@ def _head_sections(soup: BeautifulSoup, language: Language, page: str) -> None:
         if title is None or title.name == "h1":
             continue
         places = title.wrap(soup.new_tag("div", attrs={"class": "heading"}))
-        label = WORDS[language]["link"].format(title=title.get_text())
+        label = Message("Link to “{title}”").told(language, title=title.get_text())
         here = soup.new_tag("a", attrs={"class": "place", "href": f"#{cell['id']}", "aria-label": label})
         here.string = "#"
         away = soup.new_tag("a", attrs={"class": "place", "href": f"../{there}/{page}#{cell['id']}", "lang": there})
-        away["aria-label"] = WORDS[there]["there"]
+        away["aria-label"] = Message("The same place in English").told(there)
         away.string = there
         places.extend([here, away])
 
 
-def _make_scrollable(soup: BeautifulSoup, words: Mapping[str, str]) -> None:
+def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
     """Make wide contents scrollable on their own, also by keyboard."""
+    name = Message("Table").told(language)
     for table in soup.select("table"):
-        label = {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": words["table"]}
+        label = {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": name}
         table.wrap(soup.new_tag("div", attrs=label))
     for block in soup.select("pre"):
         block["tabindex"] = "0"

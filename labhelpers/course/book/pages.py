@@ -5,23 +5,22 @@ from __future__ import annotations
 import dataclasses
 import functools
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.charts.palette import BOTH, DARK, LIGHT
 from labhelpers.cluster.settings import TIMES
+from labhelpers.course import html_pages
 from labhelpers.course.book import simulator
-from labhelpers.course.book.chapter import TEMPLATES, ChapterHtml
+from labhelpers.course.book.chapter import ChapterHtml
 from labhelpers.course.book.executed import Edition
-from labhelpers.course.book.words import SIMULATOR_WORDS, TITLE, WORDS
 from labhelpers.course.generate import other
+from labhelpers.course.kernels import KERNELS
 from labhelpers.support.i18n import Language
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
-SHOWN_WORDS = ("copy", "copied", "all", "less", "none", "found")
-"""The messages that the page's scripts use."""
 FOLLOWS_THEME = ("text", "faint", "grid", "shade", "hatch", "sand", "sand_text")
 
 
@@ -62,13 +61,13 @@ def simulator_page(editions: Sequence[Edition], *, has_pyodide: bool) -> str:
     language = editions[0].language
     return _page(
         "simulator.html.j2", language, page=simulator.PAGE, editions=editions, has_simulator=True, times=TIMES,
-        has_pyodide=has_pyodide, controls=simulator.controls(language), own=SIMULATOR_WORDS[language],
+        has_pyodide=has_pyodide, controls=simulator.controls(language),
     )  # fmt: skip
 
 
 def first_page() -> str:
     """The page that asks for the language."""
-    return _environment().get_template("choose.html.j2").render(title=TITLE, all_words=WORDS)
+    return _page("choose.html.j2", "en")
 
 
 def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
@@ -97,24 +96,9 @@ def chart_colours() -> dict[str, dict[str, str]]:
 
 
 def _page(template: str, language: Language, **values: Any) -> str:
-    words: Mapping[str, str] = WORDS[language]
-    return (
-        _environment()
-        .get_template(template)
-        .render(
-            title=TITLE,
-            language=language,
-            there=other(language),
-            words=words,
-            there_words=WORDS[other(language)],
-            shown_words={name: words[name] for name in SHOWN_WORDS},
-            **values,
-        )
-    )
+    return _environment(language).get_template(template).render(there=other(language), kernels=KERNELS, **values)
 
 
 @functools.cache
-def _environment() -> Environment:
-    from jinja2 import Environment, FileSystemLoader, StrictUndefined
-
-    return Environment(loader=FileSystemLoader(TEMPLATES), autoescape=True, undefined=StrictUndefined, trim_blocks=True)
+def _environment(language: Language) -> Environment:
+    return html_pages.environment(language, "labhelpers.course.book")

@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labhelpers.course.book.executed import Edition, editions, read_notebook
 from labhelpers.course.chapters import chapter_files, choose, notebooks_directory, read_course
+from labhelpers.course.html_pages import environment
 from labhelpers.course.slides.deck import slides_of
 from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
 from labhelpers.support.state_files import write_text
 
-if TYPE_CHECKING:
-    from jinja2 import Template
-
-HERE = Path(__file__).parent
+ASSETS = Path(__file__).parent / "assets"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,18 +61,11 @@ def make_decks(
 def _write(edition: Edition, output: Path) -> bool:
     """Write the deck; returns whether a slide lacks its chart."""
     slides = list(slides_of(edition.chapter, edition.language, read_notebook(edition.notebook)))
-    page = _template().render(edition=edition, slides=slides)
+    template = environment(edition.language, "labhelpers.course.slides").get_template("deck.html.j2")
+    page = template.render(edition=edition, slides=slides, asset=_asset)
     write_text(output / edition.language / edition.page, page)
     return any(slide.lacks_output for slide in slides)
 
 
-@functools.cache
-def _template() -> Template:
-    from jinja2 import Environment, FileSystemLoader, StrictUndefined
-    from markupsafe import Markup
-
-    environment = Environment(
-        loader=FileSystemLoader(HERE / "templates"), autoescape=True, undefined=StrictUndefined, trim_blocks=True
-    )
-    environment.globals["asset"] = lambda name: Markup((HERE / "assets" / name).read_text(encoding="utf-8"))
-    return environment.get_template("deck.html.j2")
+def _asset(name: str) -> str:
+    return (ASSETS / name).read_text(encoding="utf-8")
