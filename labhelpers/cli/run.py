@@ -195,8 +195,8 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     from rich.console import Console
     from rich.table import Table
 
+    from labhelpers.course.records import OUTCOMES
     from labhelpers.course.report import counts
-    from labhelpers.course.report_words import OUTCOMES
 
     table = Table(box=None, pad_edge=False, header_style="bold")
     table.add_column(Message("Chapter").told(record.language))
@@ -207,7 +207,7 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
         passed = sum(cell.outcome == "passed" for cell in chapter.cells)
         table.add_row(
             f"{chapter.number} {chapter.title}",
-            OUTCOMES[record.language][chapter.outcome],
+            OUTCOMES[chapter.outcome].told(record.language),
             f"{passed}/{len(chapter.cells)}" if chapter.cells else "",
             duration(chapter.seconds, record.language) if chapter.started_at else "",
         )

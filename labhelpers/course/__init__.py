@@ -38,7 +38,6 @@ output_findings  what a notebook's outputs tell a report: checks passed, outages
 records          the results of a batch, as data classes
 report           the results of a batch, as HTML and JSON
 report_charts    an executed notebook's charts, for a page with its own plotly.js
-report_words     the words for a batch's outcomes
 html_pages       what all pages share: their language, and one look for reports
 overhead         how long a batch takes beyond its waits for the lab
 versions         the software versions behind a result

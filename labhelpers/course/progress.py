@@ -8,8 +8,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, TextIO
 
 from labhelpers.course.execute import CellStarted
-from labhelpers.course.records import ChapterRecord
-from labhelpers.course.report_words import MARKS, OUTCOMES
+from labhelpers.course.records import MARKS, OUTCOMES, ChapterRecord
 from labhelpers.course.source import Chapter
 from labhelpers.support.i18n import duration, language, tr
 
@@ -19,8 +18,7 @@ if TYPE_CHECKING:
 
 def outcome_line(record: ChapterRecord) -> str:
     """``✓ 05 Switchover: passed (48 s)``, and the reason, if any."""
-    word = OUTCOMES[language()][record.outcome]
-    line = f"{MARKS[record.outcome]} {record.number} {record.title}: {word}"
+    line = f"{MARKS[record.outcome]} {record.number} {record.title}: {OUTCOMES[record.outcome]}"
     if record.started_at:
         line += f" ({duration(record.seconds)})"
     if record.failed_cell:

@@ -10,9 +10,17 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from labhelpers.course.overhead import overhead
-from labhelpers.support.i18n import Language
+from labhelpers.support.i18n import Language, Message
 
 Outcome = Literal["passed", "failed", "skipped", "interrupted", "not run"]
+MARKS: dict[Outcome, str] = {"passed": "✓", "failed": "✗", "skipped": "–", "interrupted": "✗", "not run": "–"}
+OUTCOMES: dict[Outcome, Message] = {
+    "passed": Message("passed"),
+    "failed": Message("failed"),
+    "skipped": Message("skipped"),
+    "interrupted": Message("interrupted"),
+    "not run": Message("not run"),
+}
 
 
 @dataclass(frozen=True, slots=True)

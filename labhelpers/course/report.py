@@ -15,9 +15,8 @@ import msgspec
 
 from labhelpers.course import html_pages
 from labhelpers.course.overhead import HIGHEST_OVERHEAD
-from labhelpers.course.records import ChapterRecord, RunRecord
+from labhelpers.course.records import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
 from labhelpers.course.report_charts import charts_of, plotly_js
-from labhelpers.course.report_words import LANGUAGE_NAMES, MARKS, OUTCOMES
 from labhelpers.course.run_request import REPORT, RunRequest
 from labhelpers.support.i18n import Language
 from labhelpers.support.state_files import write, write_text
@@ -103,16 +102,19 @@ def report_html(record: RunRecord, directory: Path) -> str:
 
 def counts(record: RunRecord) -> str:
     """``5 passed, 1 failed``, in the language of the run."""
-    words = OUTCOMES[record.language]
+    words = _outcomes(record.language)
     return ", ".join(f"{record.count(outcome)} {words[outcome]}" for outcome in words if record.count(outcome))
+
+
+def _outcomes(language: Language) -> dict[Outcome, str]:
+    return {outcome: word.told(language) for outcome, word in OUTCOMES.items()}
 
 
 @cache
 def _environment(language: Language) -> Environment:
     made = html_pages.environment(language)
     made.globals.update(
-        outcomes=OUTCOMES[language],
-        languages=LANGUAGE_NAMES[language],
+        outcomes=_outcomes(language),
         highest_overhead=HIGHEST_OVERHEAD,
         reached=lambda overhead: "✓" if overhead <= HIGHEST_OVERHEAD else "✗",
     )

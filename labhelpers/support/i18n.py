@@ -10,17 +10,16 @@ from __future__ import annotations
 import gettext
 import math
 import os
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import Literal, TypeVar
+from typing import Literal
 
 Language = Literal["en", "fr"]
 LANGUAGES: tuple[Language, ...] = ("en", "fr")
-Name = TypeVar("Name")
 NARROW_NO_BREAK_SPACE = "\u202f"
 LOCALE = Path(__file__).parents[1] / "locale"
 
@@ -83,11 +82,6 @@ class Message:
 def translator(default: Language) -> Callable[..., str]:
     """``tr`` for the templates of a page in that language. A second argument names another one."""
     return lambda message, of=default, /, **fields: _told(_catalogue(of or default).gettext(message), fields)
-
-
-def in_each_language(messages: Mapping[Name, Message]) -> dict[Language, dict[Name, str]]:
-    """A table of messages for each language: for pages whose language is not the reader's."""
-    return {of: {name: message.told(of) for name, message in messages.items()} for of in LANGUAGES}
 
 
 def _told(template: str, fields: dict[str, object]) -> str:
