@@ -60,33 +60,6 @@ class Checkpoints(Protocol):
     def versions(self) -> dict[str, str]: ...
 
 
-class Silent:
-    """Shows nothing."""
-
-    def chapter_started(self, chapter: Chapter, position: int, total: int) -> None: ...
-
-    def note(self, chapter: Chapter, text: str) -> None: ...
-
-    def cell_started(self, chapter: Chapter, cell: CellStarted) -> None: ...
-
-    def chapter_ended(self, record: ChapterRecord) -> None: ...
-
-
-class NoCheckpoints:
-    """Changes nothing: chapters run on the lab as they find it."""
-
-    def prepare(self, chapter: Chapter, say: Callable[[str], None]) -> str | None:
-        return None
-
-    def has_checkpoint(self, chapter: Chapter) -> bool:
-        return False
-
-    def remember(self, chapter: Chapter, say: Callable[[str], None]) -> None: ...
-
-    def versions(self) -> dict[str, str]:
-        return {}
-
-
 def run_batch(
     chosen: Sequence[tuple[ChapterFile, Chapter]],
     *,
@@ -94,9 +67,9 @@ def run_batch(
     lab: str,
     language: Language,
     output: Path,
+    watcher: Watcher,
+    checkpoints: Checkpoints,
     parameters: Mapping[str, Any] | None = None,
-    watcher: Watcher | None = None,
-    checkpoints: Checkpoints | None = None,
     after_each: Callable[[RunRecord], None] = lambda so_far: None,
     earlier: RunRecord | None = None,
 ) -> RunRecord:
@@ -116,17 +89,7 @@ def run_batch(
     sweep_sockets()
     output.mkdir(parents=True, exist_ok=True)
     with accounted(output / WAITS_FILE) as waits, _terminate_is_interrupt():
-        batch = _Batch(
-            foundations,
-            lab,
-            language,
-            output,
-            given,
-            watcher or Silent(),
-            checkpoints or NoCheckpoints(),
-            waits,
-            time.monotonic(),
-        )
+        batch = _Batch(foundations, lab, language, output, given, watcher, checkpoints, waits, time.monotonic())
         return batch.run(chosen, after_each, earlier)
 
 
@@ -211,11 +174,15 @@ class _Batch:
     ) -> ChapterRecord:
         """Run a chapter, unless the batch was interrupted or there is no state to start from."""
         if self.interrupted.is_set():
-            return self._not_run(chapter, [], interrupted=True)
+            return self._not_started(chapter, "not run", tr("the batch was interrupted before it"))
         unusable = {record.number for record in before if record.outcome != "passed"}
         broken = sorted(self.foundations.get(chapter.number, frozenset()) & unusable)
         if broken and not self.checkpoints.has_checkpoint(chapter):
-            return self._not_run(chapter, broken, interrupted=False)
+            listed = ", ".join(broken)
+            reason = tr(
+                "it builds on {listed}, which did not pass, and there is no checkpoint to start from", listed=listed
+            )
+            return self._not_started(chapter, "skipped", reason)
         self.watcher.chapter_started(chapter, position, total)
         begun = time.monotonic()
         done = self._run(file, chapter)
@@ -262,16 +229,6 @@ class _Batch:
             notebook=executed.name if executed.exists() else None,
             log=log.name if log.exists() else None,
         )
-
-    def _not_run(self, chapter: Chapter, broken: Sequence[str], *, interrupted: bool) -> ChapterRecord:
-        if interrupted:
-            reason = tr("the batch was interrupted before it")
-        else:
-            listed = ", ".join(broken)
-            reason = tr(
-                "it builds on {listed}, which did not pass, and there is no checkpoint to start from", listed=listed
-            )
-        return self._not_started(chapter, "not run" if interrupted else "skipped", reason)
 
     def _not_started(self, chapter: Chapter, outcome: Outcome, reason: str) -> ChapterRecord:
         return ChapterRecord(

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import datetime
 import sys
-from types import TracebackType
-from typing import TYPE_CHECKING, TextIO
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
 from labhelpers.course.execute import CellStarted
 from labhelpers.course.records import MARKS, OUTCOMES, ChapterRecord
 from labhelpers.course.source import Chapter
 from labhelpers.support.i18n import duration, language, tr
-
-if TYPE_CHECKING:
-    from rich.progress import TaskID
 
 
 def outcome_line(record: ChapterRecord) -> str:
@@ -29,19 +28,12 @@ def outcome_line(record: ChapterRecord) -> str:
 class Lines:
     """One line an event, for a log file or a pipe."""
 
-    def __init__(self, stream: TextIO | None = None) -> None:
-        self._stream = stream or sys.stdout
+    def __init__(self) -> None:
         self._last = ""
-
-    def __enter__(self) -> Lines:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        return None
 
     def _say(self, text: str) -> None:
         now = datetime.datetime.now().strftime("%H:%M:%S")
-        print(f"{now} {text}", file=self._stream, flush=True)
+        print(f"{now} {text}", flush=True)
 
     def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
         self._say(f"[{position}/{total}] {chapter.number} {chapter.title[language()]}")
@@ -61,27 +53,10 @@ class Lines:
 class Display:
     """Two bars in place, chapters and cells, with the running cell's first line; outcomes stay above them."""
 
-    def __init__(self) -> None:
-        from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
-
-        self._progress = Progress(
-            TextColumn("{task.description}"),
-            BarColumn(bar_width=24),
-            MofNCompleteColumn(),
-            TimeElapsedColumn(),
-            TextColumn("{task.fields[detail]}", markup=False),
-        )
+    def __init__(self, progress: Progress) -> None:
+        self._progress = progress
         self._course: TaskID | None = None
         self._chapter: TaskID | None = None
-
-    def __enter__(self) -> Display:
-        self._progress.start()
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
-        self._progress.stop()
 
     def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
         if self._course is None:
@@ -108,6 +83,17 @@ class Display:
         self._progress.console.print(outcome_line(record), style=style, markup=False, highlight=False)
 
 
-def watcher() -> Lines | Display:
+@contextmanager
+def watcher() -> Iterator[Lines | Display]:
     """The kind of progress display that suits the standard output."""
-    return Display() if sys.stdout.isatty() else Lines()
+    if not sys.stdout.isatty():
+        yield Lines()
+        return
+    with Progress(
+        TextColumn("{task.description}"),
+        BarColumn(bar_width=24),
+        MofNCompleteColumn(),
+        TimeElapsedColumn(),
+        TextColumn("{task.fields[detail]}", markup=False),
+    ) as progress:
+        yield Display(progress)

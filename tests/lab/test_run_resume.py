@@ -15,6 +15,7 @@ import pytest
 from labhelpers.course import batch, chapter_states
 from labhelpers.course.chapters import ChapterFile, chapter_files, choose, foundations, read_course
 from labhelpers.course.checkpoints import LabCheckpoints
+from labhelpers.course.progress import Lines
 from labhelpers.lab.lab import open_lab
 from labhelpers.operations.up import ensure_up
 from tests.support.small_notebooks import write_notebook
@@ -135,6 +136,7 @@ def test_after_a_failure_the_next_chapter_starts_from_its_checkpoint(tmp_path: P
         lab=LAB,
         language="en",
         output=tmp_path / "run",
+        watcher=Lines(),
         checkpoints=LabCheckpoints(LAB),
     )
     assert [chapter.outcome for chapter in done.chapters] == ["failed", "skipped", "passed"], done.chapters

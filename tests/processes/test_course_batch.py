@@ -23,7 +23,7 @@ from labhelpers.course.execute import CellStarted, first_line
 from labhelpers.course.generate import generate
 from labhelpers.course.kernels import batch_kernel_manager, sweep_sockets
 from labhelpers.course.overhead import HIGHEST_OVERHEAD
-from labhelpers.course.records import RunRecord
+from labhelpers.course.records import ChapterRecord, RunRecord
 from labhelpers.course.report import report_html, write_report
 from labhelpers.course.source import Chapter
 from labhelpers.support.errors import LabError, UsageProblem
@@ -31,6 +31,33 @@ from labhelpers.support.i18n import Language
 from labhelpers.support.state_files import decode
 
 pytestmark = pytest.mark.filterwarnings("ignore")
+
+
+class Silent:
+    """Shows nothing."""
+
+    def chapter_started(self, chapter: Chapter, position: int, total: int) -> None: ...
+
+    def note(self, chapter: Chapter, text: str) -> None: ...
+
+    def cell_started(self, chapter: Chapter, cell: CellStarted) -> None: ...
+
+    def chapter_ended(self, record: ChapterRecord) -> None: ...
+
+
+class NoCheckpoints:
+    """Changes nothing: chapters run on the lab as they find it."""
+
+    def prepare(self, chapter: Chapter, say: Callable[[str], None]) -> str | None:
+        return None
+
+    def has_checkpoint(self, chapter: Chapter) -> bool:
+        return False
+
+    def remember(self, chapter: Chapter, say: Callable[[str], None]) -> None: ...
+
+    def versions(self) -> dict[str, str]:
+        return {}
 
 
 def add_chapter(directory: Path, name: str, *cells: str, header: str = "") -> None:
@@ -45,6 +72,7 @@ def add_chapter(directory: Path, name: str, *cells: str, header: str = "") -> No
 def run(directory: Path, output: Path, language: Language = "en", **options: Any) -> RunRecord:
     course = read_course(directory)
     generate(course, directory)
+    options = {"watcher": Silent(), "checkpoints": NoCheckpoints(), **options}
     return batch.run_batch(
         list(zip(chapter_files(directory), course, strict=True)),
         foundations=foundations(course),
@@ -131,6 +159,8 @@ def test_a_chapter_that_was_not_generated_is_named_before_anything_runs(tmp_path
             lab="test-none",
             language="en",
             output=tmp_path / "out",
+            watcher=Silent(),
+            checkpoints=NoCheckpoints(),
         )
 
 
@@ -184,7 +214,7 @@ def test_interrupt_leaves_a_whole_report_and_no_kernel(tmp_path: Path) -> None:
     assert not [line for line in left.splitlines() if line.split()[0] == str(process.pid)]
 
 
-class Announcing(batch.Silent):
+class Announcing(Silent):
     """Says when the first cell begins."""
 
     def cell_started(self, chapter: Chapter, cell: CellStarted) -> None:
