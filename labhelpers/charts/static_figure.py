@@ -60,7 +60,7 @@ def show_frozen(
     figure: Figure, summary: str, display_id: str | None = None, *, report: Mapping[str, Any] | None = None
 ) -> None:
     """Show the figure, or put it in the place of the output that has this ``display_id``. Outside a notebook, print the
-    summary. ``report`` is what a batch's report should know of it (see :mod:`labhelpers.course.output_findings`).
+    summary. ``report`` is what a batch's report should know of it (see :func:`labhelpers.course.execute.findings`).
     """
     from IPython.core.getipython import get_ipython
     from IPython.display import display, update_display

@@ -34,7 +34,6 @@ repeated_runs  several runs of the same order, summed up
 
 What a batch leaves:
 
-output_findings  what a notebook's outputs tell a report: checks passed, outages measured
 records          the results of a batch, as data classes
 report           the results of a batch, as HTML and JSON
 report_charts    an executed notebook's charts, for a page with its own plotly.js

@@ -18,7 +18,6 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.course.kernels import batch_kernel_manager, environment
-from labhelpers.course.output_findings import findings
 from labhelpers.course.records import CellRecord, ChapterRecord, Outcome
 from labhelpers.support.i18n import Language, tr
 
@@ -69,20 +68,26 @@ def execute_notebook(
         failure = error
     seconds = time.monotonic() - begun
     notebook = _executed(output)
-    record = _record(
-        notebook,
-        failure,
-        seconds,
+    outcome: Outcome = "passed"
+    cells, reason = tuple(_cell_records(notebook, failure)), None
+    if failure is not None:
+        outcome = "interrupted" if isinstance(failure, KeyboardInterrupt) else "failed"
+        reason = next((cell.reason for cell in cells if cell.reason), one_sentence(failure))
+        if log:
+            log.parent.mkdir(parents=True, exist_ok=True)
+            log.write_text(_whole_failure(notebook, failure), encoding="utf-8")
+    return ChapterRecord(
         number=number,
         name=source.stem,
         title=title,
         language=language,
-        at=started_at,
+        outcome=outcome,
+        seconds=seconds,
+        started_at=started_at,
+        cells=cells,
+        reason=reason,
+        findings=findings(notebook),
     )
-    if record.outcome != "passed" and log:
-        log.parent.mkdir(parents=True, exist_ok=True)
-        log.write_text(_whole_failure(notebook, failure), encoding="utf-8")
-    return record
 
 
 class _Progress:
@@ -169,36 +174,26 @@ def _executed(output: Path) -> Any:
         return nbformat.v4.new_notebook()
 
 
-def _record(
-    notebook: Any,
-    failure: BaseException | None,
-    seconds: float,
-    *,
-    number: str,
-    name: str,
-    title: str,
-    language: Language,
-    at: str,
-) -> ChapterRecord:
-    interrupted = isinstance(failure, KeyboardInterrupt)
-    cells = tuple(_cell_records(notebook, failure))
-    failed = next((cell for cell in cells if cell.outcome in ("failed", "interrupted")), None)
-    reason = None
-    if failure is not None:
-        reason = (failed.reason if failed else None) or one_sentence(failure)
-    outcome: Outcome = "passed" if failure is None else "interrupted" if interrupted else "failed"
-    return ChapterRecord(
-        number=number,
-        name=name,
-        title=title,
-        language=language,
-        outcome=outcome,
-        seconds=seconds,
-        started_at=at,
-        cells=cells,
-        reason=reason,
-        findings=findings(notebook),
-    )
+def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
+    """The data for a report in an executed notebook's outputs, in order, each with its ``cell``.
+
+    Such an output has a mapping named ``workshop`` with a ``kind`` in its metadata, beside what a person sees::
+
+        display(table, metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})
+
+    Kinds that the report lays out: ``check`` (``name``, ``passed``, ``title``) and ``outage`` (``name``, ``seconds``,
+    ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.observe.findings`). Others are in
+    ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
+    run twice) is there once.
+    """
+    result: dict[tuple[Any, ...], dict[str, Any]] = {}
+    for cell in notebook["cells"]:
+        told = (output.get("metadata", {}).get("workshop") for output in cell.get("outputs", []))
+        for position, found in enumerate(each for each in told if isinstance(each, Mapping)):
+            kind, name = found.get("kind", "note"), found.get("name")
+            identity = (cell.get("id"), kind, name if name is not None else position)
+            result[identity] = {"kind": kind, "cell": cell.get("id"), **found}
+    return tuple(result.values())
 
 
 def _cell_records(notebook: Any, failure: BaseException | None) -> Iterator[CellRecord]:
@@ -246,7 +241,7 @@ def one_sentence(failure: BaseException) -> str:
     return lines[0].strip() if lines else type(failure).__name__
 
 
-def _whole_failure(notebook: Any, failure: BaseException | None) -> str:
+def _whole_failure(notebook: Any, failure: BaseException) -> str:
     """For the log: the failed cell with all its outputs as text, then papermill's own exception."""
     parts = []
     for cell in notebook.cells:

@@ -58,7 +58,7 @@ class ChapterRecord:
     log: str | None = None
     """The whole of the failure, relative to the report."""
     findings: tuple[dict[str, Any], ...] = ()
-    """Data from its outputs (:mod:`labhelpers.course.output_findings`): checks, outages and others."""
+    """Data from its outputs (:func:`labhelpers.course.execute.findings`): checks, outages and others."""
     checkpoint: str | None = None
     """How the lab was put into the starting state; None: the previous chapter had left it there."""
     waited_seconds: float | None = None

@@ -31,7 +31,7 @@ LOG_CHARACTERS = 12_000
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """What the page needs of a check or an outage (:mod:`labhelpers.course.output_findings`). Durations are in
+    """What the page needs of a check or an outage (:func:`labhelpers.course.execute.findings`). Durations are in
     seconds."""
 
     title: str | None = None

@@ -101,7 +101,7 @@ class NotebookCanvas:
     def draw_bundle(self, bundle: Mapping[str, Any], *, report: object = None) -> None:
         """Draw a MIME bundle; nothing is sent if it has not changed.
 
-        ``report`` is data for a batch's report (see :mod:`labhelpers.course.output_findings`).
+        ``report`` is data for a batch's report (see :func:`labhelpers.course.execute.findings`).
         """
         from IPython.display import display
 
