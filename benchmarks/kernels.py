@@ -29,7 +29,7 @@ def write_notebook(directory: Path) -> Path:
     """A notebook that asks nothing of a lab."""
     import nbformat
 
-    kernel = {"name": KERNELS["en"].name, "display_name": KERNELS["en"].display_name, "language": "python"}
+    kernel = KERNELS["en"].in_notebook()
     cell = nbformat.v4.new_code_cell("6 * 7")
     notebook = nbformat.v4.new_notebook(cells=[cell], metadata={"kernelspec": kernel})
     path = directory / "one_cell.ipynb"

@@ -22,14 +22,7 @@ from labhelpers.lab.provision import Report, silent
 from labhelpers.observe.interactive import in_batch
 from labhelpers.snapshots import saves
 from labhelpers.snapshots.arrival import Arrival, naming_kept_save, tell
-from labhelpers.snapshots.compatibility import (
-    FreeBytes,
-    free_bytes,
-    fresh,
-    packages_of,
-    present_image,
-    why_unusable,
-)
+from labhelpers.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
 from labhelpers.snapshots.errors import UnknownSave
 from labhelpers.snapshots.inspection import expectations, fingerprint, is_unchanged
 from labhelpers.snapshots.interrupted import is_cut_off
@@ -43,18 +36,16 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-def goto(
-    lab: Lab, target: str, *, progress: Report = silent, free: FreeBytes = free_bytes, keep: bool = True
-) -> Arrival:
+def goto(lab: Lab, target: str, *, progress: Report = silent, keep: bool = True) -> Arrival:
     """Put the lab into the state that a chapter starts from, or into a save's.
 
     Raises :class:`UsageProblem`, :class:`LabError`, and what :func:`labhelpers.snapshots.saves.goto` raises.
     """
     number = chapter_number(target)
     if number is not None:
-        return goto_start(lab, number, progress=progress, free=free, keep=keep)
+        return goto_start(lab, number, progress=progress, keep=keep)
     try:
-        return saves.goto(lab, target, progress=progress, free=free, keep=keep)
+        return saves.goto(lab, target, progress=progress, keep=keep)
     except UnknownSave as unknown:
         raise _unknown_target(target, chapter_numbers(), unknown.saves, chapter_names()) from None
 
@@ -168,9 +159,7 @@ def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: Report) -> Save:
     return kept
 
 
-def goto_start(
-    lab: Lab, chapter: str, *, progress: Report = silent, free: FreeBytes = free_bytes, keep: bool = True
-) -> Arrival:
+def goto_start(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = True) -> Arrival:
     """Put the lab into the state that the chapter starts from. If it does not exist, it is built from the nearest one
     that does."""
     course = all_chapter_code()
@@ -186,12 +175,12 @@ def goto_start(
     )
     missing = chain[length:]
     if not missing:
-        return Transition(lab, progress, free).goto(nearest, keep=keep)
+        return Transition(lab, progress).goto(nearest, keep=keep)
     refuse_in_exam(lab.paths)
     tell(not_there_yet(this.number, [each.number for each in missing]))
     arrival = Arrival(nearest, None, 0.0, {})
     if not _can_build_here(lab, chain[:length]):
-        arrival = Transition(lab, progress, free).goto(nearest, keep=keep)
+        arrival = Transition(lab, progress).goto(nearest, keep=keep)
     with naming_kept_save(lab.paths, arrival.automatic):
         _build(lab, missing, this.number, progress)
         built = _keep(lab, chain, progress)
@@ -277,7 +266,7 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Rep
     cells = [(each.number, cell) for each in chapters for cell in each.builds]
     cells.append((wanted, f"%chapter {wanted}"))
     new, spoken = nbformat.v4, language()
-    kernel = {"name": KERNELS[spoken].name, "display_name": KERNELS[spoken].display_name, "language": "python"}
+    kernel = KERNELS[spoken].in_notebook()
     notebook = new.new_notebook(cells=[new.new_code_cell(cell) for _, cell in cells], metadata={"kernelspec": kernel})
     path = lab.paths.log / "states" / f"before-{wanted}.ipynb"
     write_text(path, nbformat.writes(notebook))

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 from labhelpers.course import chapter_states
@@ -38,7 +38,7 @@ class LabCheckpoints:
     def prepare(self, chapter: Chapter, say: Say) -> str | None:
         """Put the lab into the state that the chapter starts from; how that was done, or None if it was already
         there."""
-        with self._open() as lab:
+        with closing(self._opened(self._name)) as lab:
             arrival = self._prepare(lab, chapter.number, progress=lambda step, nodes: say(step), keep=not self._is_ours)
         if not chapter_states.starts_anywhere(chapter.number):
             self._is_ours = True
@@ -53,26 +53,18 @@ class LabCheckpoints:
         this = next(each for each in course if each.number == chapter.number)
         if this.needs_nothing:
             return True
-        with self._open() as lab:
+        with closing(self._opened(self._name)) as lab:
             return chapter_states.find_state(lab, required_chapters(this.number, course)) is not None
 
     def remember(self, chapter: Chapter, say: Say) -> None:
         """Keep the state that the chapter leaves."""
-        with self._open() as lab:
+        with closing(self._opened(self._name)) as lab:
             chapter_states.remember(lab, chapter.number, progress=lambda step, nodes: say(step))
 
     def versions(self) -> dict[str, str]:
         """The versions installed on the nodes; empty if the lab does not answer."""
         try:
-            with self._open() as lab:
+            with closing(self._opened(self._name)) as lab:
                 return lab_versions(lab)
         except LabError:  # the chapter's own record says what is wrong with the lab
             return {}
-
-    @contextmanager
-    def _open(self) -> Iterator[Lab]:
-        lab = self._opened(self._name)
-        try:
-            yield lab
-        finally:
-            lab.close()

@@ -52,19 +52,18 @@ def all_chapter_code(directory: Path | None = None) -> list[ChapterCode]:
 
 def read_chapter_code(file: ChapterFile) -> ChapterCode:
     about = file.source.stat()
-    builds_on, builds = _read(file.source, about.st_mtime_ns, about.st_size)
-    return ChapterCode(file, builds_on, builds)
+    return _read(file, about.st_mtime_ns, about.st_size)
 
 
 @lru_cache
-def _read(path: Path, changed_ns: int, size: int) -> tuple[tuple[str, ...] | None, tuple[str, ...]]:
+def _read(file: ChapterFile, changed_ns: int, size: int) -> ChapterCode:
     import yaml
 
-    text = path.read_text(encoding="utf-8")
+    text = file.source.read_text(encoding="utf-8")
     _, header, body = text.split("---\n", 2)
     builds_on = read_builds_on((yaml.safe_load(header) or {}).get("builds_on"))
     cells = CODE_CELL.finditer(body)
-    return builds_on, tuple(cell["code"].strip() for cell in cells if BUILDS.search(cell["options"]))
+    return ChapterCode(file, builds_on, tuple(cell["code"].strip() for cell in cells if BUILDS.search(cell["options"])))
 
 
 def required_chapters(number: str, course: Sequence[ChapterCode]) -> tuple[ChapterCode, ...]:

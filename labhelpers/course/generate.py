@@ -37,11 +37,7 @@ def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter
             "nbformat": 4,
             "nbformat_minor": 5,
             "metadata": {
-                "kernelspec": {
-                    "name": KERNELS[language].name,
-                    "display_name": KERNELS[language].display_name,
-                    "language": "python",
-                },
+                "kernelspec": KERNELS[language].in_notebook(),
                 "language_info": {"name": "python", "file_extension": ".py", "mimetype": "text/x-python"},
                 "workshop": {
                     "chapter": chapter.number,
@@ -110,20 +106,18 @@ def _navigation(chapter: Chapter, language: Language, course: Sequence[Chapter])
 def generate(course: Sequence[Chapter], directory: Path) -> list[Path]:
     """Writes all notebooks, removes those whose source is gone, and returns the paths that changed."""
     wanted = _wanted(course, directory)
-    changed = [path for path, text in wanted.items() if _text_of(path) != text]
+    changed = _differing(wanted, directory)
     for path in changed:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        write_text(path, wanted[path])
-    orphans = _orphans(wanted, directory)
-    for path in orphans:
-        path.unlink()
-    return sorted([*changed, *orphans])
+        if path in wanted:
+            write_text(path, wanted[path])
+        else:
+            path.unlink()
+    return changed
 
 
 def differences(course: Sequence[Chapter], directory: Path) -> list[Path]:
     """The notebooks that :func:`generate` would write or remove."""
-    wanted = _wanted(course, directory)
-    return sorted([path for path, text in wanted.items() if _text_of(path) != text] + _orphans(wanted, directory))
+    return _differing(_wanted(course, directory), directory)
 
 
 def _wanted(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
@@ -134,13 +128,7 @@ def _wanted(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
     }
 
 
-def _orphans(wanted: dict[Path, str], directory: Path) -> list[Path]:
-    present = [path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")]
-    return [path for path in present if path not in wanted]
-
-
-def _text_of(path: Path) -> str | None:
-    try:
-        return path.read_text(encoding="utf-8")
-    except FileNotFoundError:
-        return None
+def _differing(wanted: dict[Path, str], directory: Path) -> list[Path]:
+    present = {path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")}
+    same = {path for path in present & wanted.keys() if path.read_text(encoding="utf-8") == wanted[path]}
+    return sorted((present | wanted.keys()) - same)

@@ -40,10 +40,10 @@ DISABLED = ("@jupyterlab/cell-toolbar-extension:plugin",)
 (``showToolbar``) has an effect only in the first notebook that JupyterLab opens."""
 
 
-def ensure_settings(prefix: Path = Path(sys.prefix)) -> None:
+def ensure_settings() -> None:
     """The environment's defaults for JupyterLab; without write permission they stay as they are."""
-    settings = prefix / "share" / "jupyter" / "lab" / "settings" / "overrides.d" / "patroni-workshop.json"
-    plugins = prefix / "etc" / "jupyter" / "labconfig" / "page_config.d" / "patroni-workshop.json"
+    settings = Path(sys.prefix) / "share" / "jupyter" / "lab" / "settings" / "overrides.d" / "patroni-workshop.json"
+    plugins = Path(sys.prefix) / "etc" / "jupyter" / "labconfig" / "page_config.d" / "patroni-workshop.json"
     try:
         ensure_text(settings, json.dumps(SETTINGS, indent=1) + "\n")
         ensure_text(plugins, json.dumps({"disabledExtensions": dict.fromkeys(DISABLED, True)}, indent=1) + "\n")

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.nodes.topology import load_topology
 from labhelpers.support.child_environment import for_kernel
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.support.i18n import Language
 from labhelpers.support.state_files import ensure_text
 
 if TYPE_CHECKING:
@@ -41,7 +41,12 @@ class Kernel:
     name: str
     display_name: str
 
-    def spec(self, python: str = sys.executable) -> dict[str, Any]:
+    def in_notebook(self) -> dict[str, str]:
+        """How a notebook's metadata names it."""
+        return {"name": self.name, "display_name": self.display_name, "language": "python"}
+
+    def spec(self) -> dict[str, Any]:
+        python = sys.executable
         return {
             # Silent about TCP without encryption: JupyterLab's kernels listen on loopback, their messages are signed.
             "argv": [python, "-m", "ipykernel_launcher", "-f", "{connection_file}", "--IPKernelApp.log_level=40"],
@@ -59,11 +64,10 @@ KERNELS: dict[Language, Kernel] = {
 }
 
 
-def ensure_kernels(prefix: Path = Path(sys.prefix)) -> None:
+def ensure_kernels() -> None:
     """Both kernelspecs in the environment's ``share/jupyter/kernels``, written only where they differ."""
-    for language in LANGUAGES:
-        kernel = KERNELS[language]
-        path = prefix / "share" / "jupyter" / "kernels" / kernel.name / "kernel.json"
+    for kernel in KERNELS.values():
+        path = Path(sys.prefix) / "share" / "jupyter" / "kernels" / kernel.name / "kernel.json"
         text = json.dumps(kernel.spec(), indent=1, ensure_ascii=False) + "\n"
         ensure_text(path, text)
 

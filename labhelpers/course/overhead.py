@@ -39,11 +39,6 @@ def seconds_within(waits: Iterable[Wait], begin: float, end: float) -> float:
     return total
 
 
-def overhead(seconds: float, waited_seconds: float | None) -> float | None:
-    """The total time divided by the waits, both in seconds; None without any waits."""
-    return seconds / waited_seconds if waited_seconds else None
-
-
 @contextmanager
 def accounted(path: Path) -> Iterator[Path]:
     """Record the waits of this process and its children in that file, which is removed at the end."""

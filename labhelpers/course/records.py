@@ -9,7 +9,6 @@ import dataclasses
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from labhelpers.course.overhead import overhead
 from labhelpers.support.i18n import Language, Message
 
 Outcome = Literal["passed", "failed", "skipped", "interrupted", "not run"]
@@ -96,8 +95,8 @@ class RunRecord:
 
     @property
     def overhead(self) -> float | None:
-        """The run's time over its physical waits."""
-        return overhead(self.seconds, self.waited_seconds)
+        """The run's time over its physical waits; None without any waits."""
+        return self.seconds / self.waited_seconds if self.waited_seconds else None
 
     @property
     def passed(self) -> bool:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import dataclasses
 import math
 import re
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -135,15 +134,13 @@ def outage_statistics(runs: Sequence[RunRecord]) -> list[OutageStatistics]:
 
 def causes(runs: Sequence[RunRecord]) -> list[Cause]:
     """The most frequent first. Chapters skipped because of another's failure do not count."""
-    counted: Counter[tuple[str, str, str]] = Counter()
     where: dict[tuple[str, str, str], list[int]] = {}
     for number, run in enumerate(runs, start=1):
         for chapter in run.chapters:
             if chapter.outcome == "failed":
-                cause = _cause(chapter)
-                counted[cause] += 1
-                where.setdefault(cause, []).append(number)
-    return [Cause(*cause, count=count, runs=tuple(where[cause])) for cause, count in counted.most_common()]
+                where.setdefault(_cause(chapter), []).append(number)
+    found = [Cause(*cause, count=len(numbers), runs=tuple(numbers)) for cause, numbers in where.items()]
+    return sorted(found, key=lambda cause: -cause.count)
 
 
 def _cause(chapter: ChapterRecord) -> tuple[str, str, str]:

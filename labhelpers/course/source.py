@@ -249,11 +249,9 @@ def _with_ids(number: str, cells: Sequence[_RawCell]) -> list[Cell]:
             seen[key] = seen.get(key, 0) + 1
             digest = hashlib.sha256(f"{key}\0{seen[key]}".encode()).hexdigest()[:12]
             identity = str(cell.metadata.get("anchor") or digest)
-        metadata = {name: value for name, value in cell.metadata.items() if name not in ("lang", "anchor")}
+        metadata = {name: value for name, value in cell.metadata.items() if name != "lang"}
         if not FOLDED_TAGS.isdisjoint(metadata.get("tags", [])):
             metadata["jupyter"] = {**metadata.get("jupyter", {}), "source_hidden": True}
-        if "anchor" in cell.metadata:
-            metadata["anchor"] = cell.metadata["anchor"]
         named.append(Cell(identity, cell.kind, language, cell.text, metadata, cell.line))
     return named
 

@@ -6,7 +6,6 @@ import importlib.metadata
 import platform
 import subprocess
 from collections.abc import Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labhelpers.course.chapters import clone_root
@@ -90,8 +89,6 @@ def _version(package: str) -> str:
 
 def _system() -> str:
     try:
-        lines = Path("/etc/os-release").read_text(encoding="utf-8").splitlines()
+        return platform.freedesktop_os_release()["PRETTY_NAME"]
     except OSError:
         return platform.system()
-    values = dict(line.split("=", 1) for line in lines if "=" in line)
-    return values.get("PRETTY_NAME", platform.system()).strip('"')
