@@ -126,19 +126,6 @@ def _check_title(name: str) -> str:
         return name
 
 
-def write_cards(path: Path, classroom: Classroom) -> None:
-    """Replace the page in one step."""
-    write_text(path, cards_page(classroom))
-
-
 def cards_page(classroom: Classroom) -> str:
     """The page of the cards, eight on a sheet of A4."""
-    return (
-        html_pages.environment(language(), "labhelpers.classroom")
-        .get_template("cards.html.j2")
-        .render(
-            seats=classroom.seats,
-            ssh_line=ssh_line,
-            clone=CLONE,
-        )
-    )
+    return _environment(language()).get_template("cards.html.j2").render(seats=classroom.seats, clone=CLONE)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.course.chapters import clone_root
@@ -20,28 +19,10 @@ from labhelpers.support.i18n import tr
 PACK_SECONDS = 600
 
 
-@dataclass(frozen=True, slots=True)
-class Shipment:
-    """Files for the machines. ``id_base``: the first user id of the nodes; the files of the image belong to it."""
-
-    bundle: Path
-    commit: str
-    image: str
-    image_archive: Path
-    id_base: int
-
-    def variables(self) -> dict[str, str | int]:
-        """What ``setup.yml`` takes."""
-        return {
-            "bundle": str(self.bundle), "commit": self.commit,
-            "image": self.image, "image_archive": str(self.image_archive), "id_base": self.id_base,
-        }  # fmt: skip
-
-
-def prepare(directory: Path, report: Report = silent) -> Shipment:
+def prepare(directory: Path, report: Report = silent) -> dict[str, str | int]:
     """Make the files in that directory; an image that is packed there already is not packed again.
 
-    Raises :class:`HostProblem`.
+    Returns the variables of ``setup.yml``. Raises :class:`HostProblem`.
     """
     directory.mkdir(parents=True, exist_ok=True)
     commit = course_commit()
@@ -54,7 +35,13 @@ def prepare(directory: Path, report: Report = silent) -> Shipment:
     if not archive.exists():
         report(tr("Packing the image"), {})
         _pack(image, archive)
-    return Shipment(bundle, commit, image.name, archive, _id_base(image))
+    return {
+        "bundle": str(bundle),
+        "commit": commit,
+        "image": image.name,
+        "image_archive": str(archive),
+        "id_base": (image / "root").stat().st_uid,  # the nodes' first user id, to which the image's files belong
+    }
 
 
 def course_commit() -> str:
@@ -87,7 +74,3 @@ def _pack(image: Path, archive: Path) -> None:
     with part.open("xb") as packed:
         as_root(argv, output=packed, timeout=PACK_SECONDS)
     part.replace(archive)
-
-
-def _id_base(image: Path) -> int:
-    return (image / "root").stat().st_uid

@@ -8,8 +8,8 @@ is the one thing that does not go through a playbook. (``BENCHMARKS.md``, "A who
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Collection
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,7 +20,7 @@ from invoke.exceptions import CommandTimedOut, Failure, WatcherError
 from invoke.watchers import StreamWatcher
 
 from labhelpers.classroom.ansible import no_course, why_unreachable
-from labhelpers.classroom.inventory import SSH_PORT, Classroom, Seat
+from labhelpers.classroom.inventory import SSH_PORT, Seat
 from labhelpers.nodes.remote_command import behind, for_any_shell, new_mark
 from labhelpers.support.i18n import language, tr
 
@@ -84,12 +84,12 @@ class Lookout:
     """Connections to the seats, which stay open from one look to the next."""
 
     def __init__(self, seats: Collection[Seat]) -> None:
-        from fabric import Connection, ThreadingGroup
+        from fabric import ThreadingGroup
 
         # Each answer says what went wrong; paramiko's log would repeat it on the terminal.
         logging.getLogger("paramiko").setLevel(logging.CRITICAL)
         known = _known_hosts()
-        self._seats = {_connection(seat, Connection, known): seat for seat in seats}
+        self._seats = {_connection(seat, known): seat for seat in seats}
         self._group = ThreadingGroup.from_connections(self._seats)
 
     def look(self) -> list[SeatStatus]:
@@ -111,16 +111,6 @@ class Lookout:
 
     def close(self) -> None:
         self._group.close()
-
-
-@contextmanager
-def lookout(classroom: Classroom, *, only: Collection[str] = ()) -> Iterator[Lookout]:
-    """Look at the seats named in ``only``, or at all, again and again. Raises :class:`UsageProblem`."""
-    opened = Lookout(classroom.chosen(only))
-    try:
-        yield opened
-    finally:
-        opened.close()
 
 
 class Limit(StreamWatcher):
@@ -164,9 +154,11 @@ def _known_hosts() -> HostKeys:
     return known
 
 
-def _connection(seat: Seat, connection_class: type[Connection], known: HostKeys) -> Connection:
+def _connection(seat: Seat, known: HostKeys) -> Connection:
     """As ``ssh`` would connect: with the person's own SSH configuration, agent and known hosts."""
-    connection = connection_class(
+    from fabric import Connection
+
+    connection = Connection(
         seat.address, user=seat.user, port=None if seat.port == SSH_PORT else seat.port,
         connect_timeout=CONNECT_SECONDS,
         connect_kwargs={

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import click
@@ -93,11 +94,11 @@ def _follow(classroom: Classroom, batch: Batch, names: list[str]) -> Mapping[str
     A machine that can't be reached is awaited for as long as another one still runs, and :data:`SILENT_SECONDS` more.
     """
     from labhelpers.classroom import batches
-    from labhelpers.classroom.status import lookout
+    from labhelpers.classroom.status import Lookout
 
     began = active = time.monotonic()
     shown = ""
-    with lookout(classroom, only=names) as opened:
+    with closing(Lookout(classroom.chosen(names))) as opened:
         while True:
             seen = batches.states(opened, batch)
             line = ", ".join(f"{name} {_how_far(state)}" for name, state in seen.items())

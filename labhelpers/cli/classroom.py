@@ -6,6 +6,7 @@ import datetime
 import secrets
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -87,7 +88,7 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
     with steps() as report:
         shipment = prepare(classroom.directory, report)
     with seat_steps(good, "setup.yml") as told:
-        answers = play(classroom, "setup.yml", shipment.variables(), only=good, report=told)
+        answers = play(classroom, "setup.yml", shipment, only=good, report=told)
     return print_answers(answers) | print_problems(left_out)
 
 
@@ -97,12 +98,12 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
 def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
     from labhelpers.classroom.page import write_page
-    from labhelpers.classroom.status import lookout
+    from labhelpers.classroom.status import Lookout
 
     page = classroom.directory / "class.html"
     classroom.directory.mkdir(parents=True, exist_ok=True)
     exited = 0
-    with lookout(classroom, only=seats) as opened:
+    with closing(Lookout(classroom.chosen(seats))) as opened:
         try:
             while True:
                 started = time.monotonic()
@@ -145,11 +146,11 @@ def _print_status(seen: list[SeatStatus]) -> int:
 @class_.command()
 @class_option
 def cards(classroom: Classroom) -> None:
-    from labhelpers.classroom.page import write_cards
+    from labhelpers.classroom.page import cards_page
+    from labhelpers.support.state_files import write_text
 
-    classroom.directory.mkdir(parents=True, exist_ok=True)
     page = classroom.directory / "cards.html"
-    write_cards(page, classroom)
+    write_text(page, cards_page(classroom))
     click.echo(tr("The login cards, to print: {page}", page=page))
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from fabric import Connection, Group
+from fabric import Group
 from invoke import Context, Result
 from invoke.exceptions import CommandTimedOut, Failure
 from paramiko import AuthenticationException, ECDSAKey, HostKeys, SSHException
@@ -91,6 +91,6 @@ def test_the_persons_ssh_configuration_decides_on_the_port_and_the_known_key(
     (tmp_path / ".ssh" / "config").write_text("Host ada\n  HostName 192.0.2.11\n  Port 2222\n", encoding="utf-8")
     known = HostKeys()
     known.add("[192.0.2.11]:2222", "ecdsa-sha2-nistp256", ECDSAKey.generate())
-    connection = _connection(Seat("ada", "Ada", "en", "ada", None, 22), Connection, known)
+    connection = _connection(Seat("ada", "Ada", "en", "ada", None, 22), known)
     assert (connection.host, connection.port) == ("192.0.2.11", 2222)
     assert "[192.0.2.11]:2222" in connection.client.get_host_keys()
