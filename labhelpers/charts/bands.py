@@ -12,7 +12,17 @@ from typing import Any
 from labhelpers.charts.axes import fits
 from labhelpers.charts.digest import Digest
 from labhelpers.charts.lanes import Stretch, words
-from labhelpers.charts.palette import GREY, RED, Theme, member_colour, rgba
+from labhelpers.charts.palette import (
+    CLEAR,
+    FAINT,
+    GREY,
+    HATCH,
+    ON_SOLID,
+    RED,
+    TEXT,
+    member_colour,
+    rgba,
+)
 from labhelpers.charts.thinning import scattered, thin
 from labhelpers.support.i18n import in_seconds, tr
 
@@ -45,40 +55,39 @@ class Look:
     line: str
     text: str
     pattern: str = ""
-    pattern_colour: str = "rgba(0,0,0,0)"
+    pattern_colour: str = CLEAR
 
 
-def look_of(what: str, colour: str, theme: Theme) -> Look:
+def look_of(what: str, colour: str) -> Look:
     """The fill shows the role: solid for a leader, pale for a replica, hatched for frozen, patterned during a
     change."""
-    clear = "rgba(0,0,0,0)"
     match what:
         case "leader":
-            return Look(colour, colour, theme.on_solid)
+            return Look(colour, colour, ON_SOLID)
         case "writable":
-            return Look(colour, RED, theme.on_solid, "x", "rgba(255,255,255,0.45)")
+            return Look(colour, RED, ON_SOLID, "x", "rgba(255,255,255,0.45)")
         case "replica":
-            return Look(rgba(colour, theme.pale), rgba(colour, 0.55), theme.text)
+            return Look(rgba(colour, 0.17), rgba(colour, 0.55), TEXT)
         case "promoting":
-            return Look(rgba(colour, 0.5), colour, theme.on_solid, "x", "rgba(255,255,255,0.6)")
+            return Look(rgba(colour, 0.5), colour, ON_SOLID, "x", "rgba(255,255,255,0.6)")
         case "starting":
-            return Look(rgba(colour, 0.12), rgba(colour, 0.7), theme.text, ".", colour)
+            return Look(rgba(colour, 0.12), rgba(colour, 0.7), TEXT, ".", colour)
         case "down":
-            return Look(clear, rgba(colour, 0.7), theme.text, ".", theme.hatch)
+            return Look(CLEAR, rgba(colour, 0.7), TEXT, ".", HATCH)
         case "frozen":
-            return Look(clear, theme.hatch, theme.faint, "/", theme.hatch)
+            return Look(CLEAR, HATCH, FAINT, "/", HATCH)
         case "unreachable":
-            return Look(clear, theme.hatch, theme.faint, "\\", theme.hatch)
+            return Look(CLEAR, HATCH, FAINT, "\\", HATCH)
         case _:  # stopped
-            return Look(clear, theme.hatch, theme.faint)
+            return Look(CLEAR, HATCH, FAINT)
 
 
-def key_look(what: str, theme: Theme) -> Look:
+def key_look(what: str) -> Look:
     if what == "absent":
-        return Look(RED, RED, theme.on_solid)
+        return Look(RED, RED, ON_SOLID)
     if what == "unknown":
-        return Look("rgba(0,0,0,0)", theme.hatch, theme.faint, "/", theme.hatch)
-    return Look(rgba(GREY, 0.22), rgba(GREY, 0.45), theme.text)
+        return Look(CLEAR, HATCH, FAINT, "/", HATCH)
+    return Look(rgba(GREY, 0.22), rgba(GREY, 0.45), TEXT)
 
 
 def key_words(stretch: Stretch) -> tuple[str, ...]:
@@ -102,7 +111,7 @@ def _joined(parts: Sequence[str]) -> str:
     return " · ".join(parts)
 
 
-def lane_arrays(digest: Digest, window: Window, theme: Theme) -> Arrays:
+def lane_arrays(digest: Digest, window: Window) -> Arrays:
     """The bars of all lanes: the members' from the top, the leader key's at the bottom."""
     rows: list[tuple[int, Stretch, Look, tuple[str, ...], str]] = []
     begin = digest.begin or 0.0
@@ -111,9 +120,9 @@ def lane_arrays(digest: Digest, window: Window, theme: Theme) -> Arrays:
     for row, member in enumerate(members):
         colour = member_colour(member, members)
         for stretch in digest.stretches_of(digest.lanes[member].stretches, since, until):
-            rows.append((row, stretch, look_of(stretch.what, colour, theme), words(stretch), member))
+            rows.append((row, stretch, look_of(stretch.what, colour), words(stretch), member))
     for stretch in digest.stretches_of(digest.key.stretches, since, until):
-        rows.append((len(members), stretch, key_look(stretch.what, theme), key_words(stretch), "etcd"))
+        rows.append((len(members), stretch, key_look(stretch.what), key_words(stretch), "etcd"))
     return {
         "y": [row for row, *_ in rows],
         "base": [round(stretch.begin - begin, 3) for _, stretch, *_ in rows],
@@ -141,7 +150,6 @@ def _points(
 def trace_arrays(
     digest: Digest,
     window: Window,
-    theme: Theme,
     *,
     limit: int = 700,
     lost: Sequence[tuple[float, float]] = (),
@@ -149,7 +157,7 @@ def trace_arrays(
     """The arrays of every trace, in the order of :func:`empty_traces`."""
     begin = digest.begin or 0.0
     since = begin + window.begin
-    arrays = [lane_arrays(digest, window, theme)]
+    arrays = [lane_arrays(digest, window)]
     for member in digest.members:
         x, y = _points(digest.lag[member].points(since), begin, limit, dots=False)
         arrays.append({"x": x, "y": y})
@@ -166,7 +174,7 @@ def trace_arrays(
     return arrays
 
 
-def empty_traces(members: Sequence[str], theme: Theme) -> list[dict[str, Any]]:
+def empty_traces(members: Sequence[str]) -> list[dict[str, Any]]:
     """Every trace with its look, without its points."""
     traces: list[dict[str, Any]] = [
         {

@@ -10,7 +10,12 @@ from labhelpers.charts.axes import byte_ticks, decades
 from labhelpers.charts.bands import Arrays, Window, empty_traces, trace_arrays
 from labhelpers.charts.digest import Digest, digest_of
 from labhelpers.charts.marks import band_annotations, labels, mark_words, place, shapes
-from labhelpers.charts.palette import THEMES, Theme, ThemeName, member_colour
+from labhelpers.charts.palette import (
+    CLEAR,
+    GRID,
+    TEXT,
+    member_colour,
+)
 from labhelpers.observe.accounting import Account, lost_commits
 from labhelpers.observe.outage import Outage, find_fault
 from labhelpers.observe.recordings import Recording
@@ -36,7 +41,6 @@ def incident_figure(
     outage: Outage | None = None,
     accounts: Sequence[Account] = (),
     *,
-    theme: ThemeName = "both",
     title: str | None = None,
     begin: float | None = None,
     end: float | None = None,
@@ -50,17 +54,15 @@ def incident_figure(
 
     digest = digest_of(recording.records, points=4 * FROZEN_POINTS)
     window = Window(begin or 0.0, end if end is not None else max(digest.end - recording.begin, 1.0))
-    colours = THEMES[theme]
-    arrays = trace_arrays(digest, window, colours, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
+    arrays = trace_arrays(digest, window, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
     found = title if title is not None else headline(recording, outage, accounts, digest)
-    moving = {**moving_layout(digest, window, colours, outage), **title_layout(found, height=height)}
-    figure = assembled(digest.members, colours, height, arrays, moving)
+    moving = {**moving_layout(digest, window, outage), **title_layout(found, height=height)}
+    figure = assembled(digest.members, height, arrays, moving)
     return Figure(data=figure["data"], layout={"template": "none", **figure["layout"]}, skip_invalid=False)
 
 
 def assembled(
     members: Sequence[str],
-    theme: Theme,
     height: int,
     arrays: Sequence[Arrays] | None = None,
     moving: Arrays | None = None,
@@ -68,8 +70,8 @@ def assembled(
     """``data`` and ``layout`` as JSON has them: what never changes, combined with the arrays of every trace and the
     changing part of the layout. Without those, only the axes and the lanes.
     """
-    traces = empty_traces(members, theme)
-    layout = base_layout(members, theme, height)
+    traces = empty_traces(members)
+    layout = base_layout(members, height)
     if arrays is not None:
         for trace, its in zip(traces, arrays, strict=True):
             put_all(trace, its)
@@ -162,17 +164,17 @@ def _lost_points(recording: Recording, accounts: Sequence[Account]) -> list[tupl
     ]
 
 
-def base_layout(members: Sequence[str], theme: Theme, height: int = HEIGHT) -> dict[str, Any]:
+def base_layout(members: Sequence[str], height: int = HEIGHT) -> dict[str, Any]:
     """The part of the layout that never changes."""
-    axis = {"gridcolor": theme.grid, "zeroline": False, "linecolor": theme.grid, "tickfont": {"size": 12}}
+    axis = {"gridcolor": GRID, "zeroline": False, "linecolor": GRID, "tickfont": {"size": 12}}
     lanes = [_coloured(member, member_colour(member, members)) for member in members] + ["etcd"]
     return {
         "autosize": True, "height": height, "barmode": "overlay", "showlegend": False,
-        "paper_bgcolor": theme.background, "plot_bgcolor": "rgba(0,0,0,0)",
-        "font": {"family": FONT, "size": 12, "color": theme.text},
+        "paper_bgcolor": CLEAR, "plot_bgcolor": CLEAR,
+        "font": {"family": FONT, "size": 12, "color": TEXT},
         "margin": {"l": 74, "r": 18, "t": 92, "b": 44, "pad": 2},
         "title": {"text": "", "x": 0.01, "xanchor": "left", "y": 0.985, "yanchor": "top",
-                  "font": {"size": 15, "color": theme.text}},
+                  "font": {"size": 15, "color": TEXT}},
         "hovermode": "closest", "dragmode": "zoom", "uirevision": "keep",
         "xaxis": {**axis, "anchor": "y3", "ticksuffix": "", "hoverformat": ".2f",
                   "title": {"text": "", "font": {"size": 12}, "standoff": 6}},
@@ -187,7 +189,7 @@ def base_layout(members: Sequence[str], theme: Theme, height: int = HEIGHT) -> d
     }  # fmt: skip
 
 
-def moving_layout(digest: Digest, window: Window, theme: Theme, outage: Outage | None = None) -> Arrays:
+def moving_layout(digest: Digest, window: Window, outage: Outage | None = None) -> Arrays:
     """The part of the layout that follows the data, by Plotly's dotted paths."""
     since = (digest.begin or 0.0) + window.begin
     highest = max((value or 0.0 for series in digest.lag.values() for _, value in series.points(since)), default=0.0)
@@ -202,8 +204,8 @@ def moving_layout(digest: Digest, window: Window, theme: Theme, outage: Outage |
         "yaxis2.tickvals": ticks,
         "yaxis2.ticktext": [bytes_text(tick) for tick in ticks],
         "yaxis3.range": [round(low, 2), round(high, 2)],
-        "shapes": shapes(digest, window, theme),
-        "annotations": place(labels(digest, theme, outage), window) + band_annotations(digest, window, theme),
+        "shapes": shapes(digest, window),
+        "annotations": place(labels(digest, outage), window) + band_annotations(digest, window),
     }
 
 

@@ -7,7 +7,18 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.charts.axes import fits, second_ticks
 from labhelpers.charts.incident import FONT
 from labhelpers.charts.marks import DOT, predicted_words, run_ticks
-from labhelpers.charts.palette import BLUE, ORANGE, PURPLE, RED, THEMES, VERMILION, ThemeName
+from labhelpers.charts.palette import (
+    BLUE,
+    CLEAR,
+    GRID,
+    ORANGE,
+    PALE_SAND,
+    PURPLE,
+    RED,
+    SAND_TEXT,
+    TEXT,
+    VERMILION,
+)
 from labhelpers.observe.outage import Layer, Outage
 from labhelpers.prediction import Prediction
 from labhelpers.support.i18n import in_seconds, seconds, tr
@@ -27,16 +38,13 @@ BELOW = -0.14
 LABEL_GAP_PIXELS = 14
 
 
-def layers_figure(
-    outage: Outage, prediction: Prediction | None = None, *, theme: ThemeName = "both", height: int = HEIGHT
-) -> Figure:
+def layers_figure(outage: Outage, prediction: Prediction | None = None, *, height: int = HEIGHT) -> Figure:
     """One bar from the fault to the first commit, cut by layer; above it the predicted interval.
 
     A layer too short for its name has it below, at the end of a line.
     """
     from plotly.graph_objects import Figure
 
-    colours = THEMES[theme]
     prediction = prediction or outage.prediction
     layers = [layer for layer in outage.layers if layer.seconds > 0]
     total = sum(layer.seconds for layer in layers)
@@ -56,24 +64,24 @@ def layers_figure(
             outside.append(layer)
     annotations += _below(outside, highest)
     if prediction is not None and shows_band:
-        shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, colours.sand, opacity=1))
+        shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, PALE_SAND, opacity=1))
         text = predicted_words(prediction.interval, prediction.leaders)
         text += "<br>" + tr("(a stroke for each simulated run; the dot was measured)")
-        shapes += run_ticks(prediction.simulated, PREDICTION, "y", colours)
+        shapes += run_ticks(prediction.simulated, PREDICTION, "y")
         if outage.measured_seconds is not None:
             annotations.append(_words(outage.measured_seconds, sum(PREDICTION) / 2, DOT, RED))
         middle = (prediction.low_seconds + prediction.high_seconds) / 2
-        annotations.append(_words(middle, PREDICTION[1] + 0.18, text, colours.sand_text))
+        annotations.append(_words(middle, PREDICTION[1] + 0.18, text, SAND_TEXT))
     return Figure(
         data=[_hover(layers)],
         layout={
             "template": "none", "autosize": True, "height": height, "showlegend": False, "shapes": shapes,
-            "annotations": annotations, "paper_bgcolor": colours.background, "plot_bgcolor": "rgba(0,0,0,0)",
-            "font": {"family": FONT, "size": 12, "color": colours.text},
+            "annotations": annotations, "paper_bgcolor": CLEAR, "plot_bgcolor": CLEAR,
+            "font": {"family": FONT, "size": 12, "color": TEXT},
             "margin": {"l": 30, "r": 24, "t": 46, "b": 46},
             "title": {"text": _title(outage, total), "x": 0.01, "xanchor": "left", "y": 0.97, "yanchor": "top",
-                      "font": {"size": 15, "color": colours.text}},
-            "xaxis": {"range": [0, highest], "tickvals": second_ticks(0, highest), "gridcolor": colours.grid,
+                      "font": {"size": 15, "color": TEXT}},
+            "xaxis": {"range": [0, highest], "tickvals": second_ticks(0, highest), "gridcolor": GRID,
                       "zeroline": False, "fixedrange": True,
                       "title": {"text": tr("seconds after the fault"), "standoff": 4}},
             "yaxis": {"range": [-0.32, 1], "visible": False, "fixedrange": True},

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.charts.bands import Window, trace_arrays
 from labhelpers.charts.digest import Digest
 from labhelpers.charts.incident import HEIGHT, assembled, incident_figure, moving_layout, put_all, title_layout
-from labhelpers.charts.palette import THEMES, ThemeName
 from labhelpers.charts.static_figure import CONFIG, show_frozen
 from labhelpers.observe.interactive import in_batch
 from labhelpers.observe.latest_recording import chart_place_of
@@ -54,7 +53,6 @@ class LiveFigure:
         path: Path | None,
         members: Sequence[str],
         *,
-        theme: ThemeName = "both",
         shown_seconds: float = SHOWN_SECONDS,
         height: int = HEIGHT,
         pixels: float = PIXELS,
@@ -66,7 +64,6 @@ class LiveFigure:
         self.digest = Digest(points=2 * POINTS, line_points=POINTS, kept_seconds=max(shown_seconds, FIRST_SECONDS))
         self._follower = Follower(path) if path is not None else None
         self._members = tuple(members)
-        self._theme = THEMES[theme]
         self._shown_seconds = shown_seconds
         self._height = height
         self._pixels = pixels
@@ -139,10 +136,10 @@ class LiveFigure:
         arrays, moving = None, None
         if self.digest.begin is not None and self.digest.members:
             window = self._window()
-            arrays = trace_arrays(self.digest, window, self._theme, limit=POINTS)
+            arrays = trace_arrays(self.digest, window, limit=POINTS)
             title = title_layout(status(self.digest), TITLE_CHARACTERS, self._height)
-            moving = {**moving_layout(self.digest, window, self._theme), **title}
-        return {**assembled(self._members, self._theme, self._height, arrays, moving), "config": CONFIG}
+            moving = {**moving_layout(self.digest, window), **title}
+        return {**assembled(self._members, self._height, arrays, moving), "config": CONFIG}
 
 
 def status(digest: Digest) -> str:

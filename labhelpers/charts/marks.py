@@ -9,7 +9,15 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.charts.axes import PIXELS_A_CHARACTER
 from labhelpers.charts.bands import Window
 from labhelpers.charts.digest import Digest
-from labhelpers.charts.palette import RED, Theme, member_colour
+from labhelpers.charts.palette import (
+    FAINT,
+    HATCH,
+    PALE_SAND,
+    RED,
+    SAND_TEXT,
+    SHADE,
+    member_colour,
+)
 from labhelpers.observe.outage import Outage
 from labhelpers.observe.records import Mark
 from labhelpers.observe.standstills import Standstill, within
@@ -71,7 +79,7 @@ def _end_words(mark: Mark) -> str:
     return tr("thawed") if _is_freeze(mark) else tr("healed")
 
 
-def labels(digest: Digest, theme: Theme, outage: Outage | None = None) -> list[Label]:
+def labels(digest: Digest, outage: Outage | None = None) -> list[Label]:
     """What is written above the lanes, in order of time. For the leader key, they say how long after the incident it
     changed."""
     begin = digest.begin or 0.0
@@ -79,9 +87,9 @@ def labels(digest: Digest, theme: Theme, outage: Outage | None = None) -> list[L
     marks = digest.shown_marks()
     found: list[Label] = []
     for mark in marks:
-        found.append(Label(mark.at - begin, mark_words(mark), theme.faint))
+        found.append(Label(mark.at - begin, mark_words(mark), FAINT))
         if mark.until is not None:
-            found.append(Label(mark.until - begin, _end_words(mark), theme.faint))
+            found.append(Label(mark.until - begin, _end_words(mark), FAINT))
 
     def after(at: float) -> str:
         faults = [mark.at for mark in marks if mark.is_incident and mark.at <= at]
@@ -89,11 +97,11 @@ def labels(digest: Digest, theme: Theme, outage: Outage | None = None) -> list[L
 
     for standstill in digest.unwatched:
         text = tr("nothing recorded for {seconds}", seconds=in_seconds(standstill.seconds))
-        found.append(Label(standstill.begin - begin, text, theme.faint))
+        found.append(Label(standstill.begin - begin, text, FAINT))
     for standstill in digest.unmeasured:
         if not within(digest.unwatched, standstill.begin, standstill.end):
             text = tr("the client did not run for {seconds}", seconds=in_seconds(standstill.seconds))
-            found.append(Label(standstill.begin - begin, text, theme.faint))
+            found.append(Label(standstill.begin - begin, text, FAINT))
 
     for stretch in digest.key.stretches:
         if stretch.what == "absent":
@@ -132,7 +140,7 @@ def place(found: list[Label], window: Window) -> list[dict[str, Any]]:
     return annotations
 
 
-def shapes(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]:
+def shapes(digest: Digest, window: Window) -> list[dict[str, Any]]:
     """Incidents as shaded spans with dashed edges, changes of the leader as lines, predictions as sand."""
     begin = digest.begin or 0.0
     found: list[dict[str, Any]] = []
@@ -144,21 +152,21 @@ def shapes(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]
             continue
         found.append(
             {"type": "rect", "xref": "x", "yref": "paper", "x0": round(start, 3), "x1": round(end, 3), "y0": 0,
-             "y1": 1, "fillcolor": theme.shade, "line": {"width": 0}, "layer": "below"}
+             "y1": 1, "fillcolor": SHADE, "line": {"width": 0}, "layer": "below"}
         )  # fmt: skip
         edges = [start] if mark.until is None else [start, end]
-        found += [_line(at, theme.faint, "dot", 1.2) for at in edges]
+        found += [_line(at, FAINT, "dot", 1.2) for at in edges]
         band = _predicted_band(mark, digest)
         if band is not None:
             found.append(
                 {"type": "rect", "xref": "x", "yref": "y3 domain", "x0": round(start + band[0], 3),
-                 "x1": round(start + band[1], 3), "y0": 0, "y1": 1, "fillcolor": theme.sand,
+                 "x1": round(start + band[1], 3), "y0": 0, "y1": 1, "fillcolor": PALE_SAND,
                  "line": {"width": 0}, "layer": "below"}
             )  # fmt: skip
-            found += run_ticks([start + at for at in mark.simulated], RUNS_AT, "y3 domain", theme)
+            found += run_ticks([start + at for at in mark.simulated], RUNS_AT, "y3 domain")
     for standstill in digest.unwatched:
-        found += [_blank(standstill, begin, band, theme) for band in ("y", "y2")]
-    found += [_blank(standstill, begin, "y3", theme) for standstill in digest.unmeasured]
+        found += [_blank(standstill, begin, band) for band in ("y", "y2")]
+    found += [_blank(standstill, begin, "y3") for standstill in digest.unmeasured]
     for at, holder in digest.key.changes:
         if window.begin <= at - begin <= window.end:
             found.append(_line(at - begin, member_colour(holder, digest.members), "solid", 1.4))
@@ -167,9 +175,9 @@ def shapes(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]
     return found
 
 
-def run_ticks(times: Sequence[float], height: tuple[float, float], axis: str, theme: Theme) -> list[dict[str, Any]]:
+def run_ticks(times: Sequence[float], height: tuple[float, float], axis: str) -> list[dict[str, Any]]:
     """A stroke for each simulated run."""
-    return [{**_line(at, theme.sand_text, "solid", 1), "yref": axis, "y0": height[0], "y1": height[1]} for at in times]
+    return [{**_line(at, SAND_TEXT, "solid", 1), "yref": axis, "y0": height[0], "y1": height[1]} for at in times]
 
 
 def _predicted_band(mark: Mark, digest: Digest) -> tuple[float, float] | None:
@@ -183,11 +191,11 @@ def _predicted_band(mark: Mark, digest: Digest) -> tuple[float, float] | None:
     return mark.low_seconds, mark.high_seconds
 
 
-def _blank(standstill: Standstill, begin: float, band: str, theme: Theme) -> dict[str, Any]:
+def _blank(standstill: Standstill, begin: float, band: str) -> dict[str, Any]:
     """The time in which nobody recorded what a band shows."""
     return {
         "type": "rect", "xref": "x", "yref": f"{band} domain", "x0": round(standstill.begin - begin, 3),
-        "x1": round(standstill.end - begin, 3), "y0": 0, "y1": 1, "fillcolor": theme.hatch, "line": {"width": 0},
+        "x1": round(standstill.end - begin, 3), "y0": 0, "y1": 1, "fillcolor": HATCH, "line": {"width": 0},
         "layer": "below", "opacity": 0.35,
     }  # fmt: skip
 
@@ -222,7 +230,7 @@ def _gaps(digest: Digest) -> list[tuple[float, float]]:
     return sorted(sorted(gaps, key=lambda gap: gap[0] - gap[1])[:SHOWN_GAPS])
 
 
-def band_annotations(digest: Digest, window: Window, theme: Theme) -> list[dict[str, Any]]:
+def band_annotations(digest: Digest, window: Window) -> list[dict[str, Any]]:
     """The words in the client's band: how long nothing was committed, and what had been predicted."""
     begin = digest.begin or 0.0
     found: list[dict[str, Any]] = []
@@ -250,7 +258,7 @@ def band_annotations(digest: Digest, window: Window, theme: Theme) -> list[dict[
         if _width(text, window) > max(window.end - at, min(at, window.end) - window.begin):
             text = predicted_words(interval)  # there is no room for a longer text on either side
         right_edge = at + _width(text, window) > window.end
-        found.append(_words(min(at, window.end), 0.93, text, theme.sand_text, right_edge))
+        found.append(_words(min(at, window.end), 0.93, text, SAND_TEXT, right_edge))
     return found
 
 

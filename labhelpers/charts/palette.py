@@ -2,16 +2,12 @@
 
 Okabe and Ito's set, safe for colour-blind readers (https://jfly.uni-koeln.de/color/). Figures are
 transparent, so that they sit on a light page and on a dark one: greys between the two, fills with an alpha,
-and a member's own colour for its lines. Use ``LIGHT`` and ``DARK`` if the page's background is known.
+and a member's own colour for its lines. A page that knows its background uses ``ON_BACKGROUND``.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Literal, TypeAlias
-
-ThemeName: TypeAlias = Literal["both", "light", "dark"]
 
 BLUE, VERMILION, GREEN = "#0072B2", "#D55E00", "#009E73"
 ORANGE, SKY, PURPLE = "#E69F00", "#56B4E9", "#CC79A7"
@@ -36,33 +32,19 @@ def rgba(colour: str, alpha: float) -> str:
     return f"rgba({red},{green},{blue},{alpha:g})"
 
 
-@dataclass(frozen=True, slots=True)
-class Theme:
-    """Colours that depend on the page's background. ``pale`` is the alpha of a replica's fill."""
+CLEAR, ON_SOLID = "rgba(0,0,0,0)", "#FFFFFF"
+TEXT, FAINT, SAND_TEXT = "#787F88", "#7D848D", "#B5811A"
+GRID, SHADE, HATCH = "rgba(128,134,142,0.22)", "rgba(128,134,142,0.13)", "rgba(128,134,142,0.55)"
+PALE_SAND = rgba(SAND, 0.22)
 
-    name: ThemeName
-    text: str
-    faint: str
-    grid: str
-    shade: str
-    hatch: str
-    pale: float
-    sand: str
-    sand_text: str
-    on_solid: str = "#FFFFFF"
-    background: str = "rgba(0,0,0,0)"
-
-
-BOTH = Theme(
-    "both", text="#787F88", faint="#7D848D", grid="rgba(128,134,142,0.22)", shade="rgba(128,134,142,0.13)",
-    hatch="rgba(128,134,142,0.55)", pale=0.17, sand=rgba(SAND, 0.22), sand_text="#B5811A",
-)  # fmt: skip
-LIGHT = Theme(
-    "light", text="#1F2328", faint="#6E7781", grid="#E6E8EB", shade="rgba(100,110,125,0.10)",
-    hatch="#A8AEB5", pale=0.22, sand=rgba(SAND, 0.24), sand_text="#9A6A00", background="#FFFFFF",
-)  # fmt: skip
-DARK = Theme(
-    "dark", text="#E6E8EB", faint="#9BA3AC", grid="#2B3036", shade="rgba(150,160,175,0.10)",
-    hatch="#5B636C", pale=0.26, sand=rgba(SAND, 0.20), sand_text="#E2B04A", background="#111418",
-)  # fmt: skip
-THEMES: dict[str, Theme] = {"both": BOTH, "light": LIGHT, "dark": DARK}
+ON_BACKGROUND = {
+    "light": {
+        TEXT: "#1F2328", FAINT: "#6E7781", GRID: "#E6E8EB", SHADE: "rgba(100,110,125,0.10)",
+        HATCH: "#A8AEB5", PALE_SAND: rgba(SAND, 0.24), SAND_TEXT: "#9A6A00",
+    },
+    "dark": {
+        TEXT: "#E6E8EB", FAINT: "#9BA3AC", GRID: "#2B3036", SHADE: "rgba(150,160,175,0.10)",
+        HATCH: "#5B636C", PALE_SAND: rgba(SAND, 0.20), SAND_TEXT: "#E2B04A",
+    },
+}  # fmt: skip
+"""For each background, the replacements of a figure's colours."""

@@ -57,7 +57,6 @@ def _picture(described: Description, trouble: Trouble, story: Story) -> str:
     from labhelpers.charts.bands import Window, trace_arrays
     from labhelpers.charts.digest import digest_of
     from labhelpers.charts.incident import assembled, moving_layout, title_layout
-    from labhelpers.charts.palette import BOTH
     from labhelpers.charts.svg import picture
 
     digest = digest_of(recording_of(described, trouble, story))
@@ -68,8 +67,8 @@ def _picture(described: Description, trouble: Trouble, story: Story) -> str:
         "yaxis3.ticktext": [],
         "xaxis.title.text": tr("seconds"),
     }
-    moving = {**moving_layout(digest, window, BOTH), **title_layout(""), **own}
-    figure = assembled(digest.members, BOTH, HEIGHT, trace_arrays(digest, window, BOTH), moving)
+    moving = {**moving_layout(digest, window), **title_layout(""), **own}
+    figure = assembled(digest.members, HEIGHT, trace_arrays(digest, window), moving)
     return picture(figure, trouble.name)
 
 

@@ -26,7 +26,6 @@ from labhelpers.charts.incident import headline, incident_figure
 from labhelpers.charts.layers import layers_figure
 from labhelpers.charts.live import SHOWN_SECONDS, LiveFigure, status
 from labhelpers.charts.marks import band_annotations
-from labhelpers.charts.palette import THEMES
 from labhelpers.charts.static_figure import LARGEST_BYTES, PLOTLY_MIME, bundle
 from labhelpers.charts.svg import picture
 from labhelpers.observe.accounting import account_for
@@ -133,7 +132,7 @@ def test_a_prediction_that_another_incident_overtook_is_not_drawn() -> None:
 
 def test_the_band_says_only_when_where_there_is_no_room_for_who(recording: Recording) -> None:
     window = Window(50.0, 70.0, pixels=240)
-    notes = band_annotations(digest_of(recording.records), window, THEMES["light"])
+    notes = band_annotations(digest_of(recording.records), window)
     assert "predicted 20–43 s" in [note["text"] for note in notes]
 
 
@@ -161,9 +160,8 @@ def test_recording_without_anything_makes_a_figure() -> None:
     assert figure.layout.title.text == "Nothing was disturbed"
 
 
-@pytest.mark.parametrize("theme", ["both", "light", "dark"])
-def test_figure_adapts_to_its_pane_in_every_theme(recording: Recording, outage: Outage, theme: Any) -> None:
-    layout = incident_figure(recording, outage, theme=theme).layout
+def test_figure_adapts_to_its_pane(recording: Recording, outage: Outage) -> None:
+    layout = incident_figure(recording, outage).layout
     assert layout.autosize
     assert layout.width is None
     assert layout.plot_bgcolor == "rgba(0,0,0,0)"

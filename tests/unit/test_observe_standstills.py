@@ -10,7 +10,6 @@ from labhelpers.charts.bands import Window, lane_arrays, trace_arrays
 from labhelpers.charts.digest import Digest, digest_of
 from labhelpers.charts.incident import headline
 from labhelpers.charts.marks import band_annotations, labels, shapes
-from labhelpers.charts.palette import BOTH
 from labhelpers.observe.cost import pauses
 from labhelpers.observe.outage import Outage, measure_outage
 from labhelpers.observe.recordings import Recording
@@ -104,7 +103,7 @@ def test_answer_that_was_read_after_the_standstill_may_have_come_before_it() -> 
     outage = measured(recording)
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
     assert outage.client_seconds is None
-    arrays = trace_arrays(digest_of(recording.records), Window(0, 110), BOTH)
+    arrays = trace_arrays(digest_of(recording.records), Window(0, 110))
     assert max(milliseconds for trace in arrays[4:7] for milliseconds in trace["y"]) < 10
 
 
@@ -211,22 +210,22 @@ def drawn() -> Digest:
 
 def test_chart_is_empty_where_nobody_watched() -> None:
     digest = drawn()
-    bars = lane_arrays(digest, Window(0, 110), BOTH)
+    bars = lane_arrays(digest, Window(0, 110))
     for begin, length in zip(bars["base"], bars["x"], strict=True):
         assert begin + length <= 9.1 or begin >= 98.9
-    blank = [shape for shape in shapes(digest, Window(0, 110), BOTH) if (shape.get("x0"), shape.get("x1")) == (9, 99)]
+    blank = [shape for shape in shapes(digest, Window(0, 110)) if (shape.get("x0"), shape.get("x1")) == (9, 99)]
     assert [shape["yref"] for shape in blank] == ["y domain", "y2 domain", "y3 domain"]
     assert None in [value for _, value in digest.lag["pg-1"].points()]
 
 
 def test_chart_makes_no_outage_of_the_standstill_and_no_time_of_what_was_seen_late() -> None:
     digest = drawn()
-    texts = [each["text"] for each in band_annotations(digest, Window(0, 110), BOTH)]
+    texts = [each["text"] for each in band_annotations(digest, Window(0, 110))]
     assert texts == ["<b>3.5 s</b> without a commit"]
-    above = [label.text for label in labels(digest, BOTH)]
+    above = [label.text for label in labels(digest)]
     assert "nothing recorded for 90.0 s" in above
     assert {"key gone", "pg-2 leads"} <= set(above)
-    assert [(label.at, label.text) for label in labels(digest, BOTH) if "frozen" in label.text] == [(10, "pg-1 frozen")]
+    assert [(label.at, label.text) for label in labels(digest) if "frozen" in label.text] == [(10, "pg-1 frozen")]
 
 
 def test_live_title_does_not_count_the_time_in_which_the_client_stands_still() -> None:

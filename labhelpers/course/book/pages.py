@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import dataclasses
 import functools
 import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.palette import BOTH, DARK, LIGHT
+from labhelpers.charts.palette import ON_BACKGROUND
 from labhelpers.cluster.settings import TIMES
 from labhelpers.course import html_pages
 from labhelpers.course.book import simulator
@@ -20,8 +19,6 @@ from labhelpers.support.i18n import Language
 
 if TYPE_CHECKING:
     from jinja2 import Environment
-
-FOLLOWS_THEME = ("text", "faint", "grid", "shade", "hatch", "sand", "sand_text")
 
 
 def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edition], *, has_simulator: bool) -> str:
@@ -40,7 +37,7 @@ def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edit
         html=chapter.html,
         has_simulator=has_simulator,
         experiment=simulator.link_of(edition.chapter.number),
-        colours=chart_colours(),
+        colours=ON_BACKGROUND,
     )
 
 
@@ -84,15 +81,6 @@ def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
         for section in chapter.sections
     ]
     return f"window.bookIndex = {json.dumps(entries, ensure_ascii=False, separators=(',', ':'))};\n"
-
-
-def chart_colours() -> dict[str, dict[str, str]]:
-    """For each theme, the replacements of a figure's colours on that theme's background."""
-    anywhere = dataclasses.asdict(BOTH)
-    return {
-        theme.name: {anywhere[name]: getattr(theme, name) for name in FOLLOWS_THEME if anywhere[name]}
-        for theme in (LIGHT, DARK)
-    }
 
 
 def _page(template: str, language: Language, **values: Any) -> str:
