@@ -32,10 +32,10 @@ def decades(low: float, high: float) -> tuple[float, float]:
     return min(math.floor(math.log10(max(low, 0.1)) * 2) / 2, 0.0), max(math.log10(max(high, 1)) + 0.25, 3.7)
 
 
-def fits(text: str, seconds: float, span_seconds: float, pixels: float, size: float = 12) -> bool:
+def fits(text: str, seconds: float, span_seconds: float, pixels: float) -> bool:
     """Whether a text fits into a stretch of ``seconds`` on an axis of ``span_seconds`` drawn ``pixels``
     wide.
     """
     if span_seconds <= 0:
         return False
-    return len(text) * PIXELS_A_CHARACTER * size / 12 + 8 <= seconds / span_seconds * pixels
+    return len(text) * PIXELS_A_CHARACTER + 8 <= seconds / span_seconds * pixels

@@ -12,17 +12,7 @@ from typing import Any
 from labhelpers.charts.axes import fits
 from labhelpers.charts.digest import Digest
 from labhelpers.charts.lanes import Stretch, words
-from labhelpers.charts.palette import (
-    CLEAR,
-    FAINT,
-    GREY,
-    HATCH,
-    ON_SOLID,
-    RED,
-    TEXT,
-    member_colour,
-    rgba,
-)
+from labhelpers.charts.palette import CLEAR, FAINT, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
 from labhelpers.charts.thinning import scattered, thin
 from labhelpers.support.i18n import in_seconds, tr
 
@@ -102,7 +92,7 @@ def _label(parts: Sequence[str], stretch: Stretch, window: Window) -> str:
     """As many parts of the label as fit: all, the first two, the first, the timeline, or none."""
     timeline = f"TL {stretch.timeline}" if stretch.timeline is not None else ""
     for candidate in (_joined(parts), _joined(parts[:2]), parts[0], timeline):
-        if candidate and fits(candidate, stretch.seconds, window.span, window.pixels, LABEL_SIZE):
+        if candidate and fits(candidate, stretch.seconds, window.span, window.pixels):
             return candidate
     return ""
 

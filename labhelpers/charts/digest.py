@@ -271,9 +271,9 @@ def _same(seen: Mark, told: Mark) -> bool:
     return set(seen.nodes) <= set(told.nodes) and begun - 1.0 <= seen.at <= latest
 
 
-def digest_of(records: Iterable[Record], points: int = POINTS, line_points: int = LINE_POINTS) -> Digest:
+def digest_of(records: Iterable[Record], points: int = POINTS) -> Digest:
     """The digest of records in any order, because the records of several writers are not sorted by time."""
-    digest = Digest(points, line_points)
+    digest = Digest(points)
     digest.feed(sorted(records, key=_time))
     return digest
 

@@ -10,12 +10,7 @@ from labhelpers.charts.axes import byte_ticks, decades
 from labhelpers.charts.bands import Arrays, Window, empty_traces, trace_arrays
 from labhelpers.charts.digest import Digest, digest_of
 from labhelpers.charts.marks import band_annotations, labels, mark_words, place, shapes
-from labhelpers.charts.palette import (
-    CLEAR,
-    GRID,
-    TEXT,
-    member_colour,
-)
+from labhelpers.charts.palette import CLEAR, GRID, TEXT, member_colour
 from labhelpers.observe.accounting import Account, lost_commits
 from labhelpers.observe.outage import Outage, find_fault
 from labhelpers.observe.recordings import Recording
@@ -44,7 +39,6 @@ def incident_figure(
     title: str | None = None,
     begin: float | None = None,
     end: float | None = None,
-    height: int = HEIGHT,
 ) -> Figure:
     """The figure of a recording. Its title is the finding in words, unless ``title`` is given.
 
@@ -56,8 +50,8 @@ def incident_figure(
     window = Window(begin or 0.0, end if end is not None else max(digest.end - recording.begin, 1.0))
     arrays = trace_arrays(digest, window, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
     found = title if title is not None else headline(recording, outage, accounts, digest)
-    moving = {**moving_layout(digest, window, outage), **title_layout(found, height=height)}
-    figure = assembled(digest.members, height, arrays, moving)
+    moving = {**moving_layout(digest, window, outage), **title_layout(found)}
+    figure = assembled(digest.members, HEIGHT, arrays, moving)
     return Figure(data=figure["data"], layout={"template": "none", **figure["layout"]}, skip_invalid=False)
 
 
@@ -164,7 +158,7 @@ def _lost_points(recording: Recording, accounts: Sequence[Account]) -> list[tupl
     ]
 
 
-def base_layout(members: Sequence[str], height: int = HEIGHT) -> dict[str, Any]:
+def base_layout(members: Sequence[str], height: int) -> dict[str, Any]:
     """The part of the layout that never changes."""
     axis = {"gridcolor": GRID, "zeroline": False, "linecolor": GRID, "tickfont": {"size": 12}}
     lanes = [_coloured(member, member_colour(member, members)) for member in members] + ["etcd"]

@@ -7,7 +7,7 @@ long it took.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Literal, TypeAlias
 
@@ -83,13 +83,7 @@ class Stretches:
         """The stretches that touch the interval, cut to it."""
         for stretch in self._all:
             if stretch.end >= begin and stretch.begin <= end:
-                yield Stretch(
-                    max(stretch.begin, begin),
-                    min(stretch.end, end),
-                    stretch.what,
-                    stretch.timeline,
-                    stretch.note,
-                )
+                yield replace(stretch, begin=max(stretch.begin, begin), end=min(stretch.end, end))
 
     def __iter__(self) -> Iterator[Stretch]:
         return iter(self._all)

@@ -7,20 +7,8 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.charts.axes import fits, second_ticks
 from labhelpers.charts.incident import FONT
 from labhelpers.charts.marks import DOT, predicted_words, run_ticks
-from labhelpers.charts.palette import (
-    BLUE,
-    CLEAR,
-    GRID,
-    ORANGE,
-    PALE_SAND,
-    PURPLE,
-    RED,
-    SAND_TEXT,
-    TEXT,
-    VERMILION,
-)
+from labhelpers.charts.palette import BLUE, CLEAR, GRID, ORANGE, PALE_SAND, PURPLE, RED, SAND_TEXT, TEXT, VERMILION
 from labhelpers.observe.outage import Layer, Outage
-from labhelpers.prediction import Prediction
 from labhelpers.support.i18n import in_seconds, seconds, tr
 
 if TYPE_CHECKING:
@@ -38,14 +26,14 @@ BELOW = -0.14
 LABEL_GAP_PIXELS = 14
 
 
-def layers_figure(outage: Outage, prediction: Prediction | None = None, *, height: int = HEIGHT) -> Figure:
+def layers_figure(outage: Outage) -> Figure:
     """One bar from the fault to the first commit, cut by layer; above it the predicted interval.
 
     A layer too short for its name has it below, at the end of a line.
     """
     from plotly.graph_objects import Figure
 
-    prediction = prediction or outage.prediction
+    prediction = outage.prediction
     layers = [layer for layer in outage.layers if layer.seconds > 0]
     total = sum(layer.seconds for layer in layers)
     shows_band = prediction is not None and prediction.has_interval
@@ -75,7 +63,7 @@ def layers_figure(outage: Outage, prediction: Prediction | None = None, *, heigh
     return Figure(
         data=[_hover(layers)],
         layout={
-            "template": "none", "autosize": True, "height": height, "showlegend": False, "shapes": shapes,
+            "template": "none", "autosize": True, "height": HEIGHT, "showlegend": False, "shapes": shapes,
             "annotations": annotations, "paper_bgcolor": CLEAR, "plot_bgcolor": CLEAR,
             "font": {"family": FONT, "size": 12, "color": TEXT},
             "margin": {"l": 30, "r": 24, "t": 46, "b": 46},

@@ -10,7 +10,7 @@ import contextlib
 import copy
 import threading
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -22,7 +22,6 @@ from labhelpers.charts.static_figure import CONFIG, show_frozen
 from labhelpers.observe.interactive import in_batch
 from labhelpers.observe.latest_recording import chart_place_of
 from labhelpers.observe.recordings import Follower
-from labhelpers.observe.records import Record
 from labhelpers.support.i18n import seconds, tr
 
 if TYPE_CHECKING:
@@ -53,20 +52,16 @@ class LiveFigure:
         path: Path | None,
         members: Sequence[str],
         *,
-        shown_seconds: float = SHOWN_SECONDS,
         height: int = HEIGHT,
-        pixels: float = PIXELS,
         every: float = UPDATE_SECONDS,
         drawn_within: float = DRAWN_WITHIN_SECONDS,
     ) -> None:
         from labhelpers.charts.chart_widget import ChartWidget, Drawing
 
-        self.digest = Digest(points=2 * POINTS, line_points=POINTS, kept_seconds=max(shown_seconds, FIRST_SECONDS))
+        self.digest = Digest(points=2 * POINTS, line_points=POINTS, kept_seconds=SHOWN_SECONDS)
         self._follower = Follower(path) if path is not None else None
         self._members = tuple(members)
-        self._shown_seconds = shown_seconds
         self._height = height
-        self._pixels = pixels
         self._every = every
         self._drawn_within = drawn_within
         self._stopping = threading.Event()
@@ -105,9 +100,6 @@ class LiveFigure:
                     self._tell(error)
             self._stopping.wait(max(self._every - (time.monotonic() - begin), 0.02))
 
-    def feed(self, records: Iterable[Record]) -> None:
-        self.digest.feed(records)
-
     def update(self) -> bool:
         """Read new records and show what has changed; whether anything has."""
         with self._lock:
@@ -128,8 +120,8 @@ class LiveFigure:
     def _window(self) -> Window:
         end = max(self.digest.end - (self.digest.begin or 0.0), 0.0)
         if end <= FIRST_SECONDS:
-            return Window(0.0, FIRST_SECONDS, self._pixels)
-        return Window(max(0.0, end - self._shown_seconds), end, self._pixels)
+            return Window(0.0, FIRST_SECONDS, PIXELS)
+        return Window(max(0.0, end - SHOWN_SECONDS), end, PIXELS)
 
     def _figure(self) -> dict[str, Any]:
         """The figure as it is now; without anything to show, its axes and lanes."""
@@ -180,11 +172,10 @@ class LiveDisplay:
     watches and four drawings a second cost more than everything else.
     """
 
-    def __init__(self, session: Session, **options: Any) -> None:
+    def __init__(self, session: Session) -> None:
         self._panel = None if in_batch() else chart_place_of(session.lab.name)
-        if self._panel is not None:
-            options = {"height": PANEL_HEIGHT, **options}
-        self.figure = None if in_batch() else LiveFigure(session.path, session.header.members, **options)
+        height = HEIGHT if self._panel is None else PANEL_HEIGHT
+        self.figure = None if in_batch() else LiveFigure(session.path, session.header.members, height=height)
         self._display_id: str | None = None
         self._cell: int | None = None
         self.frozen = False

@@ -9,15 +9,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.charts.axes import PIXELS_A_CHARACTER
 from labhelpers.charts.bands import Window
 from labhelpers.charts.digest import Digest
-from labhelpers.charts.palette import (
-    FAINT,
-    HATCH,
-    PALE_SAND,
-    RED,
-    SAND_TEXT,
-    SHADE,
-    member_colour,
-)
+from labhelpers.charts.palette import FAINT, HATCH, PALE_SAND, RED, SAND_TEXT, SHADE, member_colour
 from labhelpers.observe.outage import Outage
 from labhelpers.observe.records import Mark
 from labhelpers.observe.standstills import Standstill, within
@@ -150,19 +142,12 @@ def shapes(digest: Digest, window: Window) -> list[dict[str, Any]]:
         end = mark.until - begin if mark.until is not None else start + lasts
         if end < window.begin or start > window.end:
             continue
-        found.append(
-            {"type": "rect", "xref": "x", "yref": "paper", "x0": round(start, 3), "x1": round(end, 3), "y0": 0,
-             "y1": 1, "fillcolor": SHADE, "line": {"width": 0}, "layer": "below"}
-        )  # fmt: skip
+        found.append(_span(start, end, "paper", SHADE))
         edges = [start] if mark.until is None else [start, end]
         found += [_line(at, FAINT, "dot", 1.2) for at in edges]
         band = _predicted_band(mark, digest)
         if band is not None:
-            found.append(
-                {"type": "rect", "xref": "x", "yref": "y3 domain", "x0": round(start + band[0], 3),
-                 "x1": round(start + band[1], 3), "y0": 0, "y1": 1, "fillcolor": PALE_SAND,
-                 "line": {"width": 0}, "layer": "below"}
-            )  # fmt: skip
+            found.append(_span(start + band[0], start + band[1], "y3 domain", PALE_SAND))
             found += run_ticks([start + at for at in mark.simulated], RUNS_AT, "y3 domain")
     for standstill in digest.unwatched:
         found += [_blank(standstill, begin, band) for band in ("y", "y2")]
@@ -193,10 +178,13 @@ def _predicted_band(mark: Mark, digest: Digest) -> tuple[float, float] | None:
 
 def _blank(standstill: Standstill, begin: float, band: str) -> dict[str, Any]:
     """The time in which nobody recorded what a band shows."""
+    return {**_span(standstill.begin - begin, standstill.end - begin, f"{band} domain", HATCH), "opacity": 0.35}
+
+
+def _span(begin: float, end: float, axis: str, colour: str) -> dict[str, Any]:
     return {
-        "type": "rect", "xref": "x", "yref": f"{band} domain", "x0": round(standstill.begin - begin, 3),
-        "x1": round(standstill.end - begin, 3), "y0": 0, "y1": 1, "fillcolor": HATCH, "line": {"width": 0},
-        "layer": "below", "opacity": 0.35,
+        "type": "rect", "xref": "x", "yref": axis, "x0": round(begin, 3), "x1": round(end, 3), "y0": 0, "y1": 1,
+        "fillcolor": colour, "line": {"width": 0}, "layer": "below",
     }  # fmt: skip
 
 

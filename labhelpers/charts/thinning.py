@@ -17,7 +17,7 @@ class Thinned:
     ``dots``).
     """
 
-    def __init__(self, limit: int = 800, *, dots: bool = False, kept_seconds: float = float("inf")) -> None:
+    def __init__(self, limit: int, *, dots: bool = False, kept_seconds: float = float("inf")) -> None:
         self.limit = limit
         self._kept_seconds = kept_seconds
         self._thin = scattered if dots else thin
@@ -33,16 +33,11 @@ class Thinned:
         if len(self._points) > self.limit:
             self._points = self._thin(self.points(at - self._kept_seconds), self.limit // 2)
 
-    def points(self, since: float | None = None) -> list[tuple[float, float | None]]:
-        if since is None:
-            return list(self._points)
+    def points(self, since: float = float("-inf")) -> list[tuple[float, float | None]]:
         return [point for point in self._points if point[0] >= since]
 
     def __len__(self) -> int:
         return len(self._points)
-
-    def __bool__(self) -> bool:
-        return bool(self._points)
 
 
 def thin(points: list[tuple[float, float | None]], limit: int) -> list[tuple[float, float | None]]:

@@ -16,7 +16,7 @@ import sys
 sys.path.insert(0, {str(Path(__file__).parents[2])!r})
 from types import SimpleNamespace
 from tests.support import scenes
-from labhelpers.charts import LiveDisplay
+from labhelpers.charts.live import LiveDisplay
 from labhelpers.observe.recordings import Recording
 
 seen = Recording(scenes.frozen_primary())

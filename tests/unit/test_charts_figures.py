@@ -289,7 +289,7 @@ def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> No
     for record in hour():
         batch.append(record)
         if len(batch) == 8 * 4 * 45:  # three quarters of a minute's records, then one update
-            live.feed(batch)
+            live.digest.feed(batch)
             batch.clear()
             costs.append(bytecodes(lambda: live.update() or pytest.fail("nothing to draw")))
             sizes.append(sum(len(trace.get("x", ())) for trace in live.drawing.figure["data"]))
@@ -307,7 +307,7 @@ def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> No
 
 def test_live_figure_sends_nothing_where_nothing_changed() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
-    live.feed(scenes.frozen_primary(end=30, thaw=29))
+    live.digest.feed(scenes.frozen_primary(end=30, thaw=29))
     assert live.update()
     assert not live.update()
 
@@ -381,7 +381,7 @@ def test_plotly_comes_beside_the_code_of_the_chart() -> None:
 
 def test_figure_is_numbered_json_without_a_kernels_help() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
-    live.feed(scenes.frozen_primary())
+    live.digest.feed(scenes.frozen_primary())
     assert live.update()
     told = Drawing(live.drawing.figure).get_state("figure")["figure"]
     assert json.loads(json.dumps(told, allow_nan=False)) == told
@@ -391,11 +391,11 @@ def test_figure_is_numbered_json_without_a_kernels_help() -> None:
 def test_live_title_says_how_long_clients_have_been_waiting() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
     scene = sorted(scenes.frozen_primary(), key=lambda r: getattr(r, "finished", r.at))
-    live.feed(record for record in scene if getattr(record, "finished", record.at) <= Z + 45)
+    live.digest.feed(record for record in scene if getattr(record, "finished", record.at) <= Z + 45)
     assert status(live.digest) == "pg-1 holds the key; clients have been waiting for 25.0 s"
 
 
 def test_live_title_says_that_two_accept_writes() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
-    live.feed(sorted(scenes.two_leaders(), key=lambda r: r.at))
+    live.digest.feed(sorted(scenes.two_leaders(), key=lambda r: r.at))
     assert "pg-1 and pg-2 both accept writes" in status(live.digest)
