@@ -17,6 +17,7 @@ from labhelpers.support.selected_lab import command, program
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
+    from labhelpers.operations.status import LabStatus
 
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
 
@@ -192,7 +193,7 @@ def status(lab: str, as_json: bool) -> None:
     seen = lab_status(topology)
     unfinished = unfinished_text(lab)
     if as_json:
-        documents.print_document(documents.Status(**seen.to_json(), unfinished=unfinished))
+        documents.print_document(seen.to_json(unfinished))
         return
     if seen.is_absent:
         build = command("up", lab)
@@ -208,15 +209,13 @@ def status(lab: str, as_json: bool) -> None:
             click.echo(told)
 
 
-def _print_tables(seen: object, *, causes: bool) -> None:
+def _print_tables(seen: LabStatus, *, causes: bool) -> None:
     """``causes``: also say what is wrong with the cluster. During a challenge the trainee has to find that out."""
     from rich.console import Console
     from rich.table import Table
 
     from labhelpers.diagnosis import listed
-    from labhelpers.operations.status import LabStatus
 
-    assert isinstance(seen, LabStatus)
     console = Console()
     nodes = Table(title=tr("Lab {lab}, {subnet}", lab=seen.lab, subnet=seen.subnet), title_justify="left")
     for column in (tr("Node"), tr("Role"), tr("Address"), tr("State")):

@@ -11,12 +11,15 @@ import argparse
 import re
 import shlex
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from IPython.core.error import UsageError
 
 from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
 
 CELL_MAGICS = ("on", "host", "file", "sql", "predict")
 HOST = "host"
@@ -124,16 +127,7 @@ def interpolate(words: Iterable[str], names: Mapping[str, Any]) -> list[str]:
     return out
 
 
-class Finder(Protocol):
-    """The parts of a lab that are needed to find nodes by their role."""
-
-    @property
-    def topology(self) -> Any: ...
-    @property
-    def patroni(self) -> Any: ...
-
-
-def nodes_of(lab: Finder, words: Iterable[str]) -> list[str]:
+def nodes_of(lab: Lab, words: Iterable[str]) -> list[str]:
     """The nodes that ``words`` name, in node order: nodes, groups, and the present ``leader`` or ``replicas``.
 
     Raises :class:`UnknownNode`, and :class:`UsageProblem` if no node is named or there is no leader.
@@ -150,10 +144,10 @@ def nodes_of(lab: Finder, words: Iterable[str]) -> list[str]:
         raise UsageProblem(
             tr("Name at least one node: {names}, or etcd, postgres, backup, all.", names=", ".join(lab.topology.names))
         )
-    return list(lab.topology.expand(named))
+    return lab.topology.expand(named)
 
 
-def _leader(lab: Finder) -> str:
+def _leader(lab: Lab) -> str:
     leader = lab.patroni.leader()
     if leader is None:
         raise UsageProblem(
@@ -162,4 +156,4 @@ def _leader(lab: Finder) -> str:
                 "patronictl list"
             )
         )
-    return str(leader)
+    return leader

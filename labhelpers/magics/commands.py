@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import uuid
 from collections.abc import Mapping, Sequence
-from typing import Any, Protocol
+from typing import TYPE_CHECKING
 
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
@@ -18,20 +18,14 @@ from labhelpers.magics.prompt_answers import typed
 from labhelpers.nodes.ssh import Result
 from labhelpers.support.errors import CommandFailed, CommandSucceeded, UsageProblem
 from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import Canvas, HasRoles, NotebookCanvas, colour_of
+from labhelpers.widgets.output import Canvas, NotebookCanvas, colour_of
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
 
 ON_TIMEOUT_SECONDS = 120.0
 HOST_TIMEOUT_SECONDS = 600.0
 CONCEALED = "••••••••"
-
-
-class LabLike(Protocol):
-    """The parts of a lab that are needed to run a script on nodes. Tests pass a scripted one."""
-
-    @property
-    def topology(self) -> HasRoles: ...
-    @property
-    def nodes(self) -> Any: ...
 
 
 def host_name() -> str:
@@ -48,7 +42,7 @@ def conceal(line: str, secrets: Sequence[str]) -> str:
 
 
 def run_on_nodes(
-    lab: LabLike,
+    lab: Lab,
     names: Sequence[str],
     script: str,
     canvas: Canvas,
@@ -212,7 +206,7 @@ class CommandMagics(WorkshopMagics):
         )
 
 
-def secrets_of(words: Sequence[str], lab: Any) -> dict[str, str]:
+def secrets_of(words: Sequence[str], lab: Lab) -> dict[str, str]:
     """``VAR=NAME`` → the variables and the lab's secrets of those names. Raises :class:`UsageProblem`."""
     secrets = {}
     for word in words:

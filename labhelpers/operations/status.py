@@ -51,7 +51,7 @@ class LabStatus:
     def is_absent(self) -> bool:
         return all(node.state == "absent" for node in self.nodes)
 
-    def to_json(self) -> documents.LabState:
+    def to_json(self, unfinished: str | None = None) -> documents.Status:
         """The status as a document."""
         return {
             "lab": self.lab,
@@ -61,6 +61,7 @@ class LabStatus:
             "other_clusters": {each.scope: _document(each) for each in self.others},
             "incidents": [each.to_json() for each in self.incidents],
             "troubles": [asdict(each) for each in self.troubles],
+            "unfinished": unfinished,
         }
 
 
@@ -77,8 +78,8 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
     if running:
         try:
             cluster = patroni.cluster(*running)
-        except PatroniUnreachable as error:
-            silence = _said(error)
+        except PatroniUnreachable as error:  # one that answers gives a reason for its refusal
+            silence = str(error) if isinstance(error, PatroniRefused) else ""
     others = _other_clusters(topology, running, states) if cluster else ()
     found: list[Trouble] = []
     if troubles and running:
@@ -121,8 +122,3 @@ def _document(cluster: Cluster) -> documents.Cluster:
             for m in cluster.members
         ],
     }
-
-
-def _said(error: PatroniUnreachable) -> str:
-    """The reason that an answering Patroni gives for its refusal; empty if none answers."""
-    return str(error) if isinstance(error, PatroniRefused) else ""

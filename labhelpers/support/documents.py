@@ -112,7 +112,9 @@ class Doctor(TypedDict):
     """:class:`labhelpers.lab.doctor.MachineFact`"""
 
 
-class LabState(TypedDict):
+class Status(TypedDict):
+    """``status``"""
+
     lab: str
     subnet: str
     nodes: Sequence[object]
@@ -124,11 +126,6 @@ class LabState(TypedDict):
     incidents: list[Incident]
     troubles: Sequence[object]
     """What keeps the cluster from being whole: :class:`labhelpers.diagnosis.Trouble`"""
-
-
-class Status(LabState):
-    """``status``"""
-
     unfinished: str | None
     """A ``goto`` or ``save`` that is under way or was interrupted, in words."""
 

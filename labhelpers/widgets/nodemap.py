@@ -8,11 +8,11 @@ from __future__ import annotations
 import contextvars
 import threading
 import time
-from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from labhelpers.nodes.topology import Topology
 from labhelpers.observe.interactive import in_batch
-from labhelpers.operations.status import lab_status
+from labhelpers.operations.status import LabStatus, NodeStatus, lab_status
 from labhelpers.support.i18n import tr
 from labhelpers.widgets.output import (
     BAD,
@@ -55,57 +55,50 @@ def state_words() -> dict[str, tuple[str, str, str]]:
     }
 
 
-class _Roles:
-    """The roles in a status document, in the form that the colours need."""
-
-    def __init__(self, nodes: Sequence[Mapping[str, Any]]) -> None:
-        self.postgres = tuple(node["name"] for node in nodes if node["role"] == "postgres")
-        self.etcd = tuple(node["name"] for node in nodes if node["role"] == "etcd")
-
-
-def _member_words(status: Mapping[str, Any], name: str) -> str:
+def _member_words(status: LabStatus, name: str) -> str:
     """Patroni's state of a database node; "" if unknown."""
-    cluster = status.get("cluster") or {}
-    for member in cluster.get("members", ()):
-        if member["name"] == name:
-            leads = name == cluster.get("leader")
+    for member in status.cluster.members if status.cluster else ():
+        if member.name == name:
+            leads = name == _leader(status)
             role = tr("leader") if leads else tr("replica")
             usual = ("running",) if leads else ("streaming", "running")
-            parts = [role] + ([member["state"]] if member["state"] not in usual else [])
-            if member.get("timeline"):
-                parts.append(f"TL {member['timeline']}")
+            parts = [role] + ([member.state] if member.state not in usual else [])
+            if member.timeline:
+                parts.append(f"TL {member.timeline}")
             return " · ".join(parts)
     return ""
 
 
-def card_html(node: Mapping[str, Any], words: str, colour: str, *, leads: bool) -> str:
-    mark, state, mark_colour = state_words()[node["state"]]
-    lively = node["state"] == "running"
+def _leader(status: LabStatus) -> str | None:
+    return status.cluster.leader.name if status.cluster and status.cluster.leader else None
+
+
+def card_html(node: NodeStatus, words: str, colour: str, *, leads: bool) -> str:
+    mark, state, mark_colour = state_words()[node.state]
+    lively = node.state == "running"
     border = colour if leads else LINE
     return (
         f'<div style="border:{2 if leads else 1}px {"solid" if lively else "dashed"} {border};border-radius:6px;'
         f'padding:6px 9px;margin:0 7px 8px 0;min-width:7.4em;{"" if lively else "opacity:0.8"}">'
-        f'<div><span style="color:{colour}">■</span> <b style="{MONO}">{escape(node["name"])}</b></div>'
+        f'<div><span style="color:{colour}">■</span> <b style="{MONO}">{escape(node.name)}</b></div>'
         f'<div><span style="color:{mark_colour}">{mark}</span> {escape(state)}</div>'
-        f'<div style="{MUTED};{MONO};font-size:0.85em">{escape(node["address"])}</div>'
+        f'<div style="{MUTED};{MONO};font-size:0.85em">{escape(node.address)}</div>'
         + (f'<div style="font-size:0.9em">{escape(words)}</div>' if words else "")
         + "</div>"
     )
 
 
-def map_html(status: Mapping[str, Any]) -> str:
-    """The map from a status document (``workshop status --json``)."""
-    roles = _Roles(status["nodes"])
-    leader = (status.get("cluster") or {}).get("leader")
+def map_html(status: LabStatus, topology: Topology) -> str:
+    """The map of a lab in that state."""
     groups = ""
     for role, (title, purpose) in group_titles().items():
-        nodes = [node for node in status["nodes"] if node["role"] == role]
+        nodes = [node for node in status.nodes if node.role == role]
         cards = "".join(
             card_html(
                 node,
-                _member_words(status, node["name"]),
-                colour_of(node["name"], roles),
-                leads=node["name"] == leader,
+                _member_words(status, node.name),
+                colour_of(node.name, topology),
+                leads=node.name == _leader(status),
             )
             for node in nodes
         )
@@ -114,13 +107,13 @@ def map_html(status: Mapping[str, Any]) -> str:
             f'<div style="margin:0 0 6px 0"><b>{escape(title)}</b> <span style="{MUTED};font-size:0.9em">'
             f'{escape(purpose)}</span></div><div style="display:flex;flex-wrap:wrap">{cards}</div></div>'
         )
-    running = sum(node["state"] == "running" for node in status["nodes"])
+    running = sum(node.state == "running" for node in status.nodes)
     foot = tr(
         "lab {lab} · {subnet} · {running} of {total} nodes running",
-        lab=status["lab"],
-        subnet=status["subnet"],
+        lab=status.lab,
+        subnet=status.subnet,
         running=running,
-        total=len(status["nodes"]),
+        total=len(status.nodes),
     )
     return (
         f'<div style="display:flex;flex-wrap:wrap">{groups}</div>'
@@ -128,23 +121,23 @@ def map_html(status: Mapping[str, Any]) -> str:
     )
 
 
-def map_text(status: Mapping[str, Any]) -> str:
+def map_text(status: LabStatus) -> str:
     """The map as lines of text."""
     lines = []
     for role, (title, _) in group_titles().items():
         lines.append(title)
-        for node in status["nodes"]:
-            if node["role"] == role:
-                words = _member_words(status, node["name"])
-                state = state_words()[node["state"]][1]
-                lines.append(f"  {node['name']:<7} {node['address']:<13} {state}{'  ' + words if words else ''}")
+        for node in status.nodes:
+            if node.role == role:
+                words = _member_words(status, node.name)
+                state = state_words()[node.state][1]
+                lines.append(f"  {node.name:<7} {node.address:<13} {state}{'  ' + words if words else ''}")
     return "\n".join(lines)
 
 
 _follower: threading.Event | None = None
 
 
-def show(lab: Lab, *, follow: bool | None = None) -> None:
+def show(lab: Lab) -> None:
     """Show the map. In JupyterLab it follows the lab until another map is shown, for three hours at most."""
     global _follower
     if _follower is not None:
@@ -152,11 +145,11 @@ def show(lab: Lab, *, follow: bool | None = None) -> None:
     canvas = NotebookCanvas()
 
     def draw() -> None:
-        status = lab_status(lab.topology, troubles=False).to_json()
-        canvas.draw(map_html(status), map_text(status))
+        status = lab_status(lab.topology, troubles=False)
+        canvas.draw(map_html(status, lab.topology), map_text(status))
 
     draw()
-    if follow if follow is not None else not in_batch():
+    if not in_batch():
         stop = _follower = threading.Event()
         context = contextvars.copy_context()
         threading.Thread(target=context.run, args=(_follow, draw, stop), daemon=True).start()

@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from typing import Any, Protocol
 
 from labhelpers.charts.palette import member_colour
+from labhelpers.nodes.topology import Topology
 from labhelpers.observe.interactive import in_batch
 
 ETCD_COLOUR = "#8a939b"
@@ -40,16 +41,7 @@ def strip_terminal(line: str) -> str:
     return line.rsplit("\r", 1)[-1]
 
 
-class HasRoles(Protocol):
-    """The part of a topology that the colours need."""
-
-    @property
-    def postgres(self) -> tuple[str, ...]: ...
-    @property
-    def etcd(self) -> tuple[str, ...]: ...
-
-
-def colour_of(node: str, topology: HasRoles | None) -> str:
+def colour_of(node: str, topology: Topology | None) -> str:
     """The colour that ``node`` keeps throughout the course."""
     if topology is not None and node in topology.postgres:
         return member_colour(node, topology.postgres)
@@ -66,10 +58,10 @@ def card(body: str, colour: str = LINE) -> str:
     )
 
 
-def bar(done: int, total: int, colour: str = GOOD) -> str:
+def bar(done: int, total: int) -> str:
     """A progress bar of ``total`` steps as text, which every renderer can show."""
     return (
-        f'<span style="letter-spacing:1px;color:{colour}">{"■" * done}</span>'
+        f'<span style="letter-spacing:1px;color:{GOOD}">{"■" * done}</span>'
         f'<span style="letter-spacing:1px;opacity:0.35">{"■" * (total - done)}</span>'
     )
 

@@ -77,7 +77,7 @@ def test_a_secret_is_given_to_the_script_and_never_shown() -> None:
 @pytest.mark.parametrize("word", ["app", "=app", "1x=app", "PW="])
 def test_a_malformed_secret_is_told(word: str) -> None:
     with pytest.raises(UsageProblem, match="--secret"):
-        secrets_of([word], None)
+        secrets_of([word], lab())
 
 
 def test_nothing_to_conceal_changes_nothing() -> None:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from labhelpers.cluster.model import Cluster, Member
 from labhelpers.magics.base import NotebookSession
 from labhelpers.magics.predictions import OutcomeLine, PredictionMagics, evaluate, split_outcome
+from labhelpers.nodes.topology import load_topology
+from labhelpers.operations.status import LabStatus, NodeStatus
 from labhelpers.support.errors import LabError, UsageProblem
 from labhelpers.widgets.nodemap import map_html, map_text
 from labhelpers.widgets.question import outcome_html, outcome_text, parse_question, question_text
@@ -181,24 +185,18 @@ def test_the_pictures_read_without_a_kernel() -> None:
     assert "4 | 3 | 1" in table_text()
 
 
-STATUS = {
-    "lab": "main",
-    "subnet": "10.0.3.0/24",
-    "nodes": [
-        {"name": "e1", "role": "etcd", "address": "10.0.3.101", "state": "frozen"},
-        {"name": "pg-1", "role": "postgres", "address": "10.0.3.201", "state": "running"},
-        {"name": "pg-2", "role": "postgres", "address": "10.0.3.202", "state": "running"},
-        {"name": "backup", "role": "backup", "address": "10.0.3.204", "state": "absent"},
-    ],
-    "cluster": {
-        "leader": "pg-1",
-        "members": [
-            {"name": "pg-1", "role": "leader", "state": "running", "timeline": 4, "lag_bytes": None},
-            {"name": "pg-2", "role": "replica", "state": "starting", "timeline": None, "lag_bytes": None},
-        ],
-    },
-    "incidents": [],
-}
+STATUS = LabStatus(
+    lab="main",
+    subnet="10.0.3.0/24",
+    nodes=(
+        NodeStatus("e1", "etcd", "10.0.3.101", "frozen"),
+        NodeStatus("pg-1", "postgres", "10.0.3.201", "running"),
+        NodeStatus("pg-2", "postgres", "10.0.3.202", "running"),
+        NodeStatus("backup", "backup", "10.0.3.204", "absent"),
+    ),
+    cluster=Cluster("17-main", (Member("pg-1", "leader", "running", 4), Member("pg-2", "replica", "starting"))),
+    incidents=(),
+)
 
 
 def test_the_map_names_state_role_and_address() -> None:
@@ -206,8 +204,8 @@ def test_the_map_names_state_role_and_address() -> None:
     assert re.search(r"e1 +10.0.3.101 +frozen", text)
     assert "leader · TL 4" in text
     assert "replica · starting" in text
-    assert map_html(STATUS).count("running") >= 2
+    assert map_html(STATUS, load_topology("test-unit")).count("running") >= 2
 
 
 def test_the_map_of_a_lab_without_cluster_says_nothing_of_roles() -> None:
-    assert "leader" not in map_text({**STATUS, "cluster": None})
+    assert "leader" not in map_text(replace(STATUS, cluster=None))
