@@ -56,7 +56,7 @@ PRESS_WITHIN_SECONDS = 180.0
 class Panel:
     """One lab's panel; create it with :func:`open`."""
 
-    def __init__(self, lab: Lab, figure: Any = None) -> None:
+    def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self._engine = incidents.engine(lab)
         self._lock = threading.Lock()
@@ -79,7 +79,6 @@ class Panel:
             on_card=self._button_clicked,
             on_more=self._more_clicked,
             on_heal=self._heal_clicked,
-            figure=figure,
         )
         self.look()
 
@@ -96,20 +95,17 @@ class Panel:
         now = time.monotonic()
         return {kind for kind, at in list(self._turned.items()) if now - at < TURN_SECONDS}
 
-    def _card_clicked(self, kind: str, *nodes: str) -> Future[Incident | None] | None:
-        """Inject the incident, or undo it if it is running."""
-        return self._turn(kind, self._running(kind), *nodes)
-
     def _turn(self, kind: str, running: str | None, *nodes: str) -> Future[Incident | None] | None:
+        """Inject the incident, or undo it if it is running."""
         if running:
             return self._hand_over(kind, lambda: self._undo(running))
-        return self._hand_over(kind, lambda: self._inject(kind, *nodes))
+        return self._hand_over(kind, lambda: incidents.inject(self.lab, kind, *nodes))
 
-    def _more_clicked(self, kind: str) -> Future[None] | None:
+    def _more_clicked(self, kind: str) -> Future[Incident] | None:
         running = self._running(kind)
         if running is None:
             return None
-        return self._hand_over(kind, lambda: self._extend(running))
+        return self._hand_over(kind, lambda: incidents.extend(self.lab, running, MORE_MINUTES))
 
     def _heal_clicked(self) -> Future[HealReport] | None:
         return self._hand_over("heal", self._heal)
@@ -145,14 +141,8 @@ class Panel:
         """The id of the card's running incident."""
         return next((each.id for each in incidents.active(self.lab) if key in (each.kind, each.id)), None)
 
-    def _inject(self, kind: str, *nodes: str) -> Incident:
-        return incidents.inject(self.lab, kind, *nodes)
-
     def _undo(self, incident_id: str) -> None:
         incidents.heal(self.lab, incident_id)
-
-    def _extend(self, incident_id: str) -> None:
-        incidents.extend(self.lab, incident_id, MORE_MINUTES)
 
     def _heal(self) -> HealReport:
         def progress(sentence: str) -> None:
@@ -174,7 +164,7 @@ class Panel:
         the incident raises.
         """
         incidents.kind_of(kind)
-        return self._wait_for(self._card_clicked(kind, *filter(None, nodes)), kind)
+        return self._wait_for(self._turn(kind, self._running(kind), *filter(None, nodes)), kind)
 
     def heal(self) -> HealReport:
         """Press Heal and wait for its end."""
@@ -299,14 +289,16 @@ def _beside(widget: Any) -> Any:
 _open_panels: dict[str, Panel] = {}
 
 
-def open(lab: Lab, figure: Any = None) -> Panel:
-    """The lab's panel, with ``figure`` (a widget) in it. A panel that was open is closed: a cell may be run again."""
-    before = _open_panels.pop(lab.name, None)
+def open(lab: Lab) -> Panel:
+    """The lab's panel. One that was open is closed, and passes its chart on: a cell may be run again."""
+    before, figure = _open_panels.pop(lab.name, None), None
     if before is not None:
-        figure = figure if figure is not None else before.view.take_figure()
+        figure = before.view.take_figure()
         before.close()
     incidents.auto_undo.ensure(lab, os.getpid())
-    panel = _open_panels[lab.name] = Panel(lab, figure)
+    panel = _open_panels[lab.name] = Panel(lab)
+    if figure is not None:
+        panel.view.show_figure(figure)
     panel.show()
     return panel
 

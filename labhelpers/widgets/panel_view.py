@@ -1,4 +1,7 @@
-"""The panel's widgets. They are created once; then only their texts change. They contain no logic."""
+"""The panel's widgets. They are created once; then only their texts change. They contain no logic.
+
+A widget sends a value to the browser only if it differs from the one before.
+"""
 
 from __future__ import annotations
 
@@ -30,22 +33,19 @@ class CardView:
         self.widget.add_class("workshop-card")
         self.button.on_click(lambda _: on_click(key))
         self.more.on_click(lambda _: on_more(key))
-        self._runs = False
 
     def show(self, card: Card, *, taken: bool, pressed: bool) -> None:
         """``pressed``: the trainee's last click was here. The button is not disabled then, because it would lose the
         focus."""
-        _set(self.text, "value", card_html(card))
-        _set(self.button, "description", card.button)
-        _set(self.button, "tooltip", card.tooltip)
+        self.text.value = card_html(card)
+        self.button.description = card.button
+        self.button.tooltip = card.tooltip
         dead = not pressed and (taken or not card.enabled)
-        _set(self.button, "disabled", dead)
-        _set(self.more, "disabled", dead)
+        self.button.disabled = dead
+        self.more.disabled = dead
         _mark_busy(self.button, taken or not card.enabled)
-        if card.runs != self._runs:
-            self._runs = card.runs
-            (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
-            self.more.layout.display = None if card.runs else "none"
+        (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
+        self.more.layout.display = None if card.runs else "none"
 
 
 class PanelView:
@@ -58,7 +58,6 @@ class PanelView:
         on_card: Callable[[str], Any],
         on_more: Callable[[str], Any],
         on_heal: Callable[[], Any],
-        figure: Any = None,
     ) -> None:
         self._topology = topology
         self._on_card, self._on_more = on_card, on_more
@@ -85,8 +84,6 @@ class PanelView:
         style = w.HTML(STYLE, layout=w.Layout(height="0", margin="0"))
         self.widget = w.VBox([style, self._tiles, self._first, self._folded, bottom, self._log])
         self.widget.add_class("workshop-panel")
-        if figure is not None:
-            self.show_figure(figure)
 
     def show_figure(self, figure: Any) -> None:
         """Keep this chart in view below the buttons, instead of the one before."""
@@ -108,17 +105,17 @@ class PanelView:
     ) -> None:
         with self._lock:
             self._arrange(state.cards)
-            _set(self._tiles, "value", tiles_html(state, self._topology))
+            self._tiles.value = tiles_html(state, self._topology)
             for card in state.cards:
                 self._cards[card.key].show(card, taken=card.key in taken, pressed=card.key == self._pressed)
-            _set(self._clock, "value", clock_html(clock, message))
+            self._clock.value = clock_html(clock, message)
             _mark_busy(self._heal, "heal" in taken)
-            _set(self._log, "value", log_html(lines))
+            self._log.value = log_html(lines)
 
     def tell(self, clock: Clock | None, message: str) -> None:
         """Show only a message, because the lab could not be looked at."""
         with self._lock:
-            _set(self._clock, "value", clock_html(clock, message))
+            self._clock.value = clock_html(clock, message)
 
     def take(self, key: str) -> None:
         """Accept the click: its button looks busy until the work is done."""
@@ -160,11 +157,4 @@ def _grid() -> w.Box:
 
 
 def _mark_busy(button: w.Button, busy: bool) -> None:
-    if busy != ("workshop-busy" in button._dom_classes):
-        (button.add_class if busy else button.remove_class)("workshop-busy")
-
-
-def _set(widget: Any, name: str, value: Any) -> None:
-    """Set the property if its value has changed."""
-    if getattr(widget, name) != value:
-        setattr(widget, name, value)
+    (button.add_class if busy else button.remove_class)("workshop-busy")

@@ -63,7 +63,6 @@ EXCUSED = {
     "topology.beside": "the same",
     "experiment.tell": "takes a recording",
     "experiment.writers": "takes a recording",
-    "panel.open": "begins an automatic undo: what it then takes, Panel.press is told",
     "quorum.circles_html": "takes a Quorum",
     "quorum.picture_html": "takes a Quorum",
     "quorum.table_html": "takes a Quorum",
