@@ -20,7 +20,6 @@ from labhelpers.widgets.output import (
     BAD,
     FAINT,
     GOOD,
-    LINE,
     MONO,
     MUTED,
     Canvas,
@@ -55,7 +54,7 @@ SLOW_SECONDS = 1.0
 """The duration of a longer command is shown."""
 REDRAW_SECONDS = 0.25
 
-State = Literal["waiting", "running", "done", "interrupted"]
+State = Literal["running", "done", "interrupted"]
 
 
 @dataclass(slots=True)
@@ -101,22 +100,15 @@ class Block:
 
     def remark(self, now_seconds: float = 0.0) -> tuple[str, str | None]:
         """The remark below the output, and its colour; empty after a quick success."""
-        if self.state == "waiting":
-            return tr("waiting"), None
         if self.state == "running":
             return tr("running, {now_seconds}", now_seconds=in_seconds(now_seconds, 0)), None
         if self.state == "interrupted":
             return tr("interrupted"), BAD
         took = f" · {in_seconds(self.took_seconds)}" if self.took_seconds >= SLOW_SECONDS else ""
+        if self.exited == 0 and self.failure_expected:
+            return tr("succeeded, but a failure was expected") + took, BAD
         if self.exited == 0:
-            return (
-                (took[3:], None)
-                if not self.failure_expected
-                else (
-                    tr("succeeded, but a failure was expected") + took,
-                    BAD,
-                )
-            )
+            return took[3:], None
         what = self.error or tr("no answer") if self.exited is None else tr("exit status {exited}", exited=self.exited)
         if self.failure_expected:
             return tr("failed, as expected: {what}", what=what) + took, GOOD
@@ -204,7 +196,7 @@ def _pre(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
     )
 
 
-def note(text: str, colour: str = LINE) -> str:
+def note(text: str, colour: str) -> str:
     """A muted line between or below the blocks."""
     return (
         f'<div style="border-left:3px solid {colour};padding:1px 10px;margin:0 0 5px 0;font-size:0.9em;'
@@ -239,10 +231,6 @@ class BlocksView:
         self._lock = threading.Lock()
         self._began = time.monotonic()
         self._dirty = True
-        self.notes: list[str] = []
-
-    def __getitem__(self, name: str) -> Block:
-        return self._blocks[name]
 
     def add(self, name: str, line: str, stream: str = "stdout") -> None:
         with self._lock:
@@ -257,7 +245,7 @@ class BlocksView:
     def interrupt(self) -> list[str]:
         """Mark the nodes that were still running as interrupted, and return their names."""
         with self._lock:
-            running = [block for block in self._blocks.values() if block.state in ("running", "waiting")]
+            running = [block for block in self._blocks.values() if block.state == "running"]
             for block in running:
                 block.state = "interrupted"
             self._dirty = True
@@ -281,9 +269,6 @@ class BlocksView:
                 line = "✓ " + " ".join(block.name for block in hushed) + f" · {in_seconds(took)}"
                 html += note(line, GOOD)
                 plain.append(line)
-            for text in self.notes:
-                html += note(text)
-                plain.append(text)
             self._dirty = False
         self._canvas.draw(html, "\n".join(plain))
 

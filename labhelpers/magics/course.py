@@ -208,12 +208,8 @@ class CourseMagics(WorkshopMagics):
             return
         lab = self.session.lab()
         require_no_challenge(lab)
-        failing = None
-        for each in wanted:
-            result = check_patiently(lab, each.name)
-            if not result.passed:
-                failing = result
-                break
+        results = (check_patiently(lab, each.name) for each in wanted)
+        failing = next((result for result in results if not result.passed), None)
         if failing is None:
             said = tr("No hint is needed: the check passes.")
             NotebookCanvas().draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), said)

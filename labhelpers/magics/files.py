@@ -6,7 +6,6 @@ import re
 import shlex
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from typing import Any
 
 from IPython.core import magic_arguments
@@ -104,21 +103,13 @@ def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, fold
     )
 
 
-@dataclass(frozen=True, slots=True)
-class Written:
-    """The result of writing a file on several nodes, in their order: the change ("" if there was none), or why it
-    failed."""
-
-    changes: Mapping[str, str]
-    reasons: Mapping[str, str]
-
-
 def write_on_nodes(
     lab: Any, names: Sequence[str], path: str, body: str, *, owner: str, mode: str, append: bool
-) -> Written:
+) -> dict[str, str | LabError]:
     """Write the file on the nodes side by side: one that does not answer does not delay the others.
 
-    Everything is rendered before anything is written. Raises :class:`Interrupted` where a person stopped it.
+    Returns each node's change ("" if there was none), or why it failed. Everything is rendered before anything is
+    written. Raises :class:`Interrupted` where a person stopped it.
     """
     texts = {name: render(body, fields_of(lab.topology, name)) for name in names}
 
@@ -132,17 +123,13 @@ def write_on_nodes(
 
     pool = ThreadPoolExecutor(len(names))
     try:
-        done = dict(zip(names, pool.map(change, names), strict=True))
+        return dict(zip(names, pool.map(change, names), strict=True))
     except KeyboardInterrupt:
         for name in names:  # an interrupt reaches only the waiting thread
             lab.nodes[name].close()
         raise Interrupted(names) from None
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
-    return Written(
-        {name: said for name, said in done.items() if isinstance(said, str)},
-        {name: str(said) for name, said in done.items() if isinstance(said, LabError)},
-    )
 
 
 def present(node: Any, path: str) -> str:
@@ -180,7 +167,7 @@ class FileMagics(WorkshopMagics):
         names = nodes_of(lab, interpolate(args.nodes, self.names))
         written = write_on_nodes(lab, names, args.path, cell, owner=args.owner, mode=args.mode, append=args.append)
         html, plain = "", []
-        changes = merged(written.changes)
+        changes = merged({name: said for name, said in written.items() if isinstance(said, str)})
         left = FOLD_ABOVE
         for nodes, change in changes:
             left -= len(change.splitlines()) + 1
@@ -188,6 +175,5 @@ class FileMagics(WorkshopMagics):
             plain.append(f"{' '.join(nodes)}  {args.path}\n{change or tr('no change')}")
         if html:
             NotebookCanvas().draw(html, "\n".join(plain))
-        if written.reasons:
-            details = "; ".join(f"{node}: {reason}" for node, reason in written.reasons.items())
+        if details := "; ".join(f"{name}: {said}" for name, said in written.items() if isinstance(said, LabError)):
             raise LabError(tr("{path} could not be written. {details}", path=args.path, details=details))

@@ -414,6 +414,3 @@ class _Map:
 
     def _tell(self, sentence: str) -> None:
         self._said.value = f'<div style="max-width:60em;line-height:1.4">{escape(sentence)}</div>'
-
-
-__all__ = ["Cut", "Effect", "Explorer", "in_roles", "is_certain", "sides_of", "watch_seconds"]

@@ -131,14 +131,10 @@ def parse_question(key: str, body: str) -> Question:
 def _answer(where: str, item: Any) -> Choice:
     if isinstance(item, Mapping) and len(item) == 1:
         ((label, holds),) = item.items()
-        holds = str(holds)
-    elif isinstance(item, str):
-        label = holds = item
-    else:
-        raise _wrong(where, tr("{item!r} is not an answer", item=item))
-    if isinstance(item, Mapping):
-        return condition_of(where, holds, str(label))
-    return Choice(label.strip(), holds)
+        return condition_of(where, str(holds), str(label))
+    if isinstance(item, str):
+        return Choice(item.strip(), item)
+    raise _wrong(where, tr("{item!r} is not an answer", item=item))
 
 
 def condition_of(where: str, holds: str, label: str = "") -> Choice:
@@ -255,10 +251,7 @@ def measured_text(measured: Any, unit: str = "") -> str:
 
 def verdict_of(asked: Question | None, measured: Any) -> tuple[str, str]:
     """The verdict in words, and its colour."""
-    if asked is None:
-        return "", "inherit"
-    verdict = asked.verdict(measured)
-    if verdict is None:
+    if asked is None or (verdict := asked.verdict(measured)) is None:
         return "", "inherit"
     right = asked.right_answers(measured)[0].label
     if not asked.touched:

@@ -115,7 +115,7 @@ def picture_html(quorum: Quorum) -> str:
     )
 
 
-def table_html(chosen: Quorum | None = None) -> str:
+def table_html(chosen: Quorum) -> str:
     """A table of all sizes: how many must agree, how many may fail. The row of ``chosen`` is highlighted."""
     cell = "padding:2px 16px 2px 0;text-align:left;border:none"
     heads = (
@@ -135,7 +135,7 @@ def table_html(chosen: Quorum | None = None) -> str:
             if members == 2
             else ""
         )
-        weight = "font-weight:600" if chosen and chosen.members == members else ""
+        weight = "font-weight:600" if chosen.members == members else ""
         dots = "●" * quorum.needed + "○" * quorum.tolerated
         body += (
             f'<tr style="background-color:transparent;{weight}"><td style="{cell}">{members}</td>'
