@@ -176,8 +176,6 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
     on stderr, or in a document on stdout."""
     try:
         answer = call()
-    except click.exceptions.Exit as error:
-        return error.exit_code
     except click.ClickException as error:
         if as_json:
             _complain(error.format_message(), as_json=True)

@@ -5,28 +5,22 @@ from __future__ import annotations
 import sys
 
 import click
-from click.shell_completion import CompletionItem
 
-from labhelpers.cli.options import lab_option, tell_what_was_cut_off
+from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
 from labhelpers.cli.printing import steps
 from labhelpers.support.i18n import tr
 from labhelpers.support.selected_lab import program
 
 
-def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     from labhelpers.challenges.catalogue import CHALLENGES
 
-    return [CompletionItem(name) for name in CHALLENGES if name.startswith(incomplete)]
+    return [name for name in CHALLENGES if name.startswith(incomplete)]
 
 
 @click.command()
 @lab_option
-@click.option(
-    "--seed",
-    metavar="NUMBER",
-    type=click.IntRange(0),
-    help=tr("Draw the same values as somebody else."),
-)
+@seed_option
 @click.option(
     "--no-wait",
     is_flag=True,
@@ -69,7 +63,7 @@ def challenge(
 @click.command()
 @lab_option
 @click.option("--test", is_flag=True, help=tr("Break the cluster in three ways, and judge it."))
-@click.option("--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else."))
+@seed_option
 @click.option("--reset", is_flag=True, help=tr("Give Patroni the course's settings again."))
 @click.argument("chapter", required=False, help=tr("A chapter's number; without it, the commissions are listed."))
 def commission(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:

@@ -6,7 +6,6 @@ import sys
 from typing import TYPE_CHECKING
 
 import click
-from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import json_option, lab_option, tell_what_was_cut_off
 from labhelpers.support import documents
@@ -21,11 +20,11 @@ HINT, SOLUTION = 2, 3
 """How much is told of a step that is not done: what to do, and the command. At first only where to look."""
 
 
-def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The chapters that have checks."""
     from labhelpers.checks import chapters
 
-    return [CompletionItem(number) for number in chapters() if number.startswith(incomplete)]
+    return [number for number in chapters() if number.startswith(incomplete)]
 
 
 @click.command()

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
-from click.shell_completion import CompletionItem
 
 from labhelpers.classroom.selection import CLASS_FILE, VARIABLE, select
 from labhelpers.cli.printing import print_table
@@ -43,13 +42,13 @@ def _read(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
     return read_class(value)
 
 
-def complete_seats(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_seats(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The machines of the class; after a comma, the next one."""
     classroom = ctx.params.get("classroom")  # None: it can't be read, and a shell that completes has no place for it
     names = [seat.name for seat in classroom.seats] if classroom else []
     before, comma, _ = incomplete.rpartition(",")
     found = (f"{before}{comma}{name}" for name in ([] if comma else [ALL]) + names)
-    return [CompletionItem(name) for name in found if name.startswith(incomplete)]
+    return [name for name in found if name.startswith(incomplete)]
 
 
 def class_option(command: Callable[..., Any]) -> Any:

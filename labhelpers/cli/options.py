@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import click
-from click.shell_completion import CompletionItem
 
 from labhelpers.nodes.topology import load_topology
 from labhelpers.support.i18n import LANGUAGES, tr
@@ -20,16 +19,16 @@ def _lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
     return validate_lab_name(value or default_lab())
 
 
-def complete_nodes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_nodes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The nodes' names that begin with what is typed."""
-    return [CompletionItem(name) for name in load_topology().names if name.startswith(incomplete)]
+    return [name for name in load_topology().names if name.startswith(incomplete)]
 
 
-def complete_labs(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_labs(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The labs that are on this machine."""
     from labhelpers.lab.labs import lab_names
 
-    return [CompletionItem(name) for name in lab_names() if name.startswith(incomplete)]
+    return [name for name in lab_names() if name.startswith(incomplete)]
 
 
 def tell_what_was_cut_off(lab: str) -> None:
@@ -63,6 +62,10 @@ json_option = click.option(
     "as_json",
     is_flag=True,
     help=tr("For programs: one JSON document."),
+)
+
+seed_option = click.option(
+    "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else.")
 )
 
 chapters_argument = click.argument(

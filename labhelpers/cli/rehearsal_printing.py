@@ -132,21 +132,34 @@ def print_story(described: Description, result: Result) -> None:
         )
 
 
-def document(described: Description, known: Understood, results: Sequence[Result]) -> documents.Rehearse:
-    """What a program gets."""
+def print_document(
+    described: Description, known: Sequence[Understood], found: Iterator[Result], tells: bool
+) -> list[Result]:
+    """Print what a program gets, and return the results with the first configuration."""
+    pairs = list(differing(found)) if len(known) > 1 else None
+    results = list(found) if pairs is None else [one for one, _ in pairs]
     cluster = described.cluster
-    return {
+    document: documents.Rehearse = {
         "patroni": version("patroni"),
         "members": list(cluster.members), "etcd": list(cluster.etcd), "leader": described.leader,
-        "settings": dict(known.settings),
-        "corrections": known.corrections,
+        "settings": dict(known[0].settings),
+        "corrections": known[0].corrections,
         "not_simulated": list(described.not_simulated),
-        "faults": faults(results),
-        "surprises": list(surprises(results, known.synchronous)),
+        "faults": _faults(results),
+        "surprises": list(surprises(results, known[0].synchronous)),
     }  # fmt: skip
+    if pairs is not None:
+        document["against"] = _faults(other for _, other in pairs)
+    elif tells:
+        document["told"] = [
+            {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
+            for line in results[0].told
+        ]
+    documents.print_document(document)
+    return results
 
 
-def faults(results: Iterable[Result]) -> list[documents.RehearsedFault]:
+def _faults(results: Iterable[Result]) -> list[documents.RehearsedFault]:
     """Their part of the document."""
     return [
         {"name": each.trouble.name, "title": each.trouble.title, "effects": [_effect(one) for one in each.effects]}
@@ -160,11 +173,3 @@ def _effect(effect: Effect) -> documents.Effect:
         "outage_seconds": None if effect.outage is None else [round(seconds, 1) for seconds in effect.outage],
         "lost_seconds": round(effect.lost_seconds, 1), "two_writers_seconds": round(effect.twice_seconds, 1),
     }  # fmt: skip
-
-
-def told(result: Result) -> list[documents.LogLine]:
-    """The story of a typical run, for the document."""
-    return [
-        {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
-        for line in result.told
-    ]

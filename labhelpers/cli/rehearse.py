@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import json_option
 from labhelpers.simulation.model import RUNS
-from labhelpers.support import documents
 from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
-
-if TYPE_CHECKING:
-    from labhelpers.rehearsal.corrections import Understood
-    from labhelpers.rehearsal.description import Description
-    from labhelpers.rehearsal.effects import Result
 
 MOST_RUNS = 200
 
@@ -106,7 +99,7 @@ def rehearse(
     with results([Rehearsal(each, trouble, runs) for trouble in troubles for each in both]) as found:
         known = [understood(each) for each in both]  # while the first results are under way
         if as_json:
-            told = _document(described, known, found, tells=tell is not None)
+            told = printing.print_document(described, known, found, tells=tell is not None)
         elif against:
             printing.print_differences(described, known, printing.differing(found), (*sources, against))
             return
@@ -121,23 +114,3 @@ def rehearse(
             click.echo(tr("The page: {address}", address=page.absolute().as_uri()))
     if not as_json:
         require_all(told)
-
-
-def _document(
-    described: Description, known: Sequence[Understood], found: Iterator[Result], tells: bool
-) -> list[Result]:
-    """Print it, and return the results with the first configuration."""
-    from labhelpers.cli import rehearsal_printing as printing
-
-    if len(known) == 1:
-        results = list(found)
-        document = printing.document(described, known[0], results)
-        if tells:
-            document["told"] = printing.told(results[0])
-    else:
-        pairs = list(printing.differing(found))
-        results = [one for one, _ in pairs]
-        document = printing.document(described, known[0], results)
-        document["against"] = printing.faults(other for _, other in pairs)
-    documents.print_document(document)
-    return results

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import os
 import sys
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -141,10 +142,6 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
         if earlier and earlier.passed and not is_cut_off(request, earlier):
             records.append(earlier)
             continue
-
-        def after_each(so_far: RunRecord, output: Path = output) -> None:
-            write_report(so_far, output)
-
         with watcher() as shown:
             record = batch.run_batch(
                 chosen,
@@ -155,7 +152,7 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
                 parameters=request.parameters,
                 watcher=shown,
                 checkpoints=checkpoints,
-                after_each=after_each,
+                after_each=partial(write_report, directory=output),
                 earlier=earlier,
             )
         records.append(record)

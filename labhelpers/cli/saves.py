@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
-from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
@@ -19,7 +18,7 @@ if TYPE_CHECKING:
     from labhelpers.snapshots.records import Save
 
 
-def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The chapters' numbers and the saves' names that begin with what is typed."""
     from labhelpers.course.chapters import chapter_numbers
     from labhelpers.snapshots.records import FRESH, read_saves
@@ -27,7 +26,7 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 
     names = [save.name for save in read_saves(LabPaths(ctx.params.get("lab") or default_lab()))]
     chapters = [*chapter_numbers(), FRESH] if param.name == "target" else []
-    return [CompletionItem(name) for name in (*chapters, *names) if name.startswith(incomplete)]
+    return [name for name in (*chapters, *names) if name.startswith(incomplete)]
 
 
 @click.command()

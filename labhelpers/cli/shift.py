@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.options import lab_option, tell_what_was_cut_off
+from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
 from labhelpers.cli.printing import steps
 from labhelpers.support.i18n import tr
 
@@ -23,9 +23,7 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
     for option in (
         click.option("--exam", is_flag=True, help=tr("No hints, no heal and no goto.")),
         click.option("--chapters", metavar="LIST", help=tr("Only their faults, such as 03-09,11. Default: 03-17.")),
-        click.option(
-            "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else.")
-        ),
+        seed_option,
         click.option("--minutes", metavar="N", type=click.IntRange(3, 120), help=tr("How long it lasts. Default: 45.")),
     ):
         command = option(command)
