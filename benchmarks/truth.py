@@ -149,7 +149,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         old = before.leader
         wait_until(lambda: _acknowledged(session)[old], what=f"commits on {old}", within=60)
         groups = () if "clients" in case.cut.sides else sides_of(lab.topology, before.cluster, *case.cut.sides)
-        with incidents.incident(lab, case.cut.kind, *(",".join(group) for group in groups)) as running:
+        with incidents.incident(lab, case.cut.kind, *groups) as running:
             fault = running.acted_monotonic or running.since_monotonic
             lasts = certain_after_seconds(running.prediction, session.settings.timing)
 

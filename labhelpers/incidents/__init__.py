@@ -51,7 +51,7 @@ from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.heal import HealReport, Residue, find_residues
 from labhelpers.incidents.heal import heal as _heal_everything
-from labhelpers.incidents.journal import Incident, Journal
+from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
 from labhelpers.lab.lab_lock import is_held
 from labhelpers.lab.on_call import refuse_in_exam
@@ -78,7 +78,7 @@ def engine(lab: Lab) -> Engine:
 def inject(
     lab: Lab,
     kind: str,
-    *nodes: str,
+    *nodes: str | Group,
     minutes: float = DEFAULT_MINUTES,
     owned: bool = True,
 ) -> Incident:
@@ -106,7 +106,7 @@ def _refuse_while_busy(lab: Lab) -> None:
 
 
 @contextmanager
-def incident(lab: Lab, kind: str, *nodes: str, minutes: float = DEFAULT_MINUTES) -> Iterator[Incident]:
+def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MINUTES) -> Iterator[Incident]:
     """Inject an incident for at most ``minutes``, and always undo it at the end of the block.
 
     Raises what :func:`inject` raises, and :class:`HealIncomplete` on exit.

@@ -56,14 +56,14 @@ class Engine:
             return problem.reason
         return None
 
-    def targets(self, kind: Kind, nodes: Sequence[str], situation: Situation) -> tuple[Group, ...]:
+    def targets(self, kind: Kind, nodes: Sequence[str | Group], situation: Situation) -> tuple[Group, ...]:
         """The nodes that it would strike now. Raises what :func:`labhelpers.incidents.situation.choose` raises."""
         return choose(kind.id, kind.aim, situation, groups_of(situation.topology, nodes))
 
     def inject(
         self,
         name: str,
-        nodes: Sequence[str] = (),
+        nodes: Sequence[str | Group] = (),
         *,
         minutes: float = DEFAULT_MINUTES,
         owner: Owner | None = None,
@@ -71,10 +71,10 @@ class Engine:
         """Inject an incident for at most ``minutes``: journal, automatic undo, act. Raises
         :mod:`labhelpers.incidents.errors`."""
         kind = kind_of(name)
-        groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
+        asked = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
         with self.journal.injecting(tr("injecting {name}", name=name)):
             before = self.situation()
-            targets = self.targets(kind, nodes, before)
+            targets = choose(kind.id, kind.aim, before, asked)
             act = kind.act(self.driver.topology, *targets)
             fault = act.fault_on(self.driver)
             watchdogs = self.driver.cluster.watchdogs(before.free(before.topology.postgres))

@@ -89,7 +89,7 @@ def _running(script: str) -> Callable[[LabDriver, Residue], None]:
 
 
 _IS_PAUSED = (
-    "command -v psql >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
+    "pgrep -x postgres >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
     "'select 1 where pg_is_in_recovery() and pg_is_wal_replay_paused()' 2>/dev/null </dev/null | grep -q 1"
 )
 KINDS: Mapping[str, Kind] = {

@@ -103,9 +103,12 @@ class Situation:
         return len(self.running(self.topology.etcd)) > len(self.topology.etcd) // 2
 
 
-def groups_of(topology: Topology, words: Sequence[str]) -> tuple[Group, ...]:
-    """The nodes of each word, in node order: ``pg-1,e1`` or ``etcd``. Raises :class:`UnknownNode`."""
-    return tuple(tuple(topology.expand(word.split(","))) for word in words)
+def groups_of(topology: Topology, named: Sequence[str | Group]) -> tuple[Group, ...]:
+    """The nodes of each group, in node order. A person types one as a word: ``pg-1,e1`` or ``etcd``.
+
+    Raises :class:`UnknownNode`.
+    """
+    return tuple(tuple(topology.expand(each.split(",") if isinstance(each, str) else each)) for each in named)
 
 
 def choose(kind: str, aim: Aim, situation: Situation, asked: Sequence[Group] = ()) -> tuple[Group, ...]:

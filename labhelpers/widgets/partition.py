@@ -190,7 +190,7 @@ class Explorer:
         """What a cut would do now, without making it. Raises what :func:`sides_of` raises."""
         situation = self._engine.situation()
         kind, groups = _incident(situation, sides, one_way=one_way)
-        targets = self._engine.targets(incidents.kind_of(kind), _as_words(groups), situation)
+        targets = self._engine.targets(incidents.kind_of(kind), groups, situation)
         return foresee(incidents.kind_of(kind).question(situation, *targets))
 
     def run(self, *sides: str, one_way: bool = False) -> Cut:
@@ -215,7 +215,7 @@ class Explorer:
         where = where or f"{tr('clients')} | {tr('leader')}"
         canvas = NotebookCanvas()
         with experiment.start(self.lab, f"cut-{len(self.cuts) + 1}") as session:
-            with incidents.incident(self.lab, kind, *_as_words(groups)) as running:
+            with incidents.incident(self.lab, kind, *groups) as running:
                 canvas.draw(*_picture(before, groups, running.prediction))
                 seen = Effect.seen(_wait_for_effect(session, running.prediction), session.recording)
             report = incidents.heal(self.lab)
@@ -248,10 +248,6 @@ def _incident(situation: Situation, sides: Sequence[str], *, one_way: bool) -> t
         return "primary-cut-from-client", ()
     cluster = situation.cluster or Cluster(situation.topology.scope)
     return "one-way-partition" if one_way else "partition", sides_of(situation.topology, cluster, *sides)
-
-
-def _as_words(groups: Sequence[Group]) -> list[str]:
-    return [",".join(group) for group in groups]
 
 
 def _replication(situation: Situation) -> str:
