@@ -65,6 +65,19 @@ def test_bootstrap_says_which_python_it_needs(clone: Path) -> None:
     assert not (clone / ".venv").exists()
 
 
+def test_rehearse_installs_no_system_package_and_names_the_one_that_python_lacks(clone: Path) -> None:
+    tools = clone.parent / "tools"
+    tools.mkdir()
+    fakes = {"python3": "case $* in *ensurepip*) exit 1 ;; esac", "apt-get": 'touch "$0.ran"', "dpkg": "true"}
+    for name, does in fakes.items():
+        (tools / name).write_text(f"#!/bin/sh\n{does}\n")
+        (tools / name).chmod(0o755)
+    done = typed(clone / "workshop", "rehearse", "patroni.yml", PATH=f"{tools}:/usr/bin:/bin")
+    assert done.returncode == 1
+    assert done.stderr.endswith("Type: sudo apt-get install python3-venv\n")
+    assert not (tools / "apt-get.ran").exists()
+
+
 def test_a_file_that_goes_while_those_of_root_are_looked_for_ends_nothing(clone: Path) -> None:
     """Another ./workshop is at work in the same clone, say: find then ends with 1."""
     tools = clone.parent / "tools"
