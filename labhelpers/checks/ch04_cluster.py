@@ -134,7 +134,7 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
         trouble = told.get(node)
         if trouble is not None and trouble.diverged:
             yield _diverged(trouble, leads)
-        elif member.state != wanted:
+        elif member.state != wanted or (trouble is not None and trouble.kind == "wal-removed"):
             why_not = f" — {trouble.said}" if trouble else ""
             remedy = trouble.remedy if trouble else ""
             yield _not_streaming(lab, node, f"{member.role} {member.state}{why_not}", wanted, remedy)

@@ -73,7 +73,11 @@ def _why_not_all_follow(
         for node, member in by_node.items()
         if not member.is_leader and (member.state != "streaming" or member.timeline != leader.timeline)
     }
-    suspects = ill | {node: by_node[node] for node, status in own.items() if is_in_doubt(status, before, after)}
+    doubted = [node for node, status in own.items() if is_in_doubt(status, before, after)]
+    # A replica calls itself streaming while it asks for WAL, also in vain, and the list keeps that for a whole round.
+    fed = {each.get("application_name") for each in after.get("replication", ()) if each.get("state") == "streaming"}
+    unfed = [node for node in own if after and by_node[node].name not in fed]
+    suspects = ill | {node: by_node[node] for node in (*doubted, *unfed)}
     unlisted = [node for node in running if node not in by_node]
     if not suspects and not unlisted:
         return []
@@ -99,10 +103,12 @@ def _why_not_all_follow(
         for node in unlisted
         if node in told
     )
-    return [
-        *(reason for reason in reasons if reason.node in ill or reason.diverged),
-        *(trouble for trouble in missing if trouble),
-    ]
+
+    def counts(reason: Trouble) -> bool:
+        lacks_wal = reason.node in unfed and reason.kind == "wal-removed"
+        return reason.node in ill or (reason.node in doubted and reason.diverged) or lacks_wal
+
+    return [*filter(counts, reasons), *(trouble for trouble in missing if trouble)]
 
 
 def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, Any]:

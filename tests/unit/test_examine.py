@@ -35,12 +35,13 @@ class Nodes:
         return [Result(name, command, 0, "unit active enabled\n", "", 0.1) for name in names]
 
 
-def examined(replayed: int, nodes: Nodes) -> list[Trouble]:
-    """What is found if ``pg-3`` has replayed so much, and the leader is at 200."""
+def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3")) -> list[Trouble]:
+    """What is found if ``pg-3`` has replayed so much, and the leader is at 200 and sends its WAL to ``fed``."""
     xlog = {"pg-1": {"location": 200}, "pg-2": {"replayed_location": 200}, "pg-3": {"replayed_location": replayed}}
 
     def status(node: str) -> dict[str, Any]:
-        return {"state": "running", "timeline": 3, "xlog": xlog[node]}
+        senders = [{"application_name": name, "state": "streaming"} for name in fed if node == "pg-1"]
+        return {"state": "running", "timeline": 3, "xlog": xlog[node], "replication": senders}
 
     patroni = SimpleNamespace(node_status=status, refusal=lambda *_: None, config=lambda *_: {}, history=lambda *_: [])
     states = dict.fromkeys(TOPOLOGY.postgres, "running")
@@ -92,6 +93,22 @@ REFUSED = (
     'host "[local]", user "postgres", database "postgres", no encryption\n'
 )
 BROKEN = f'unit failed enabled\n{NOW}journal 1796126397.0 pg-1 patroni[9]:   in "/etc/patroni/17-main.yml", line 3\n'
+
+
+REMOVED = (
+    f"unit active enabled\n{NOW}log 2026-12-01 11:59:58.000 UTC [9] FATAL:  could not receive data from WAL stream: "
+    "ERROR:  requested WAL segment 000000030000000000000005 has already been removed\n"
+)
+
+
+def test_replica_that_is_listed_as_streaming_and_asks_for_removed_wal_is_found() -> None:
+    [found] = examined(100, Logs(REMOVED), fed=["pg-2"])
+    assert (found.kind, found.node) == ("wal-removed", "pg-3")
+
+
+def test_that_line_is_past_once_the_leader_sends_its_wal_and_a_cascade_is_no_problem() -> None:
+    assert examined(100, Logs(REMOVED)) == []
+    assert examined(200, Nodes(), fed=["pg-2"]) == []
 
 
 def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list[Trouble]:
