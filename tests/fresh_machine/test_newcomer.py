@@ -80,6 +80,7 @@ def test_chapters_00_to_04_run_there(machine: FreshMachine) -> None:
     assert typed(machine, "./workshop ssh e1 etcdctl member list").count("started") == 3
 
 
+@pytest.mark.long
 def test_long_chain_of_saves_starts_and_is_returned_to(machine: FreshMachine) -> None:
     """Each save is one more layer of the nodes' disks, and one mount names them all."""
     saved = []

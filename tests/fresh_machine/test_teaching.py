@@ -118,6 +118,7 @@ def test_batch_survives_the_trainer_and_is_continued_where_it_was_killed(lesson:
     assert f"{planned} of {planned} runs passed" in said
 
 
+@pytest.mark.long
 def test_a_broken_lab_is_fetched_mended_and_returned(lesson: Class) -> None:
     seat, trainer = lesson.seats["ada"], lesson.trainer
     there(seat, "./workshop ssh pg-1 'touch /root/broken'")

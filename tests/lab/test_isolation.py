@@ -339,6 +339,7 @@ def test_a_frozen_node_costs_its_own_time_and_delays_no_other(lab: Lab) -> None:
     wait_until(lambda: lab.nodes["e1"].try_run("true").ok, what="e1 to answer again", within=10)
 
 
+@pytest.mark.long
 def test_nodes_install_what_the_chapters_need_without_a_network(lab: Lab) -> None:
     table = lab.topology.group.replace("-", "_")
     subprocess.run(["nft", "add", "rule", "ip", table, "forward", "ip", "saddr", str(lab.topology.subnet),

@@ -20,8 +20,8 @@ BEGUN_SECONDS = 180
 PROVED_SECONDS = 300
 NOT_ACCEPTED_SECONDS = 12
 """Some looks at the lab."""
-FAST = ("reinstalled-arbiter", "after-the-storm")
-"""An arbiter's fault, and three faults at once."""
+FAST = ("after-the-storm",)
+"""It has three faults at once."""
 
 
 @pytest.mark.parametrize(
