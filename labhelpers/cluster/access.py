@@ -21,7 +21,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from itertools import chain
-from typing import Any
+from typing import Any, Literal
 from urllib.parse import urlsplit
 
 import httpx
@@ -36,12 +36,14 @@ ETCD_PORT = 2379
 REFUSED = (400, 401, 403)
 """The request came in plain HTTP, or without a password or a certificate."""
 READ_AGAIN_SECONDS = 10.0
-"""A configuration is not read more often, however often the service refuses: one loop of Patroni."""
+"""A configuration is not read more often, however often the service refuses in the same way: one loop of Patroni."""
 READING_SECONDS = 5.0
 ETCD_SECONDS = 1.5
 LARGEST_FILE_BYTES = 1 << 16
 MOST_FILES = 20
 
+Refusal = Literal["connection", "tls", "request"]
+"""What a service has refused. If that changes, so has its configuration, however lately it was read."""
 ReadFiles = Callable[..., list[str]]
 """Returns the text of each of these paths on the service's node, "" for one that can't be read."""
 
@@ -120,7 +122,7 @@ class Service:
         self._endpoint = usual
         self._read = read
         self._is_usual = is_usual
-        self._read_at = float("-inf")
+        self._read_at: dict[Refusal, float] = {}
         self._reading = threading.Lock()
 
     @property
@@ -146,8 +148,8 @@ class Service:
             identity = sender.endpoint.patronictl if sender else self.endpoint.identity
             return identity.client.request(method, f"{self.endpoint.url}/{path}", timeout=timeout, **request)
 
-        def another_way() -> bool:
-            found = [service.look_again(endpoint) for service, endpoint in used]  # each of them
+        def another_way(how: Refusal = "request") -> bool:
+            found = [service.look_again(endpoint, how) for service, endpoint in used]  # each of them
             return any(found)
 
         try:
@@ -156,18 +158,19 @@ class Service:
                 return answer
         except httpx.TimeoutException:
             raise
-        except httpx.TransportError:
-            if not another_way():
+        except httpx.TransportError as error:
+            if not another_way(_refusal(error)):
                 raise
         return asked()
 
-    def look_again(self, refused: Endpoint) -> bool:
+    def look_again(self, refused: Endpoint, how: Refusal = "request") -> bool:
         """Read the node's configuration, because the service has ``refused`` what was asked there. Returns whether
         there is another endpoint now."""
         with self._reading:
-            if self._endpoint == refused and time.monotonic() - self._read_at > READ_AGAIN_SECONDS:
+            read_at = self._read_at.get(how, float("-inf"))
+            if self._endpoint == refused and time.monotonic() - read_at > READ_AGAIN_SECONDS:
                 self._endpoint = self._read() or self._endpoint
-                self._read_at = time.monotonic()
+                self._read_at[how] = time.monotonic()
             return self._endpoint != refused
 
 
@@ -279,6 +282,12 @@ def _post(etcd: Endpoint, call: str, body: Mapping[str, str]) -> httpx.Response:
 def is_of_tls(error: httpx.HTTPError) -> bool:
     """Whether the service is there, and one side refused the other's certificate."""
     return "[SSL: " in str(error)
+
+
+def _refusal(error: httpx.HTTPError) -> Refusal:
+    if is_of_tls(error):
+        return "tls"
+    return "connection" if isinstance(error, httpx.ConnectError) else "request"
 
 
 def yaml_document(text: str) -> Mapping[str, Any]:

@@ -119,6 +119,17 @@ def test_refusal_without_another_way_is_passed_on_and_read_once(serve: Serve) ->
     assert written.times == 1
 
 
+def test_service_that_gives_tls_up_again_is_followed_at_once(serve: Serve) -> None:
+    """As at the end of chapter 22, where its configuration was read a few seconds before."""
+    with_tls, without = serve(self_signed()), serve()
+    written = Configuration(Endpoint(f"https://{without}"))
+    service = Service(Endpoint(f"http://{with_tls}"), written)
+    with pytest.raises(httpx.ConnectError, match="SSL"):
+        service.ask("GET", "patroni", timeout=5)
+    written.endpoint = Endpoint(f"http://{without}")
+    assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
+
+
 def test_silent_service_is_not_looked_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         written = Configuration(None)
