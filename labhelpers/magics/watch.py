@@ -42,20 +42,20 @@ def watch(
 
     A command that takes longer than half of ``every`` is repeated less often, after a pause as long as its run.
 
-    In a batch nobody sees what is between the first and the last output, so the command runs only for these two.
+    In a batch nobody sees what the last output replaces, so the command runs only for that one.
 
     Without a condition it ends after ``within`` seconds. Raises :class:`WaitTimeout` with the last thing seen,
     :class:`Interrupted` at Ctrl-C, and :class:`UsageProblem` if ``until`` is not a condition.
     """
     holds = condition(until, lab.topology.postgres) if until else None
     bound = within * slowness() if until else within
-    unseen = holds is not None and "failed" not in str(until) and in_batch()
+    unseen = "failed" not in str(until) and in_batch()
     began = time.monotonic()
     block = Block(node, colour_of(node, lab.topology))
     try:
         while True:
             frame_began = time.monotonic()
-            if block.state == "running" or not unseen:
+            if not unseen:
                 block = _frame(lab, node, command, user)
             failed = block.failed
             block.failure_expected = failed and until is not None and "failed" in until
@@ -70,6 +70,8 @@ def watch(
                 _draw(canvas, block, tr("✓ {until} after {took}", until=until, took=took), GOOD)
                 return elapsed
             if elapsed >= bound:
+                if unseen:
+                    block = _frame(lab, node, command, user)
                 if not (until and seen):
                     _draw(
                         canvas,
@@ -77,8 +79,6 @@ def watch(
                         tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)),
                     )
                     return elapsed
-                if unseen:
-                    block = _frame(lab, node, command, user)
                 _draw(
                     canvas,
                     block,

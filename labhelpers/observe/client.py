@@ -27,6 +27,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from typing import Any
 
@@ -197,6 +198,9 @@ class Writer:
         name = self.settings.nodes.get(address, address)
         return ended("acknowledged", node=name, timeline=int(walfile[:8], 16))
 
+    def is_connected(self) -> bool:
+        return self._connection is not None
+
     def connect(self) -> psycopg.Connection[Any]:
         """The connection, opened if there is none. Raises :class:`psycopg.Error`."""
         if self._connection is None:
@@ -266,14 +270,17 @@ class Reader:
             f"select sequence, host(inet_server_addr()) from {TABLE} where client = %s order by sequence desc limit 1"
         )
 
-    def run(self) -> None:
-        """Read until ``stopping`` is set. Failed attempts are repeated and not recorded."""
+    def run(self, writer: Writer) -> None:
+        """Read until ``stopping`` is set. Failed attempts are repeated and not recorded.
+
+        The search for a server is left to the writer. A second search would cost the replicas twenty logins a second,
+        just while one of them is promoted.
+        """
         while not self._stopping.is_set():
-            try:
-                with psycopg.connect(self._settings.conninfo, autocommit=True) as connection:
+            if writer.is_connected():
+                with suppress(psycopg.Error), psycopg.connect(self._settings.conninfo, autocommit=True) as connection:
                     self._read(connection)
-            except psycopg.Error:
-                self._stopping.wait(self._settings.retry_pause_seconds)
+            self._stopping.wait(self._settings.retry_pause_seconds)
 
     def _read(self, connection: psycopg.Connection[Any]) -> None:
         while not self._stopping.wait(READ_EVERY_SECONDS):
@@ -309,10 +316,11 @@ def main() -> int:
     def say(record: Record) -> None:
         os.write(1, (to_json(record) + "\n").encode())
 
-    threading.Thread(target=Reader(settings, say, stopping).run, daemon=True).start()
+    writer = Writer(settings, say, stopping)
+    threading.Thread(target=Reader(settings, say, stopping).run, args=(writer,), daemon=True).start()
     beating = threading.Thread(target=keep_beating, args=(Heartbeat(settings.client, say), stopping), daemon=True)
     beating.start()
-    Writer(settings, say, stopping).run()
+    writer.run()
     beating.join()
     return 0
 

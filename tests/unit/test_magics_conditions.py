@@ -169,16 +169,16 @@ def test_a_watch_ends_with_its_last_frame_and_the_time() -> None:
 
 
 @pytest.mark.parametrize(
-    ("batch", "until", "runs"), [("1", "leader", 2), ("0", "leader", 6), ("1", "leader,failed", 5)]
+    ("batch", "until", "runs"), [("1", "leader", 1), ("1", None, 1), ("0", "leader", 6), ("1", "leader,failed", 5)]
 )
 def test_in_a_batch_the_command_runs_only_for_what_stays_to_be_read(
-    monkeypatch: pytest.MonkeyPatch, batch: str, until: str, runs: int
+    monkeypatch: pytest.MonkeyPatch, batch: str, until: str | None, runs: int
 ) -> None:
     monkeypatch.setenv("WORKSHOP_BATCH", batch)
     here = lab({"pg-1": (0 if until == "leader" else 1, "a frame\n", "")}, patroni=ChangingPatroni(*[None] * 4, WHOLE))
     run = Mock(wraps=here.nodes.try_run)
     here.nodes.try_run = run
-    watch(here, "pg-1", "patronictl list", RecordingCanvas(), until=until, within=5, every=0.01)
+    watch(here, "pg-1", "patronictl list", RecordingCanvas(), until=until, within=5 if until else 0.1, every=0.01)
     assert run.call_count == runs
 
 
