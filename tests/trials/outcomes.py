@@ -10,8 +10,13 @@ import itertools
 import threading
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import Any
 
+import psycopg
+
+from labhelpers.cluster.postgres import answer_within
 from labhelpers.lab.lab import Lab
 from labhelpers.prediction import Prediction
 from labhelpers.support.errors import LabError
@@ -45,13 +50,22 @@ class Writers:
 
     def _write(self, node: str) -> None:
         while not self._stop.is_set():
-            try:
-                self.lab.postgres.query(node, "insert into trial default values", timeout=1)
-            except LabError:
-                pass  # it does not write now: that is the finding
-            else:
+            with suppress(LabError, psycopg.Error), self.lab.postgres.connect(node) as connection:
+                # A login is most of the work, so a replica is asked over the same connection until it is promoted.
+                while not self._commits(connection, node):
+                    if self._stop.wait(EVERY_SECONDS):
+                        return
                 self.acknowledged[node].append(time.monotonic())
             self._stop.wait(EVERY_SECONDS)
+
+    @staticmethod
+    def _commits(connection: psycopg.Connection[Any], node: str) -> bool:
+        try:
+            with answer_within(connection, node, 1):
+                connection.execute("insert into trial default values")
+        except psycopg.errors.ReadOnlySqlTransaction:
+            return False
+        return True
 
     def writing(self, now: float) -> set[str]:
         """Who has acknowledged a commit within the last seconds."""
