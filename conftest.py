@@ -2,4 +2,4 @@
 
 from __future__ import annotations
 
-pytest_plugins = ("tests.notebooks.nbval_rules", "tests.support.state")
+pytest_plugins = ("tests.support.turns", "tests.support.state", "tests.notebooks.nbval_rules")

@@ -18,7 +18,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -31,7 +31,9 @@ from labhelpers.support.child_environment import for_kernel
 from labhelpers.support.errors import LabError
 from labhelpers.support.paths import STATE
 from tests.support import turns
+from tests.support.cluster_lab import LAB
 from tests.support.course_labs import KEEP
+from tests.support.listening import lines_of
 
 ROOT = Path(__file__).parents[1]
 
@@ -57,11 +59,12 @@ LANES = (
     ("papermill", "wrong_states", "nbval-en"),  # the wrong states take over the lab that papermill has built
     ("nbval", "papermill-fr"),
     ("tour",),
-    ("fresh_machine",),
-    ("trials",),
-    ("lab",),
     ("image",),
-    ("static", "fuzz", "processes", "simulation", "unit"),
+    ("trials",),
+    ("fresh_machine",),
+    ("lab",),
+    ("static", "fuzz"),
+    ("processes", "simulation", "unit"),
 )
 """The longest first, so that the four at a time end at much the same time: most of a lane is waiting for its lab."""
 
@@ -71,7 +74,13 @@ COURSE = {"papermill", "papermill-fr", "nbval", "nbval-en"}
 LONG = {"tour", "papermill-fr", "nbval-en"}
 """Run with ``--all``, or when named."""
 WITHOUT_LAB = {"static", "fuzz", "processes", "simulation", "unit"}
+LABS = {"live": LAB, "browser": LAB, "trials": "test-trials"}
+"""The labs that outlive a pytest. They go when their lane ends: an idle cluster takes a tenth of a core."""
 
+SILENT_SECONDS = 1200.0
+"""A part that prints nothing for so long hangs. The longest test, the image's first build, takes a third of it."""
+SILENT_SECONDS_OF_ALL = 3 * 3600.0
+TIDYING_SECONDS = 120.0
 NO_TESTS = 5
 """pytest's exit status when it collected nothing."""
 
@@ -110,10 +119,11 @@ class Runner:
         options: Sequence[str] = (),
         everything: bool = False,
         arguments: Mapping[str, Sequence[str]] = ARGUMENTS,
+        after_lane: Callable[[Sequence[str]], object] = lambda parts: None,
     ) -> None:
-        self.options, self.everything, self.arguments = options, everything, arguments
+        self.options, self.everything, self.arguments, self.after_lane = options, everything, arguments, after_lane
         self.results: dict[str, Result] = {}
-        self._running: set[subprocess.Popen[str]] = set()
+        self._running: set[subprocess.Popen[bytes]] = set()
         self._stopped = False
 
     def run(self, lanes: Iterable[Sequence[str]], at_once: int = 4) -> None:
@@ -143,20 +153,20 @@ class Runner:
             if not self._stopped:
                 self.results[part] = Result(Counter(error=1), [f"ERROR {part} could not be run"])  # until it was
                 self.results[part] = self._part(part, environment(part, parts))
+        self.after_lane(parts)
 
     def _part(self, part: str, environ: dict[str, str]) -> Result:
         arguments = [*([] if self.everything else ["-m", "not long"]), *self.arguments.get(part, (f"tests/{part}",))]
         process = subprocess.Popen(
             [sys.executable, "-m", "pytest", *SAYING, *arguments, *self.options],
             cwd=ROOT, env=environ, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            encoding="utf-8", errors="replace", start_new_session=True,
+            start_new_session=True,
         )  # fmt: skip
         self._running.add(process)
-        assert process.stdout is not None
         begun = time.monotonic()
         failures, counts = [], Counter[str]()
-        for line in process.stdout:
-            sys.stdout.write(f"[{part}] {line}")  # one write: two threads print
+        for line in until_it_ends(process, part, SILENT_SECONDS_OF_ALL if self.everything else SILENT_SECONDS):
+            sys.stdout.write(f"[{part}] {line}\n")  # one write: two threads print
             sys.stdout.flush()
             if found := re.match(r"(?:FAILED|ERROR) (\S.*?)(?: - .*)?$", line):
                 failures.append(f"{line.rstrip()}\n    again: ./workshop test {again(part, found[1])}")
@@ -169,6 +179,19 @@ class Runner:
         return Result(counts, failures, time.monotonic() - begun)
 
 
+def until_it_ends(process: subprocess.Popen[bytes], part: str, patience: float) -> Iterator[str]:
+    """What a pytest prints. One that hangs is interrupted, so that it tells where, and else killed."""
+    try:
+        yield from lines_of(process, patience)
+    except subprocess.TimeoutExpired as silence:
+        yield f"ERROR {part} - silent for {patience / 60:.0f} min after: {silence.cmd}"
+        process.send_signal(signal.SIGINT)
+        try:
+            yield from lines_of(process, min(patience, TIDYING_SECONDS))
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+
+
 def environment(part: str, lane: Sequence[str]) -> dict[str, str]:
     """A person's own, without what changes the lab's tools."""
     # Python keeps what it compiled: hundreds of processes start from it.
@@ -176,8 +199,8 @@ def environment(part: str, lane: Sequence[str]) -> dict[str, str]:
     found["PYTHONUNBUFFERED"] = "1"
     if part not in WITHOUT_LAB:
         found.setdefault("WORKSHOP_SLOWNESS", "2")  # other lanes run beside it
-    if part == "trials":
-        found["WORKSHOP_TEST_LAB"] = "test-trials"  # "live" may still be at work on the usual one
+    if part in LABS:
+        found["WORKSHOP_TEST_LAB"] = LABS[part]
     if "papermill-fr" in lane:
         found["WORKSHOP_TEST_PAPERMILL"] = "fr"
     if part.startswith("papermill") and "wrong_states" in lane:
@@ -233,16 +256,23 @@ def main(arguments: Sequence[str], everything: bool) -> int:
         turn = os.environ[turns.TURN] = turns.todays()
         lanes = in_turn(lanes, turn)
         print(f"{turns.TURN}={turn}: papermill has {' '.join(turns.BY_PAPERMILL)} in that language, nbval the other "
-              "chapters in the other. With --all, both have all.")  # fmt: skip
+              "chapters in the other. Some slow tests wait for the other turn. --all runs everything.")  # fmt: skip
     if os.geteuid() != 0 and not set(itertools.chain(*lanes)) <= WITHOUT_LAB:
         raise LabError("The tests make networks and machines of their own. As root: sudo ./workshop test")
     ensure_kernels()
-    runner = Runner(arguments[len(names) :], everything)
     labs, begun = made_labs(), time.monotonic()
+
+    def new_labs() -> set[str]:
+        return set() if os.environ.get(KEEP) else made_labs() - labs
+
+    # What can't be removed after its lane is tried again at the end, and told there.
+    runner = Runner(
+        arguments[len(names) :], everything, after_lane=lambda parts: remove(new_labs() & set(map(LABS.get, parts)))
+    )
     try:
         runner.run(lanes)
     finally:
-        if not os.environ.get(KEEP) and (left := remove(made_labs() - labs)):
+        if left := remove(new_labs()):
             runner.results["down"] = Result(Counter(error=len(left)), left)
         print(f"\n{summary(runner.results, time.monotonic() - begun)}", flush=True)
     return 0 if runner.is_well() else 1

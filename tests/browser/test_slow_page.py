@@ -22,6 +22,7 @@ URL.createObjectURL = blob => addressOf.call(URL, blob.type !== "text/javascript
 """anywidget waits for two seconds."""
 
 
+@pytest.mark.by_turns("fr")
 def test_live_chart_follows_the_recording_though_its_code_came_late(
     page: Page, jupyterlab: JupyterLab, tmp_path: Path
 ) -> None:

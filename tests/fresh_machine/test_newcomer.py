@@ -74,6 +74,7 @@ def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
     assert typed(machine, "find . -uid 0") == "", "the owner could not delete it"
 
 
+@pytest.mark.by_turns("fr")
 def test_chapters_00_to_04_run_there(machine: FreshMachine) -> None:
     typed(machine, "sudo install -d runs labhelpers/__pycache__")  # as `sudo ./workshop run` leaves them
     typed(machine, "./workshop run 00 01 02 03 04", timeout=1500)

@@ -120,6 +120,7 @@ def test_an_interface_with_the_subnet_is_refused_and_stays(no_lab: None) -> None
         ip("link", "del", "theirs0")
 
 
+@pytest.mark.by_turns
 def test_where_forward_drops_the_lab_brings_its_own_rule_and_takes_it_away(no_lab: None) -> None:
     bridge = load_topology("test-other").bridge
     # The policy is the whole machine's: what does not come from this test's bridge goes on, other labs above all.
@@ -254,6 +255,7 @@ def somebodys_bridge(bridge: str, network: str) -> Iterator[str]:
         ip("link", "del", bridge)
 
 
+@pytest.mark.by_turns
 def test_somebodys_bridge_is_used_and_what_is_on_it_stays_as_it_is(no_lab: None) -> None:
     topology = load_topology("test-other")
     with somebodys_bridge(topology.bridge, topology.network) as theirs, outsider():

@@ -23,7 +23,7 @@ from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop
 
 LAB = "test-resume"
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 
 
 @pytest.fixture(scope="module", autouse=True)

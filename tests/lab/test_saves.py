@@ -47,7 +47,7 @@ from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, worksh
 LAB = "test-saves"
 MARK = "/root/mark"
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ from labhelpers.support.waiting import wait_until
 from tests.support import cluster_lab as eyes
 from tests.support.certificates import self_signed
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 
 CONFIG, PEM = "/etc/patroni/17-main.yml", "/etc/patroni/test.pem"
 PROTECT = f"""\

@@ -15,7 +15,7 @@ from labhelpers.operations.status import lab_status
 from labhelpers.support.waiting import wait_until
 from tests.support import cluster_lab as eyes
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 
 DATA = "/var/lib/postgresql/17/main"
 CONFIG = "/etc/patroni/17-main.yml"

@@ -115,6 +115,7 @@ def test_chapter(course: Course, file: ChapterFile) -> None:
         course.built[file.number] = changes(before, portrait_of(course.lab))
 
 
+@pytest.mark.by_turns("fr")
 def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) -> None:
     """``goto`` executes them alone."""
     with closing(open_lab(course.lab)) as lab:

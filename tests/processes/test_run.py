@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import os
 import re
+import select
+import signal
+import socket
+import subprocess
+import sys
 from collections import Counter
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.run import LANES, LONG, Runner, chosen, counted, in_turn, summary
+from tests.run import LANES, LONG, ROOT, Runner, chosen, counted, in_turn, summary, until_it_ends
+from tests.support import turns
 
 
 def ran(tmp_path: Path, *lanes: dict[str, str], options: tuple[str, ...] = ()) -> Runner:
@@ -56,6 +64,41 @@ def test_what_is_written_after_the_closing_line_changes_nothing(tmp_path: Path) 
     done = ran(tmp_path, {"late": "import atexit, os\ndef test_a(): atexit.register(os.write, 2, b'a last word\\n')"})
     assert done.results["late"].counts == Counter(passed=1)
     assert done.is_well()
+
+
+def test_a_child_that_stays_behind_with_the_output_is_not_waited_for(tmp_path: Path) -> None:
+    with closing(socket.create_server(("127.0.0.1", 0))) as server:  # the child lives until this is closed
+        stay = f"import socket; socket.create_connection({server.getsockname()}, timeout=60).recv(1); print('late')"
+        start = f"atexit.register(subprocess.Popen, [sys.executable, '-c', {stay!r}])"
+        done = ran(tmp_path, {"left": f"import atexit, subprocess, sys\ndef test_a(): {start}"})
+    assert done.is_well() and done.results["left"].seconds < 60
+
+
+@pytest.mark.parametrize("hangs", ["", "signal.signal(signal.SIGINT, signal.SIG_IGN)"], ids=["interrupted", "killed"])
+def test_a_part_that_hangs_is_ended_and_its_last_words_are_told(hangs: str) -> None:
+    code = f"import signal\n{hangs}\nprint('test_a ', end='', flush=True)\nsignal.pause()"
+    with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, start_new_session=True) as process:
+        assert process.stdout is not None
+        select.select([process.stdout], [], [], 60)
+        [said] = until_it_ends(process, "live", 0.1 if hangs else 5)
+    assert said.startswith("ERROR live - silent") and said.endswith("after: test_a")
+    assert process.returncode == -(signal.SIGKILL if hangs else signal.SIGINT)
+
+
+def test_the_two_turns_share_out_the_marked_tests(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(
+        "import pytest\ndef test_quick(): pass\n@pytest.mark.by_turns('fr')\ndef test_named(): pass\n"
+        "@pytest.mark.by_turns\n@pytest.mark.parametrize('n', [1, 2, 3])\ndef test_dealt(n): pass"
+    )
+
+    def collected(**turn: str) -> list[str]:
+        argv = [sys.executable, "-m", "pytest", "-p", turns.__name__, "--collect-only", "-q", str(tmp_path)]
+        others = {name: value for name, value in os.environ.items() if name != turns.TURN}
+        return re.findall(r"::test_(\S+)", subprocess.check_output(argv, cwd=ROOT, env=others | turn, text=True))
+
+    assert collected(WORKSHOP_TEST_TURN="en") == ["quick", "dealt[1]", "dealt[3]"]
+    assert collected(WORKSHOP_TEST_TURN="fr") == ["quick", "named", "dealt[2]"]
+    assert len(collected()) == 5
 
 
 def test_a_part_may_have_nothing_of_a_selection_but_not_all_of_them(tmp_path: Path) -> None:

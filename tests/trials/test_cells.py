@@ -77,6 +77,7 @@ def fresh_lab() -> Iterator[Lab]:
     destroy(LAB)
 
 
+@pytest.mark.by_turns("en")
 @pytest.mark.live
 def test_a_sequence_of_cells_out_of_order_leaves_a_lab_that_goto_brings_back(fresh_lab: Lab) -> None:
     """Before there is an etcd: its restart and its checks. Then its packages, a stop in the middle, and its members."""

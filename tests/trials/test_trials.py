@@ -33,6 +33,7 @@ def test_check_finds_a_residue_that_is_left_on_purpose(lab: Lab) -> None:
     assert left_behind(lab) == []
 
 
+@pytest.mark.by_turns
 @pytest.mark.parametrize("number", range(1, 6))
 def test_lab_comes_back(lab: Lab, number: int) -> None:
     outcome = run_trial(lab, number, dice(number))

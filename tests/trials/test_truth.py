@@ -13,7 +13,7 @@ from labhelpers.lab.lab import Lab
 from tests.support.cluster_lab import LAB
 from tests.trials.predictions import prepared, settings
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 
 FROM_ETCD, FROM_REPLICAS, ALONE = (Cut(("leader", other)) for other in ("etcd", "replicas", "rest"))
 

@@ -12,7 +12,7 @@ from labhelpers.challenges.commissions import COMMISSIONS
 from labhelpers.lab.lab import Lab
 from labhelpers.snapshots import saves
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.by_turns("en")]
 
 SHORT = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
 SYNCHRONOUS, QUORUM = {"synchronous_mode": True}, {"synchronous_mode": "quorum"}
