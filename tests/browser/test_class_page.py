@@ -46,19 +46,24 @@ def test_class_is_read_without_a_barrier_and_without_scrolling_sideways(
 ) -> None:
     viewport = {"width": width, "height": 800}
     address = (pages / f"{language}-{size}.html").as_uri()
-    with reading(browser, address, viewport=viewport, color_scheme=scheme) as page:
+    with reading(browser, "about:blank", viewport=viewport, color_scheme=scheme) as page:
+        page.add_init_script("sessionStorage.setItem('paused', 'yes')")  # or it loads itself again under axe's eyes
+        page.goto(address)
         page.evaluate("document.querySelectorAll('details').forEach((one) => { one.open = true; })")
         assert page.evaluate("document.documentElement.scrollWidth") == width
         assert serious_findings(page) == []
 
 
 @contextmanager
-def opened(browser: Browser, file: Path, at: datetime.datetime = NOW) -> Iterator[Page]:
-    """The page of four people, which is renewed, at that time on the browser's clock."""
-    file.write_text(class_page(example_class(4), NOW, EVERY_SECONDS))
-    with reading(browser, file.as_uri()) as page:
-        page.clock.install(time=at)
-        page.reload()
+def opened(
+    browser: Browser, file: Path, at: datetime.datetime = NOW, size: int = 4, every: int | None = EVERY_SECONDS
+) -> Iterator[Page]:
+    """The page of a class. The browser's clock stands at that time, so the page renews itself only when a test says."""
+    file.write_text(class_page(example_class(size), NOW, every))
+    with reading(browser, "about:blank") as page:
+        page.clock.install(time=at - datetime.timedelta(hours=1))
+        page.clock.pause_at(at)
+        page.goto(file.as_uri())
         yield page
 
 
@@ -76,10 +81,7 @@ def test_page_shows_what_is_new_and_keeps_what_was_opened(browser: Browser, tmp_
 
 def test_a_single_look_in_between_does_not_end_the_renewal(browser: Browser, tmp_path: Path) -> None:
     file = tmp_path / "class.html"
-    file.write_text(class_page(example_class(1), NOW))
-    with reading(browser, file.as_uri()) as page:
-        page.clock.install(time=NOW)
-        page.reload()
+    with opened(browser, file, size=1, every=None) as page:
         file.write_text(class_page(example_class(4), NOW, EVERY_SECONDS))
         page.clock.run_for(1000 * LOOK_AGAIN_SECONDS)
         expect(page.locator(".everybody tbody tr")).to_have_count(4)

@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from pexpect.fdpexpect import fdspawn
 
 from labhelpers.course.chapters import clone_root
 from labhelpers.support import documents
@@ -126,13 +127,15 @@ def test_a_killed_set_up_leaves_its_lock_free(clone: Path) -> None:
     slow = clone.parent / "python3"
     slow.write_text('#!/bin/sh\n[ "$2" != venv ] || exec sleep 20 9>&-\n')
     slow.chmod(0o755)
+    # On a busy machine the count skips a second now and then. With this clock it always does.
+    clock = clone.parent / "date"
+    clock.write_text('#!/bin/sh\n[ "$1" = +%s ] || exec /bin/date "$@"\necho $(($(/bin/date +%s) * 2))\n')
+    clock.chmod(0o755)
     ours, theirs = pty.openpty()
-    environ = {**os.environ, "WORKSHOP_PYTHON": str(slow)}
+    environ = {**os.environ, "WORKSHOP_PYTHON": str(slow), "PATH": f"{clone.parent}:{os.environ['PATH']}"}
     with subprocess.Popen([clone / "workshop", "notebooks"], env=environ, stderr=theirs, process_group=0) as set_up:
         try:
-            said = b""
-            while b" 1 s" not in said:
-                said += os.read(ours, 1000)
+            fdspawn(ours, timeout=60).expect(rb"\d+ s\x1b")
             set_up.kill()
             set_up.wait()
             with (clone / ".venv.lock").open() as lock:

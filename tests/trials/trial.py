@@ -15,6 +15,8 @@ from typing import Literal, get_args
 
 import httpx
 
+from pexpect.fdpexpect import fdspawn
+
 from labhelpers import incidents
 from labhelpers.incidents.acts import POWEROFF_SECONDS
 from labhelpers.incidents.catalogue import CATALOGUE
@@ -194,10 +196,7 @@ def _start_victim(lab: Lab, kind: str) -> tuple[int, subprocess.Popen[bytes]]:
         preexec_fn=_take_terminal,
     )  # fmt: skip
     os.close(theirs)
-    said = b""
-    deadline = time.monotonic() + 60
-    while b"injecting" not in said and time.monotonic() < deadline:
-        said += os.read(ours, 1024)
+    fdspawn(ours, timeout=60).expect(b"injecting")
     return ours, process
 
 
