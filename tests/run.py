@@ -81,6 +81,8 @@ SILENT_SECONDS = 1200.0
 """A part that prints nothing for so long hangs. The longest test, the image's first build, takes a third of it."""
 SILENT_SECONDS_OF_ALL = 3 * 3600.0
 TIDYING_SECONDS = 120.0
+HANGING = ("-o", "faulthandler_timeout=600", "-o", "faulthandler_exit_on_timeout=true")
+"""Under xdist, the last line is of the worker that does not hang. With these, the other one fails and tells where."""
 NO_TESTS = 5
 """pytest's exit status when it collected nothing."""
 
@@ -156,7 +158,9 @@ class Runner:
         self.after_lane(parts)
 
     def _part(self, part: str, environ: dict[str, str]) -> Result:
-        arguments = [*([] if self.everything else ["-m", "not long"]), *self.arguments.get(part, (f"tests/{part}",))]
+        arguments = list(self.arguments.get(part, (f"tests/{part}",)))
+        if not self.everything:
+            arguments += ["-m", "not long", *(HANGING if SHARED[0] in arguments else ())]
         process = subprocess.Popen(
             [sys.executable, "-m", "pytest", *SAYING, *arguments, *self.options],
             cwd=ROOT, env=environ, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -252,7 +256,9 @@ def main(arguments: Sequence[str], everything: bool) -> int:
     if unknown := [name for name in names if name not in NAMES]:
         raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(NAMES)}.")
     lanes = chosen(names, everything)
-    if not everything and (not names or turns.TURN in os.environ):
+    if everything:
+        os.environ.pop(turns.TURN, None)
+    elif not names or turns.TURN in os.environ:
         turn = os.environ[turns.TURN] = turns.todays()
         lanes = in_turn(lanes, turn)
         print(f"{turns.TURN}={turn}: papermill has {' '.join(turns.BY_PAPERMILL)} in that language, nbval the other "

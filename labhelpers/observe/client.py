@@ -65,7 +65,8 @@ class ClientSettings:
     pinned_to: str | None = None
     rate: float | None = 20.0
     statement_timeout_seconds: float | None = 1.5
-    retry_pause_seconds: float = 0.1
+    retry_pause_seconds: float = 0.25
+    """The pace of the sampler. A refused attempt is a login at each replica, and logins are dear on two cores."""
 
     def to_line(self) -> str:
         return json.dumps(asdict(self)) + "\n"
@@ -273,8 +274,8 @@ class Reader:
     def run(self, writer: Writer) -> None:
         """Read until ``stopping`` is set. Failed attempts are repeated and not recorded.
 
-        The search for a server is left to the writer. A second search would cost the replicas twenty logins a second,
-        just while one of them is promoted.
+        The search for a server is left to the writer. A second search would double the logins at the replicas, just
+        while one of them is promoted.
         """
         while not self._stopping.is_set():
             if writer.is_connected():

@@ -38,6 +38,8 @@ CLEAN_WITHIN_SECONDS = 60.0
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     lab = eyes.cluster_lab()
+    report = incidents.heal(lab)
+    assert report.ok, report
     yield lab
     incidents.heal(lab)
     incidents.auto_undo.stop(lab)
@@ -58,11 +60,10 @@ with_each_family_if_long = pytest.mark.parametrize(
 
 
 @pytest.fixture(autouse=True)
-def healthy_before_and_after(lab: Lab, family: None) -> Iterator[None]:
+def healthy_afterwards(lab: Lab, family: None) -> Iterator[None]:
+    yield
     report = incidents.heal(lab)
     assert report.ok, report
-    yield
-    assert incidents.heal(lab).ok
 
 
 def eventually(look: Callable[[], bool], what: str, within: float = 20) -> None:

@@ -189,6 +189,7 @@ def test_the_book_of_this_run_is_whole_and_fetches_nothing(book: Path) -> None:
     assert broken(book) == []
 
 
+@pytest.mark.by_turns("en")
 def test_pages_of_this_run_have_no_serious_barrier_and_fit_a_phone(book: Path) -> None:
     with sync_playwright() as playwright, closing(launch(playwright)) as browser:
         for name in ("04_patroni", "07_loss_of_the_primary"):

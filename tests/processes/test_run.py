@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.run import LANES, LONG, ROOT, Runner, chosen, counted, in_turn, summary, until_it_ends
+from tests.run import LANES, LONG, ROOT, SHARED, Runner, chosen, counted, in_turn, summary, until_it_ends
 from tests.support import turns
 
 
@@ -83,6 +83,15 @@ def test_a_part_that_hangs_is_ended_and_its_last_words_are_told(hangs: str) -> N
         [said] = until_it_ends(process, "live", 0.1 if hangs else 5)
     assert said.startswith("ERROR live - silent") and said.endswith("after: test_a")
     assert process.returncode == -(signal.SIGKILL if hangs else signal.SIGINT)
+
+
+def test_a_test_that_hangs_under_xdist_is_named_and_the_others_run(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text("import signal\ndef test_hangs(): signal.pause()\ndef test_b(): pass")
+    arguments = {"shared": (f"{tmp_path}/test_it.py", f"--rootdir={tmp_path}", f"--confcutdir={tmp_path}", *SHARED)}
+    runner = Runner(("-o", "faulthandler_timeout=5"), arguments=arguments)
+    runner.run([["shared"]])
+    assert runner.results["shared"].counts == Counter(failed=1, passed=1)
+    assert "test_hangs" in runner.results["shared"].failures[0]
 
 
 def test_the_two_turns_share_out_the_marked_tests(tmp_path: Path) -> None:

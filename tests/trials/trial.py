@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from typing import Literal, get_args
 
 import httpx
-
 from pexpect.fdpexpect import fdspawn
 
 from labhelpers import incidents
