@@ -64,9 +64,13 @@ LANES = (
     ("fresh_machine",),
     ("lab",),
     ("static", "fuzz"),
-    ("processes", "simulation", "unit"),
+    ("processes",),
+    ("simulation",),
+    ("unit",),
 )
 """The longest first, so that the four at a time end at much the same time: most of a lane is waiting for its lab."""
+BESIDE = "trials"
+"""Its lane does little but wait for leases to end, so it does not count among the four."""
 
 NAMES = ("notebooks", *itertools.chain(*LANES))
 COURSE = {"papermill", "papermill-fr", "nbval", "nbval-en"}
@@ -134,8 +138,8 @@ class Runner:
         Raises:
             KeyboardInterrupt: each pytest was interrupted too, and has ended.
         """
-        with ThreadPoolExecutor(at_once) as pool:
-            ended = [pool.submit(self._lane, lane) for lane in lanes]
+        with ThreadPoolExecutor(at_once) as pool, ThreadPoolExecutor(1) as beside:
+            ended = [(beside if BESIDE in lane else pool).submit(self._lane, lane) for lane in lanes]
             try:
                 for lane in ended:
                     lane.result()

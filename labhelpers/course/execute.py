@@ -115,12 +115,15 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
     import papermill
     from nbclient.exceptions import DeadKernelError
 
+    from labhelpers.course import papermill_engine
+
     for attempt in range(1, KERNEL_START_TRIES + 1):
         try:
             papermill.execute_notebook(
                 source,
                 output,
                 parameters=parameters,
+                engine_name=papermill_engine.NAME,
                 progress_bar=False,
                 cwd=source.parent,
                 start_timeout=KERNEL_START_SECONDS,

@@ -38,8 +38,9 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return directory
 
 
-@pytest.mark.parametrize("size", SIZES)
+@pytest.mark.by_turns
 @pytest.mark.parametrize("language", LANGUAGES)
+@pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize(("width", "scheme"), [(1280, "light"), (PHONE["width"], "dark")])
 def test_class_is_read_without_a_barrier_and_without_scrolling_sideways(
     browser: Browser, pages: Path, language: Language, size: int, width: int, scheme: str

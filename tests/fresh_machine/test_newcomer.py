@@ -75,9 +75,10 @@ def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
 
 
 @pytest.mark.by_turns("fr")
-def test_chapters_00_to_04_run_there(machine: FreshMachine) -> None:
+@pytest.mark.parametrize("chapters", ["00 02 03", pytest.param("00 01 02 03 04", marks=pytest.mark.long)])
+def test_the_first_chapters_run_there(machine: FreshMachine, chapters: str) -> None:
     typed(machine, "sudo install -d runs labhelpers/__pycache__")  # as `sudo ./workshop run` leaves them
-    typed(machine, "./workshop run 00 01 02 03 04", timeout=1500)
+    typed(machine, f"./workshop run {chapters}", timeout=1500)
     assert typed(machine, "./workshop ssh e1 etcdctl member list").count("started") == 3
 
 

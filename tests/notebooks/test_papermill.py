@@ -185,6 +185,7 @@ def book(course: Course, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_book([course.output], tmp_path_factory.mktemp("reading") / "book").directory
 
 
+@pytest.mark.by_turns("en")
 def test_the_book_of_this_run_is_whole_and_fetches_nothing(book: Path) -> None:
     assert broken(book) == []
 

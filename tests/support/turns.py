@@ -1,7 +1,7 @@
 """An ordinary run of all tests is one of two turns, which alternate by the day and are named by papermill's language.
 
 Each chapter is executed in both turns, once. Papermill has the chapters whose work stays, because the wrong states need
-all of it on one lab, and chapter 16, so that both take about as long. nbval has the others, in the other language.
+all of it on one lab, and two more, so that both take about as long. nbval has the others, in the other language.
 
 Slow tests that are marked ``by_turns`` run in one turn only. ``by_turns("fr")`` names it. Otherwise they are dealt out
 alternately, so that each turn has some of every kind.
@@ -19,7 +19,7 @@ from labhelpers.support.i18n import Language
 
 TURN = "WORKSHOP_TEST_TURN"
 """The variable with papermill's language. Without it, each tool executes all chapters, and no test waits."""
-BY_PAPERMILL = ("00", "01", "02", "03", "04", "05", "07", "08", "09", "10", "16", "17")
+BY_PAPERMILL = ("00", "01", "02", "03", "04", "05", "07", "08", "09", "10", "14", "16", "17")
 
 
 def todays() -> Language:
