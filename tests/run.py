@@ -64,9 +64,7 @@ LANES = (
     ("fresh_machine",),
     ("lab",),
     ("static", "fuzz"),
-    ("processes",),
-    ("simulation",),
-    ("unit",),
+    ("processes", "simulation", "unit"),  # each takes both cores: side by side they would hold up the course
 )
 """The longest first, so that the four at a time end at much the same time: most of a lane is waiting for its lab."""
 BESIDE = "trials"

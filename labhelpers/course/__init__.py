@@ -27,6 +27,7 @@ server_extension     opens the course in the browser, as an extension of the Jup
 Batches:
 
 execute        one notebook through papermill
+papermill_engine  papermill's own, saving less often
 batch          several chapters in order, also after a failure
 run_request    what was asked of a batch and how far it has come, for ``workshop run --resume``
 progress       shows the progress on a terminal or in a log
