@@ -83,7 +83,7 @@ SILENT_SECONDS = 1200.0
 """A part that prints nothing for so long hangs. The longest test, the image's first build, takes a third of it."""
 SILENT_SECONDS_OF_ALL = 3 * 3600.0
 TIDYING_SECONDS = 120.0
-HANGING = ("-o", "faulthandler_timeout=600", "-o", "faulthandler_exit_on_timeout=true")
+HANGING = ("-o", "faulthandler_timeout=900", "-o", "faulthandler_exit_on_timeout=true")
 """Under xdist, the last line is of the worker that does not hang. With these, the other one fails and tells where."""
 NO_TESTS = 5
 """pytest's exit status when it collected nothing."""

@@ -66,7 +66,7 @@ class ClientSettings:
     rate: float | None = 20.0
     statement_timeout_seconds: float | None = 1.5
     retry_pause_seconds: float = 0.25
-    """The pace of the sampler. A refused attempt is a login at each replica, and logins are dear on two cores."""
+    """The pace of the sampler. A refused attempt is a login at each replica, which costs processor time."""
 
     def to_line(self) -> str:
         return json.dumps(asdict(self)) + "\n"
