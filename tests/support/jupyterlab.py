@@ -26,8 +26,7 @@ from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import slowness, wait_until
 
 T = TypeVar("T")
-CHROMIUM = os.environ.get("WORKSHOP_CHROMIUM", "/usr/bin/chromium-headless-shell")
-"""The same engine as the whole browser, which would draw its own toolbars for each page."""
+CHROMIUM = os.environ.get("WORKSHOP_CHROMIUM", "/usr/bin/chromium")
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking"]
 SCREENSHOTS = Path(os.environ.get("WORKSHOP_SCREENSHOTS", "test-screenshots"))
 PATIENCE_MILLISECONDS = 60_000 * slowness()
