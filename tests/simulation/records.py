@@ -1,4 +1,4 @@
-"""What happened on the real lab, to compare predictions with: ``trials.csv`` and ``cuts.csv``.
+"""What happened on the real lab, to compare predictions with: ``trials.csv``, ``cuts.csv`` and ``times.csv``.
 
 ``BENCHMARKS.md`` says how and when they were measured.
 """
@@ -32,7 +32,7 @@ class Record:
     """One live run. ``kind``: the outcome, as :data:`labhelpers.simulation.story.OutcomeKind` names it.
 
     ``seconds``: from the fault to the change. ``outage_seconds``: how long the ordinary client could not write; empty:
-    not measured, or until the end.
+    not measured, or until the end. ``etcd_leader``: which arbiter led; None: that was not noted.
     """
 
     settings: str
@@ -41,9 +41,29 @@ class Record:
     seconds: float | None = None
     outage_seconds: float | None = None
     lost: int = 0
+    etcd_leader: str | None = None
 
     def __str__(self) -> str:
         return f"{self.settings} × {self.what}"
+
+    @property
+    def is_cut(self) -> bool:
+        """Whether ``what`` has the sides of a cut; else it names incidents."""
+        return self.settings not in SETTINGS
+
+    @property
+    def dynamic(self) -> dict[str, Any]:
+        """Its dynamic configuration, as far as it differs from Debian's."""
+        if not self.is_cut:
+            return {"ttl": 20, "loop_wait": 5, "retry_timeout": 5, **SETTINGS[self.settings]}
+        failsafe, replication = re.findall(r"failsafe (\w+), synchronous (\w+)", self.settings)[0]
+        lease = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6}
+        return {**lease, "failsafe_mode": failsafe == "on", **_REPLICATION[replication]}
+
+    @property
+    def tags(self) -> dict[str, Any]:
+        """Those of each replica."""
+        return {"nofailover": True} if self.settings.startswith("nofailover") else {}
 
     def agrees_with(self, told: Prediction) -> bool:
         """Whether each run has this outcome, and no commit was lost that was to be safe."""
@@ -58,13 +78,13 @@ _MECHANISMS = {
 """To a client that waits, read-only after a moment is nobody."""
 
 
-def read(name: str) -> list[Record]:
-    """The records of ``trials`` or ``cuts``."""
-    with (HERE / f"{name}.csv").open(encoding="utf-8", newline="") as file:
+def read(name: str, folder: Path = HERE) -> list[Record]:
+    """The records of ``trials``, ``cuts`` or ``times``."""
+    with (folder / f"{name}.csv").open(encoding="utf-8", newline="") as file:
         return [
             Record(
-                row["settings"], row["what"], row["kind"], _number(row["seconds"]), _number(row["outage_seconds"]),
-                int(row["lost"]),
+                row["settings"], row["what"], row["kind"], _number(row["seconds"]),
+                _number(row.get("outage_seconds", "")), int(row.get("lost", 0)), row.get("etcd_leader"),
             )
             for row in csv.DictReader(file)
         ]  # fmt: skip
@@ -95,18 +115,11 @@ _REPLICATION: Mapping[str, Mapping[str, Any]] = {
 
 def predicted(record: Record, runs: int = RUNS) -> Prediction:
     """What the lab predicts for the live run, with its settings."""
-    tags = {"nofailover": True} if record.settings.startswith("nofailover") else {}
-    if record.settings in SETTINGS:
-        settings = {**QUICK, "loop_wait": 5, "retry_timeout": 5, **SETTINGS[record.settings]}
-    else:
-        failsafe, replication = re.findall(r"failsafe (\w+), synchronous (\w+)", record.settings)[0]
-        settings = {**QUICK, "failsafe_mode": failsafe == "on", **_REPLICATION[replication]}
-    state = healthy(MEMBERS, ARBITERS, Settings.from_config(settings))
-    members = tuple(one if one.is_leader else replace(one, tags=tags) for one in state.cluster.members)
+    state = healthy(MEMBERS, ARBITERS, Settings.from_config({**DEBIANS.written, **record.dynamic}))
+    members = tuple(one if one.is_leader else replace(one, tags=record.tags) for one in state.cluster.members)
     *present, fault = faults(record)
-    # Which arbiter led was not recorded.
     question = replace(
-        state, cluster=replace(state.cluster, members=members), present=tuple(present), etcd_leader=None
+        state, cluster=replace(state.cluster, members=members), present=tuple(present), etcd_leader=record.etcd_leader
     ).ask(fault)
     assert question is not None
     told = answer(question.text, runs)
@@ -115,7 +128,7 @@ def predicted(record: Record, runs: int = RUNS) -> Prediction:
 
 def faults(record: Record) -> list[Fault]:
     """What happened, to the nodes that have the same part in a simulated run. Of two, one is a second before."""
-    if record.settings in SETTINGS:
+    if not record.is_cut:
         names = record.what.split(" + ")
         return [_INCIDENTS[name](float(number - len(names) + 1)) for number, name in enumerate(names)]
     return [_cut(record.what)]

@@ -49,6 +49,12 @@ sudo -u postgres psql -c "create user replicator replication password 'rep-pass'
 systemctl stop postgresql@17-main
 systemctl enable -q --now patroni@17-main
 """
+_REWIND_ROLE = """\
+psql -Atc "select 1 from pg_roles where rolname = 'rewind'" | grep -q 1 ||
+psql -qc "create role rewind login password 'rewind-pass';
+  grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
+  pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to rewind"
+"""
 
 
 def cluster_lab(name: str = LAB) -> Lab:
@@ -98,6 +104,19 @@ def ensure_app(lab: Lab) -> None:
         lab.nodes[leader].run(f'psql -qc "{sql}" && createdb -O app app', user="postgres")
     for node in lab.topology.postgres:
         wait_until(partial(_lets_app_in, lab, node), what=f"the role app to be let in on {node}", within=90)
+
+
+def ensure_rewind(lab: Lab) -> None:
+    """What chapter 07 makes for pg_rewind: the role, its entry in pg_hba, and its password in each member's file."""
+    topology, entry = lab.topology, "host postgres rewind samenet scram-sha-256"
+    leader, entries = lab.patroni.wait_for_leader(within=60), lab.patroni.config()["postgresql"]["pg_hba"]
+    lab.nodes[leader].run(_REWIND_ROLE, user="postgres")
+    if entry not in entries:
+        lab.patroni.patch_config({"postgresql": {"pg_hba": [*entries, entry]}})
+    uncomment = f"sed -i '/^# *rewind:/,/password:/ s/^#//' {topology.patroni_config}"
+    lab.nodes.run(topology.postgres, f"{uncomment} && systemctl reload {topology.patroni_unit}")
+    logs_in = f"PGPASSWORD=rewind-pass psql -h {leader} -U rewind -d postgres -c 'select 1'"
+    wait_until(lambda: lab.nodes[leader].try_run(logs_in).ok, what="the role rewind to be let in", within=60)
 
 
 def _lets_app_in(lab: Lab, node: str) -> bool:

@@ -25,6 +25,8 @@ from labhelpers.support.waiting import slowness
 EVERY_SECONDS = 0.25
 PAUSE_SECONDS = 2.0
 """A node that acknowledges nothing for so long does not write; a slow machine takes a second for one commit."""
+IN_FLIGHT_SECONDS = 0.5
+"""A commit that is acknowledged so soon after a fault was under way already."""
 
 
 @dataclass(slots=True)
@@ -81,34 +83,51 @@ class Verdict:
     seen: str
 
 
+@dataclass(frozen=True, slots=True)
+class Seen:
+    """``kind``: the outcome, as the records name it. ``seconds``: from the fault to the change; None: there is none."""
+
+    kind: str
+    writing: frozenset[str]
+    seconds: float | None
+
+
+def seen(old: str, acknowledged: Mapping[str, Sequence[float]], fault: float, end: float) -> Seen:
+    """What the clients saw. ``old``: who led before. ``fault`` and ``end`` are monotonic seconds."""
+    writing = frozenset(node for node, stamps in acknowledged.items() if any(end - at < PAUSE_SECONDS for at in stamps))
+    if others := writing - {old}:
+        first = min(at for node in others for at in acknowledged[node] if at > fault)
+        return Seen("both" if old in writing else "another", writing, first - fault)
+    stopped, resumed = _pause(acknowledged[old], fault, end) or (fault, None)
+    if writing:
+        return Seen("resumed", writing, resumed - fault) if resumed else Seen("steady", writing, None)
+    return Seen("read-only" if stopped - fault > IN_FLIGHT_SECONDS else "nobody", writing, stopped - fault)
+
+
 def judge(
     prediction: Prediction, old: str, acknowledged: Mapping[str, Sequence[float]], fault: float, end: float
 ) -> Verdict:
-    """``old``: who led before. ``fault`` and ``end`` are monotonic seconds."""
-    writing = {node for node, stamps in acknowledged.items() if any(end - at < PAUSE_SECONDS for at in stamps)}
-    others = writing - {old}
-    pause = _pause(acknowledged[old], fault, end)
-    moment = _first(acknowledged, others, fault) if others else pause[1] if pause and old in writing else None
-    stopped = pause[0] if pause else None
+    """Compare a prediction with what :func:`seen` finds."""
+    found = seen(old, acknowledged, fault, end)
+    writing, others, after = found.writing, found.writing - {old}, found.seconds
     mechanism = prediction.mechanism
     if mechanism in ("failover", "orphan-waits"):
         right = len(writing) == 1 and writing <= set(prediction.leaders)
     elif mechanism == "two-leaders":
         right = old in writing and len(others) == 1 and others <= set(prediction.leaders)
     elif mechanism in ("restart", "standby"):
-        right = writing == {old} and pause is not None
+        right = found.kind == "resumed"
     elif mechanism == "read-only":
-        right, moment = not writing, stopped
+        right = not writing
     elif mechanism == "none":
         is_steady = _pause(acknowledged[old], fault, end, longest=PAUSE_SECONDS * slowness()) is None
-        right, moment = writing == {old} and is_steady, None
+        right, after = writing == {old} and is_steady, None
     else:
-        right, moment = not writing, None
+        right, after = not writing, None
     if not right:
-        rarer = (judge(other, old, acknowledged, fault, end) for other in prediction.otherwise)
-        if found := next((verdict for verdict in rarer if verdict.right), None):
-            return found
-    after = None if moment is None else moment - fault
+        rarer = (judge(each, old, acknowledged, fault, end) for each in prediction.otherwise)
+        if other := next((verdict for verdict in rarer if verdict.right), None):
+            return other
     inside = prediction.contains(after) if right and after is not None and prediction.has_interval else None
     said = " ".join(sorted(writing)) or "nobody"
     return Verdict(right, inside, f"{said} writes" + (f", {after:.1f} s" if after is not None else ""))
@@ -125,7 +144,3 @@ def _pause(
         if other - one > longest:
             return max(one, fault), other if other != end else None
     return None
-
-
-def _first(acknowledged: Mapping[str, Sequence[float]], nodes: set[str], since: float) -> float:
-    return min(at for node in nodes for at in acknowledged[node] if at > since)

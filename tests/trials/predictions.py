@@ -156,7 +156,6 @@ def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
 
 def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping[str, Any]]) -> None:
     """Apply the settings, these members' tags and the shortest lease, and wait until the cluster is healthy."""
-    standby = {True: "sync_standby", "quorum": "quorum_standby"}.get(wanted.get("synchronous_mode", ""))
     _tag(lab, tags)
     wait_until(  # or the leader would choose a standby that is about to get the tag nosync
         lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == set(tags),
@@ -165,6 +164,12 @@ def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping
     set_lease(lab, QUICK.ttl)
     if changes := _shared(wanted):
         lab.patroni.patch_config(changes)
+    wait_until_in_force(lab, wanted)
+
+
+def wait_until_in_force(lab: Lab, wanted: Mapping[str, Any]) -> None:
+    """Wait until the cluster is healthy, and has the synchronous standby that these settings ask for."""
+    standby = {True: "sync_standby", "quorum": "quorum_standby"}.get(wanted.get("synchronous_mode", ""))
 
     def in_force() -> bool:
         members = lab.patroni.cluster().members

@@ -1,0 +1,151 @@
+"""When a fault has its effect on the lab: ``python -m benchmarks.times``. It takes about an hour.
+
+Each recorded trial and cut that has a time is made again, and measured with the care that a comparison of seconds
+needs. The members can log in at their leader, as they can from chapter 07 on. Chance decides which arbiter leads, and
+where in Patroni's round the fault strikes. Keep the machine free of other work meanwhile.
+
+Each result is added to ``times.csv`` in ``--folder``, from which the same command continues. The tests compare
+predictions with the copy in ``tests/simulation``. Exit status 1 if some runs could not be made.
+"""
+
+from __future__ import annotations
+
+import argparse
+import csv
+import random
+import re
+import sys
+import time
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+from queue import SimpleQueue
+
+from benchmarks.progress import say
+from benchmarks.truth import SETTLE_SECONDS, is_taken_over
+from labhelpers import incidents
+from labhelpers.lab.lab import Lab
+from labhelpers.operations.down import destroy
+from labhelpers.prediction import Timing
+from labhelpers.support.errors import LabError
+from labhelpers.support.waiting import wait_until
+from labhelpers.widgets.partition import sides_of
+from tests.simulation import records
+from tests.simulation.records import Record
+from tests.support.cluster_lab import ensure_rewind
+from tests.trials.outcomes import Writers, seen
+from tests.trials.predictions import prepared, settings, wait_until_in_force
+
+COLUMNS = ("settings", "what", "etcd_leader", "kind", "seconds")
+
+
+def to_be_done(done: Sequence[Record]) -> list[list[Record]]:
+    """The timed records that are not among these, in groups with the same settings; the largest group first."""
+    counted = Counter(map(str, done))
+    groups = defaultdict(list)
+    for record in (*records.read("trials"), *records.read("cuts")):
+        if record.seconds:
+            counted[str(record)] -= 1
+            if counted[str(record)] < 0:
+                groups[record.settings].append(record)
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+def measure(lab: Lab, record: Record) -> Record:
+    """Do it again on a healthy cluster that has its settings; the fault stays. Raises :class:`LabError`."""
+    timing = Timing.from_config(record.dynamic)
+    _let_lead(lab, random.choice(lab.topology.etcd))
+    old = lab.patroni.wait_for_leader(within=60)
+    with Writers(lab) as writers:
+        wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", within=30)
+        time.sleep(random.uniform(0, timing.loop_wait_seconds))  # healing ends at much the same point of a round
+        etcd_leader = lab.etcd.leader()
+        *_, running = _inject(lab, record)
+        fault = running.acted_monotonic or running.since_monotonic
+        lasts = max(record.seconds or 0, timing.taken_over_seconds) + 2 * timing.loop_wait_seconds
+
+        def is_certain() -> bool:
+            now = time.monotonic()
+            found = seen(old, writers.acknowledged, fault, now)
+            has_resumed = found.kind == "resumed" and now - fault - (found.seconds or 0) > SETTLE_SECONDS
+            return now >= fault + lasts or has_resumed or is_taken_over(writers.acknowledged, old, now)
+
+        wait_until(is_certain, what="the effect", within=lasts + 5, every=0.5)
+        found = seen(old, writers.acknowledged, fault, time.monotonic())
+    seconds = None if found.seconds is None or found.kind == "nobody" else round(found.seconds, 1)
+    return replace(record, kind=found.kind, seconds=seconds, etcd_leader=etcd_leader)
+
+
+def _let_lead(lab: Lab, arbiter: str) -> None:
+    if (leader := lab.etcd.leader()) != arbiter:
+        lab.nodes[leader or arbiter].run(f"etcdctl move-leader {lab.etcd.status(arbiter).member_id}")
+
+
+def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:
+    cluster = lab.patroni.cluster()
+    if record.is_cut:
+        sides = sides_of(lab.topology, cluster, *re.split(r" [|→] ", record.what))
+        return [incidents.inject(lab, "one-way-partition" if "→" in record.what else "partition", *sides)]
+    other, standby = sorted(cluster.replicas, key=lambda member: member.is_synchronous)
+    named = {"standby-frozen": ("replica-frozen", standby.node), "replica-frozen": ("replica-frozen", other.node)}
+    return [incidents.inject(lab, *named.get(kind, (kind,))) for kind in record.what.split(" + ")]
+
+
+def measure_group(lab: Lab, group: Sequence[Record], results: Path) -> None:
+    """Measure records that have the same settings, and write each down. Raises :class:`LabError`."""
+    wanted = {**group[0].dynamic, "tags": [group[0].tags] * 2 if group[0].tags else []}
+    with settings(lab, wanted):
+        for record in group:
+            found = measure(lab, record)
+            _write(results, [getattr(found, column) for column in COLUMNS])
+            say(f"{found}: {found.kind}, {found.seconds} s")
+            incidents.heal(lab)
+            wait_until_in_force(lab, wanted)
+
+
+def _write(results: Path, row: Sequence[object]) -> None:
+    with results.open("a", encoding="utf-8", newline="") as file:
+        csv.writer(file, lineterminator="\n").writerow(row)
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    parser = argparse.ArgumentParser(
+        prog="benchmarks.times", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--folder", type=Path, default=Path(), help="of times.csv (default: this one)")
+    parser.add_argument("--labs", type=int, default=3, help="so many run side by side (default: 3, for two cores)")
+    options = parser.parse_args(arguments)
+    results = options.folder / "times.csv"
+    if not results.exists():
+        _write(results, COLUMNS)
+    names = [f"test-time{number}" for number in range(1, options.labs + 1)]
+    free: SimpleQueue[Lab] = SimpleQueue()
+    for name in names:  # all are built first: that would disturb a measurement
+        say(f"Preparing the lab {name}")
+        lab = prepared(name)
+        ensure_rewind(lab)
+        free.put(lab)
+
+    def on_a_free_lab(group: Sequence[Record]) -> None:
+        lab = free.get()
+        try:
+            measure_group(lab, group, results)
+        except LabError as problem:
+            say(f"{group[0].settings}, on {lab.name}: {problem}")
+        finally:
+            free.put(lab)
+
+    with ThreadPoolExecutor(len(names)) as pool:
+        list(pool.map(on_a_free_lab, to_be_done(records.read("times", options.folder))))
+    if left := sum(map(len, to_be_done(records.read("times", options.folder)))):
+        say(f"{left} runs are still to be done. Give the same command again.")
+        return 1
+    for name in names:
+        destroy(name)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
