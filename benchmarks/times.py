@@ -20,8 +20,10 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 from queue import SimpleQueue
+from threading import Event
 
 from benchmarks.progress import say
 from benchmarks.truth import SETTLE_SECONDS, is_taken_over
@@ -39,6 +41,8 @@ from tests.trials.outcomes import Writers, seen
 from tests.trials.predictions import prepared, settings, wait_until_in_force
 
 COLUMNS = ("settings", "what", "etcd_leader", "kind", "seconds")
+UNSET = dict.fromkeys(name for each in records.SETTINGS.values() for name in each)
+"""A run that was killed may have left any of these."""
 
 
 def to_be_done(done: Sequence[Record]) -> list[list[Record]]:
@@ -79,8 +83,12 @@ def measure(lab: Lab, record: Record) -> Record:
 
 
 def _let_lead(lab: Lab, arbiter: str) -> None:
-    if (leader := lab.etcd.leader()) != arbiter:
-        lab.nodes[leader or arbiter].run(f"etcdctl move-leader {lab.etcd.status(arbiter).member_id}")
+    def leads() -> bool:
+        if (leader := lab.etcd.leader()) not in (None, arbiter):  # this fails while the arbiter is catching up
+            lab.nodes[leader].try_run(f"etcdctl move-leader {lab.etcd.status(arbiter).member_id}")
+        return leader == arbiter
+
+    wait_until(leads, what=f"{arbiter} to be etcd's leader", within=60, every=0.5)
 
 
 def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:
@@ -93,11 +101,11 @@ def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:
     return [incidents.inject(lab, *named.get(kind, (kind,))) for kind in record.what.split(" + ")]
 
 
-def measure_group(lab: Lab, group: Sequence[Record], results: Path) -> None:
+def measure_group(lab: Lab, group: Sequence[Record], results: Path, stop: Event) -> None:
     """Measure records that have the same settings, and write each down. Raises :class:`LabError`."""
-    wanted = {**group[0].dynamic, "tags": [group[0].tags] * 2 if group[0].tags else []}
+    wanted = {**UNSET, **group[0].dynamic, "tags": [group[0].tags] * 2}
     with settings(lab, wanted):
-        for record in group:
+        for record in takewhile(lambda _: not stop.is_set(), group):
             found = measure(lab, record)
             _write(results, [getattr(found, column) for column in COLUMNS])
             say(f"{found}: {found.kind}, {found.seconds} s")
@@ -115,7 +123,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prog="benchmarks.times", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--folder", type=Path, default=Path(), help="of times.csv (default: this one)")
-    parser.add_argument("--labs", type=int, default=3, help="so many run side by side (default: 3, for two cores)")
+    parser.add_argument("--labs", type=int, default=4, help="so many run side by side (default: 4, for two cores)")
     options = parser.parse_args(arguments)
     results = options.folder / "times.csv"
     if not results.exists():
@@ -128,17 +136,24 @@ def main(arguments: Sequence[str] | None = None) -> int:
         ensure_rewind(lab)
         free.put(lab)
 
+    stop = Event()
+
     def on_a_free_lab(group: Sequence[Record]) -> None:
         lab = free.get()
         try:
-            measure_group(lab, group, results)
+            measure_group(lab, group, results, stop)
         except LabError as problem:
             say(f"{group[0].settings}, on {lab.name}: {problem}")
         finally:
             free.put(lab)
 
     with ThreadPoolExecutor(len(names)) as pool:
-        list(pool.map(on_a_free_lab, to_be_done(records.read("times", options.folder))))
+        try:
+            list(pool.map(on_a_free_lab, to_be_done(records.read("times", options.folder))))
+        except KeyboardInterrupt:
+            say("Interrupted. The runs that have begun are finished first.")
+        finally:
+            stop.set()
     if left := sum(map(len, to_be_done(records.read("times", options.folder)))):
         say(f"{left} runs are still to be done. Give the same command again.")
         return 1

@@ -157,8 +157,9 @@ def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
 def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping[str, Any]]) -> None:
     """Apply the settings, these members' tags and the shortest lease, and wait until the cluster is healthy."""
     _tag(lab, tags)
+    tagged = {node for node, own in tags.items() if own}
     wait_until(  # or the leader would choose a standby that is about to get the tag nosync
-        lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == set(tags),
+        lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == tagged,
         what="the tags to be in the DCS", within=60, every=0.5,
     )  # fmt: skip
     set_lease(lab, QUICK.ttl)
