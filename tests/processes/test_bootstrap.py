@@ -66,6 +66,16 @@ def test_bootstrap_says_which_python_it_needs(clone: Path) -> None:
     assert not (clone / ".venv").exists()
 
 
+def test_debians_python_comes_before_another_one_on_the_path(clone: Path) -> None:
+    if subprocess.run(["/usr/bin/python3", "-c", "import ensurepip"], check=False).returncode:
+        pytest.skip("Debian's Python can't make an environment here")
+    other = clone.parent / "python3"
+    other.write_text('#!/bin/sh\ntouch "$0.ran"\n')
+    other.chmod(0o755)
+    assert "Start here" in typed(clone / "workshop", "--help", PATH=f"{clone.parent}:/usr/bin:/bin").stdout
+    assert not other.with_suffix(".ran").exists()
+
+
 def test_rehearse_installs_no_system_package_and_names_the_one_that_python_lacks(clone: Path) -> None:
     tools = clone.parent / "tools"
     tools.mkdir()
@@ -73,7 +83,8 @@ def test_rehearse_installs_no_system_package_and_names_the_one_that_python_lacks
     for name, does in fakes.items():
         (tools / name).write_text(f"#!/bin/sh\n{does}\n")
         (tools / name).chmod(0o755)
-    done = typed(clone / "workshop", "rehearse", "patroni.yml", PATH=f"{tools}:/usr/bin:/bin")
+    path = f"{tools}:/usr/bin:/bin"
+    done = typed(clone / "workshop", "rehearse", "patroni.yml", PATH=path, WORKSHOP_PYTHON="python3")
     assert done.returncode == 1
     assert done.stderr.endswith("Type: sudo apt-get install python3-venv\n")
     assert not (tools / "apt-get.ran").exists()

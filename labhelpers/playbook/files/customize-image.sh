@@ -43,6 +43,9 @@ ln -sf /dev/null "$root/etc/systemd/system/multi-user.target.wants/systemd-login
 for name in debug getty gpt-auto hibernate-resume run ssh system-update tpm2; do
   ln -sf /dev/null "$root/etc/systemd/system-generators/systemd-$name-generator"
 done
+# An idle etcd takes less processor time if Go does not wake a second thread for each heartbeat.
+mkdir -p "$root/etc/systemd/system.conf.d"
+printf '[Manager]\nDefaultEnvironment=GOMAXPROCS=1\n' >"$root/etc/systemd/system.conf.d/workshop.conf"
 mkdir -p "$root/etc/ssh/sshd_config.d"
 printf 'MaxSessions 100\nMaxStartups 100:30:200\nUseDNS no\nHostKey /etc/ssh/ssh_host_ed25519_key\n' >"$root/etc/ssh/sshd_config.d/workshop.conf"
 rm -f "$root"/etc/ssh/ssh_host_* "$root/etc/hostname" "$root/etc/resolv.conf" "$root/etc/machine-id" "$root/var/lib/dbus/machine-id"
