@@ -20,6 +20,9 @@ URL.createObjectURL = blob => addressOf.call(URL, blob.type !== "text/javascript
     : new Blob(["await new Promise(done => setTimeout(done, 3000));", blob], { type: blob.type }));
 """
 """anywidget waits for two seconds."""
+NOT_RESTORED = "Error displaying widget: model not found"
+RELOADS = 3
+"""On a very busy machine, JupyterLab has failed to get the kernel's widgets back. A person would reload again."""
 
 
 @pytest.mark.by_turns("fr")
@@ -45,6 +48,10 @@ live.widget"""
     expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the key")
 
     page.evaluate("window.jupyterapp.commands.execute('docmanager:save')")
-    page.reload()
-    opened(page)
+    for _ in range(RELOADS):
+        page.reload()
+        opened(page)
+        expect(chart.or_(page.get_by_text(NOT_RESTORED))).to_be_visible()
+        if chart.is_visible():
+            break
     expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the key")

@@ -13,6 +13,7 @@ from labhelpers.support.waiting import slowness
 from tests.support.jupyterlab import (
     SETTLING_SECONDS,
     JupyterLab,
+    await_in_page,
     await_kernel,
     command,
     holds,
@@ -53,7 +54,7 @@ def test_terminal_knows_the_lab(lab: Lab, page: Page) -> None:
     expect(terminal.locator("textarea")).to_be_focused()
     page.keyboard.type("clear; workshop status | head -n 1; ssh pg-1 hostname; echo e''nd\n")
     for said in (f"Lab {lab.name}", "pg-1", "end"):
-        page.wait_for_function(TERMINAL_SAYS, arg=said)
+        await_in_page(page, TERMINAL_SAYS, said)
 
 
 TERMINAL_SAYS = """said => {
@@ -94,7 +95,7 @@ def follow_to_french(page: Page) -> None:
     # JupyterLab makes the link its own, and then writes where the file lies; before, the browser would leave the page.
     expect(link).to_have_attribute("href", re.compile("/files/"))
     link.click()
-    page.wait_for_function("window.jupyterapp.shell.currentWidget?.context?.path === 'fr/01_principles.ipynb'")
+    await_in_page(page, "window.jupyterapp.shell.currentWidget?.context?.path === 'fr/01_principles.ipynb'")
 
 
 def comes_into_view(place: Locator) -> bool:

@@ -26,13 +26,16 @@ from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import slowness, wait_until
 
 T = TypeVar("T")
-CHROMIUM = os.environ.get("WORKSHOP_CHROMIUM", "/usr/bin/chromium")
+CHROMIUM = os.environ.get("WORKSHOP_CHROMIUM", "/usr/bin/chromium-headless-shell")
+"""The same engine as the whole browser, which would draw its own toolbars for each page."""
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking"]
 SCREENSHOTS = Path(os.environ.get("WORKSHOP_SCREENSHOTS", "test-screenshots"))
 PATIENCE_MILLISECONDS = 60_000 * slowness()
 NOTEBOOK = "[...window.jupyterapp.shell.widgets('main')].find(widget => widget.isVisible && widget.content?.activeCell)"
 """In the page: the panel of the notebook that is seen."""
 SETTLING_SECONDS = 10
+POLLING_MILLISECONDS = 200
+"""Without it, Playwright has the browser draw sixty pictures a second while it waits."""
 OWN = "own"
 """The directory of the tests' own notebooks, beside ``en`` and ``fr``."""
 
@@ -140,12 +143,25 @@ def open_notebook(page: Page, jupyterlab: JupyterLab, path: str) -> None:
 
 def opened(page: Page) -> None:
     """JupyterLab is there, and the notebook drawn."""
-    page.wait_for_function("window.jupyterapp && document.querySelector('.jp-Notebook .jp-Cell')")
+    await_in_page(page, "window.jupyterapp && document.querySelector('.jp-Notebook .jp-Cell')")
 
 
 def await_kernel(page: Page) -> None:
-    """Before its kernel is there, JupyterLab would ask which one."""
-    page.wait_for_function(f"({NOTEBOOK})?.sessionContext.session?.kernel?.status === 'idle'")
+    """Before its kernel is there, JupyterLab would ask which one. It learns the kernel's state only from a request,
+    so the kernel is asked again until it shows as idle."""
+    await_in_page(
+        page,
+        """() => {
+            const kernel = (NOTEBOOK)?.sessionContext.session?.kernel;
+            if (kernel?.connectionStatus === 'connected' && kernel.status !== 'idle') kernel.requestKernelInfo();
+            return kernel?.status === 'idle';
+        }""".replace("NOTEBOOK", NOTEBOOK),
+    )
+
+
+def await_in_page(page: Page, condition: str, argument: object = None) -> None:
+    """Wait until this expression or function of JavaScript is true."""
+    page.wait_for_function(condition, arg=argument, polling=POLLING_MILLISECONDS)
 
 
 def cell_with(page: Page, text: str) -> Locator:
@@ -208,7 +224,7 @@ def ran(cell: Locator) -> None:
     index = int(cell.get_attribute("data-windowed-list-index") or -1)
     model = f"({NOTEBOOK}).content.widgets[{index}].model"
     over = f"{model}.executionCount !== null && {model}.executionState !== 'running'"
-    cell.page.wait_for_function(over, timeout=PATIENCE_MILLISECONDS)
+    await_in_page(cell.page, over)
 
 
 def command(page: Page, name: str, **arguments: str) -> None:
