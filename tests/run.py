@@ -1,4 +1,4 @@
-"""The tests' runner, ``./workshop test``: four lanes at a time, and one summary with the command for each failed test.
+"""The tests' runner, ``./workshop test``: some lanes at a time, and one summary with the command for each failed test.
 
 A *part* is one pytest. The parts of a *lane* share a lab and run one after the other.
 

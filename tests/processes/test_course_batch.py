@@ -95,6 +95,14 @@ def test_chapters_pass_in_the_language_and_lab_that_were_asked_for(tmp_path: Pat
     assert os.environ.get("WORKSHOP_LAB") != "test-none"
 
 
+def test_a_notebook_is_not_written_for_each_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labhelpers.course.papermill_engine.SAVE_EVERY_SECONDS", 3600)
+    output = tmp_path / "out" / "00_first.ipynb"
+    add_chapter(tmp_path, "00_first", "print(6 * 7 * 10**9)", f"assert str(42 * 10**9) not in open('{output}').read()")
+    assert run(tmp_path, output.parent).passed
+    assert "42000000000" in output.read_text(encoding="utf-8")
+
+
 def test_failure_stops_its_notebook_and_what_builds_upon_it_and_nothing_else(tmp_path: Path) -> None:
     add_chapter(tmp_path, "03_etcd", "1", "raise ValueError('e2 does not answer')", "print('too late')")
     add_chapter(tmp_path, "04_patroni", "2")
