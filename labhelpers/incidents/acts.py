@@ -345,13 +345,20 @@ stop -m fast -t 5 || stop -m immediate -t 10 || true  # before the lease ends; i
 if runuser -u postgres -- $bin/pg_ctl status -D "$wal/.." >&2; then exit 1; fi
 beneath=$(mktemp -d)
 mount --bind "$wal/.." "$beneath"  # shows the directory that the small disk covers
-cp -a "$wal/." "$beneath/pg_wal"
+old=$beneath/pg_wal
+for file in $(ls "$old" | grep -E '^[0-9A-F]{{24}}$'); do
+  [ -e "$old/archive_status/$file.ready" ] || rm -f "$old/$file" "$old/archive_status/$file.done"
+done
+cp -a "$wal/." "$old"
 umount "$beneath"
 rmdir "$beneath"
 umount -l "$wal"
 """
 """Where the disk was too full for a rewind, Patroni copies the data again. It cannot delete a directory with a disk in
-it, and puts it aside as ``main.failed``."""
+it, and puts it aside as ``main.failed``.
+
+Of the old WAL files, only those stay that wait for the archive. Others were recycled under names that PostgreSQL has
+used since, and it would archive them under these names."""
 
 
 def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:

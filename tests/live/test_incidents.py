@@ -320,6 +320,8 @@ def test_wal_moves_to_a_small_disk_and_back_without_a_loss(lab: Lab, kind: str) 
     before = led_by(lab)
     leader = before[0]
     eyes.sql(lab, leader, "create table if not exists kept(i int); truncate kept; insert into kept values (1)")
+    recycled = f"{lab.topology.data_directory}/pg_wal/00000001000000FF00000000"
+    assert eyes.inside(lab, leader, f"sudo -u postgres touch {recycled}").returncode == 0
     running = incidents.inject(lab, kind)
     assert eyes.inside(lab, leader, WAL_DISK).stdout.split() == ["tmpfs", "320"]
     eventually(lambda: eyes.sql(lab, leader, "insert into kept values (2) returning 1") == "1", "writes", within=60)
@@ -327,6 +329,7 @@ def test_wal_moves_to_a_small_disk_and_back_without_a_loss(lab: Lab, kind: str) 
     assert incidents.heal(lab).ok
     assert "tmpfs" not in eyes.inside(lab, leader, WAL_DISK).stdout
     assert eyes.sql(lab, leader, "select sum(i) from kept") == "3"
+    assert eyes.inside(lab, leader, f"ls {recycled}").stdout == "", "its old contents could be archived"
     is_clean(lab)
 
 
