@@ -1,4 +1,4 @@
-"""When a fault has its effect on the lab: ``python -m benchmarks.times``. It takes about an hour.
+"""When a fault has its effect on the lab: ``python -m benchmarks.times``. It takes some 45 minutes.
 
 Each recorded trial and cut that has a time is made again, and measured with the care that a comparison of seconds
 needs. The members can log in at their leader, as they can from chapter 07 on. Chance decides which arbiter leads, and
@@ -68,7 +68,7 @@ def measure(lab: Lab, record: Record) -> Record:
         etcd_leader = lab.etcd.leader()
         *_, running = _inject(lab, record)
         fault = running.acted_monotonic or running.since_monotonic
-        lasts = max(record.seconds or 0, timing.taken_over_seconds) + 2 * timing.loop_wait_seconds
+        lasts = max(1.5 * (record.seconds or 0), timing.taken_over_seconds + 2 * timing.loop_wait_seconds)
 
         def is_certain() -> bool:
             now = time.monotonic()

@@ -104,7 +104,7 @@ class Prediction:
 
     @property
     def interval(self) -> str:
-        """``22–34 s``."""
+        """``23–33 s``."""
         return "{:g}–{:g} s".format(*self._bounds)
 
     def short(self) -> str:

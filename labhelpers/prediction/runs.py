@@ -94,7 +94,7 @@ def _of(mechanism: Mechanism, stories: Sequence[Story]) -> Prediction:
     if not found.has_interval:
         return found
     times = sorted(map(_seconds, stories))
-    low, high = map(round, span(times))
+    low, high = span(times)
     return replace(found, low_seconds=low, high_seconds=high, simulated=tuple(round(at, 1) for at in times))
 
 

@@ -8,7 +8,7 @@ time, and the same seed gives the same result.
 >>> cluster = Cluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})
 >>> told = forecast(cluster, [Fault("freeze", ("pg-1",))], Situation("pg-1"))
 >>> told.kind, told.interval, told.leaders, told.loses
-('another', (21.0, 24.9), {'pg-2': 1.0}, 1.0)
+('another', (22, 24), {'pg-2': 1.0}, 1.0)
 >>> told.typical.reason
 Line(at=21.9, member='pg-2', text='promoted self to leader by acquiring session lock', source='ha.py:1718')
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -10,9 +11,9 @@ from labhelpers.simulation.model import RUNS, Cluster, Fault, Situation
 from labhelpers.simulation.run import simulate
 from labhelpers.simulation.story import Outcome, OutcomeKind, Story
 
-EARLIER_SECONDS, LATER_SECONDS = 1.0, 2.0
-"""What a real cluster adds to the simulated span: a client's pace, a busy machine. Set from recorded trials
-(``tests/simulation``)."""
+LATER_SECONDS = 0.5
+"""What a real client may add to the simulated time: its pace, and its login. ``BENCHMARKS.md`` says how often the lab's
+times were inside the interval."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,9 +57,9 @@ class Forecast:
         return sum(one.lost > 0 for one in self.outcomes) / len(self.outcomes)
 
 
-def span(times: Sequence[float]) -> tuple[float, float]:
-    """Between which seconds a real cluster will do what simulated ones did at these."""
-    return max(round(min(times), 1) - EARLIER_SECONDS, 0.0), round(max(times), 1) + LATER_SECONDS
+def span(times: Sequence[float]) -> tuple[int, int]:
+    """Between which whole seconds a real cluster will do what simulated ones did at these."""
+    return math.floor(round(min(times), 1)), math.ceil(round(max(times), 1) + LATER_SECONDS)
 
 
 def forecast(cluster: Cluster, faults: Sequence[Fault], situation: Situation, runs: int = RUNS) -> Forecast:

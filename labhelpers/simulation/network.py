@@ -38,6 +38,10 @@ class Network:
         """Whether packets go from one to the other."""
         return one == other or not ({one, other} & self.off or (one, other) in self.cuts)
 
+    def only_arrives(self, one: str, other: str) -> bool:
+        """Whether they go that way, and none come back."""
+        return self.arrives(one, other) and not self.arrives(other, one)
+
     def hears(self, one: str, other: str) -> bool:
         """Whether they go both ways."""
         return self.arrives(one, other) and self.arrives(other, one)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, cached_property
 from types import SimpleNamespace
 from typing import Any
 
@@ -25,6 +25,8 @@ RECORD_BYTES = 200
 START_LSN = 1 << 40
 WAL_SENDER_TIMEOUT_SECONDS = 60.0
 """https://www.postgresql.org/docs/17/runtime-config-replication.html"""
+STATUS_SECONDS = 10.0
+"""``wal_receiver_status_interval``, on the same page: a standby that receives nothing reports so often."""
 START_SECONDS = (0.2, 0.8)
 RECOVERY_SECONDS = (1.0, 3.5)
 """After a crash. Measured on the lab: it is the machine's, not Patroni's."""
@@ -292,9 +294,17 @@ class Server:
         for name, (_, heard) in list(self.senders.items()):
             other = self.servers[name]
             gone = not other.runs or other.follows != self.name
-            silent = self.kernel.now - heard > WAL_SENDER_TIMEOUT_SECONDS
-            if (gone and self.network.hears(self.name, name)) or silent:
+            overdue = self.kernel.now - heard - WAL_SENDER_TIMEOUT_SECONDS
+            if overdue > 0 and other.up and self.network.only_arrives(name, self.name):
+                overdue -= self._last_report_seconds
+            if (gone and self.network.hears(self.name, name)) or overdue > 0:
                 del self.senders[name]
+
+    @cached_property
+    def _last_report_seconds(self) -> float:
+        """How long after a cut in one direction it still hears a standby. One more report gets through, unless TCP is
+        already repeating the one before."""
+        return self.kernel.random.choice((0.0, STATUS_SECONDS))
 
     def commit(self) -> int:
         """The position of a commit that is acknowledged at once; 0: none is."""

@@ -13,7 +13,7 @@ from labhelpers.simulation.kernel import START, Kernel
 from labhelpers.simulation.member import SCOPE, Node, member_data
 from labhelpers.simulation.model import CLIENT, Cluster, ImpossibleSituation, Situation
 from labhelpers.simulation.network import DELAY_SECONDS, Network, address, host
-from labhelpers.simulation.postgres import RECORD_BYTES, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
+from labhelpers.simulation.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
 from labhelpers.simulation.story import decision
 from labhelpers.support.i18n import tr
 
@@ -153,7 +153,7 @@ class World:
     def certain_after_seconds(self) -> float:
         """How long after a fault nobody can take over any more, and commits no longer begin to wait or to go on."""
         synchronous = self.etcd.get(self._key("sync")) is not None
-        waits = WAL_SENDER_TIMEOUT_SECONDS + 2 * self.loop_wait + 10 if synchronous else 0.0
+        waits = WAL_SENDER_TIMEOUT_SECONDS + STATUS_SECONDS + max(2 * self.loop_wait, 10) if synchronous else 0.0
         return max(self.lease + self.loop_wait + 15, waits)
 
     def run(self, seconds: float) -> None:

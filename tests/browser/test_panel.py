@@ -161,7 +161,7 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
     foot = page.locator(".workshop-foot")
     expect(foot).to_contain_text("Cluster healthy", timeout=FAILOVER_MILLISECONDS)
     expect(foot).to_contain_text(re.compile(r"Clients waited .* s, now served by pg-[23]\."))
-    expect(foot).to_contain_text("Predicted: pg-2 or pg-3 leads after 22–34 s.")
+    expect(foot).to_contain_text("Predicted: pg-2 or pg-3 leads after 23–33 s.")
     expect(page.locator(".workshop-log")).to_contain_text("takes the key")
     nothing_runs(lab)
     lab.patroni.wait_for_healthy(within=30)

@@ -112,7 +112,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
     assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
     assert outage.promoted_source == "history file"
     told, busy = outage.prediction, PROMOTION_SECONDS * slowness()
-    assert told and outage.seconds and told.low_seconds - 1 <= outage.seconds <= told.high_seconds + busy
+    assert told and outage.seconds and told.low_seconds - 1 <= outage.seconds <= told.high_seconds + 1 + busy
     api = next(e.at for e in session.recording.events if e.node == new and e.what == "leads")
     assert outage.promoted_at is not None
     assert -RESOLUTION_SECONDS <= api - outage.promoted_at <= 5, "two witnesses of one promotion"

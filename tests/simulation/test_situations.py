@@ -150,6 +150,13 @@ def test_who_has_diverged_and_can_not_be_rewound_stays_behind() -> None:
     assert {state.member: state.timeline for state in story.states} == {LEADER: 1, ONE: 2, OTHER: 2}
 
 
+def test_a_standby_whose_reports_still_arrive_may_be_waited_for_ten_seconds_longer() -> None:
+    cluster = Cluster(MEMBERS, ARBITERS, {**QUICK, "synchronous_mode": True})
+    cut = Fault("partition", groups=((LEADER,), (ONE, OTHER)), one_way=True)
+    times = [simulate(cluster, [cut], Situation(LEADER), seed).outcome.seconds or 0 for seed in range(6)]
+    assert {seconds // 10 * 10 for seconds in times} == {60, 70}
+
+
 def test_a_client_that_is_cut_off_changes_nothing_in_the_cluster() -> None:
     story = simulate(CLUSTER, [Fault("partition", groups=((CLIENT,), (LEADER,)), until=30)], Situation(LEADER))
     assert story.outcome.kind == "resumed" and [key.holder for key in story.keys] == [LEADER]

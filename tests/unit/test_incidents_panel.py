@@ -30,7 +30,7 @@ from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
 pytestmark = pytest.mark.usefixtures("english")
 
-FORESEEN = "Predicted: pg-2 or pg-3 leads after 22–34 s. The last commits may be lost."
+FORESEEN = "Predicted: pg-2 or pg-3 leads after 23–33 s. The last commits may be lost."
 
 
 def state_of(engine: Engine, busy: str = "") -> PanelState:
@@ -62,7 +62,7 @@ def test_unknown_role_is_said_to_be_unknown(engine: Engine, driver: ScriptedDriv
 
 def test_card_names_the_target_of_now_and_the_prediction(engine: Engine) -> None:
     [card] = [card for card in state_of(engine).cards if card.key == "primary-frozen"]
-    assert card.button == "Freeze pg-1" and "pg-2 or pg-3 leads after 22–34 s" in card.note
+    assert card.button == "Freeze pg-1" and "pg-2 or pg-3 leads after 23–33 s" in card.note
 
 
 def test_card_promises_no_new_leader_where_no_replica_is_left(engine: Engine, driver: ScriptedDriver) -> None:
@@ -105,7 +105,7 @@ def test_node_frozen_by_hand_gets_a_card(engine: Engine, driver: ScriptedDriver)
 def test_clock_counts_until_another_leads(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
     running = clock(engine.situation(), [(entry.since_monotonic - 50, "pg-1")])
-    assert running is not None and running.new_leader is None and running.band == (22, 34)
+    assert running is not None and running.new_leader is None and running.band == (23, 33)
     leaders = [(entry.since_monotonic - 50, "pg-1"), (entry.since_monotonic + 31, "pg-2")]
     done = clock(engine.situation(), leaders)
     assert done is not None and done.new_leader_after_seconds == pytest.approx(31, abs=1)
