@@ -316,6 +316,7 @@ bin=/usr/lib/postgresql/{version}/bin
 small_disk() {{ [ "$(findmnt -rno SOURCE "$1")" = {name} ]; }}
 patroni() {{ systemctl kill --kill-whom=main --signal="$1" {unit} || true; }}
 stop() {{ runuser -u postgres -- $bin/pg_ctl stop -s -D "$wal/.." "$@"; }}
+segments() {{ ls "$1" | grep -E '^[0-9A-F]{{24}}$'; }}
 """
 """What placing and removing the small disk have in common. Patroni is suspended, or it would start PostgreSQL while its
 WAL is being copied."""
@@ -328,10 +329,14 @@ stop -m fast -t 30
 redo=$(LC_ALL=C $bin/pg_controldata "$wal/.." | sed -n "s/^Latest checkpoint's REDO WAL file: *//p")
 cd "$wal"  # stays in the old directory, beneath the new disk
 mount -t tmpfs -o size={megabytes}m,mode=700,uid=$(id -u postgres),gid=$(id -g postgres) {name} "$wal"
-cp -a $(ls | grep -E '^[0-9A-F]{{24}}$' | awk -v redo="$redo" '$0 "" <= redo ""' | tail -n 2) "$wal"
+cp -a $(segments . | awk -v redo="$redo" '$0 "" <= redo ""' | tail -n 2) "$wal"
 find . -maxdepth 1 \\( -name '*.history' -o -name archive_status -o -name summaries \\) -exec cp -a -t "$wal" {{}} +
+rm -f $(segments . | awk -v redo="$redo" '$0 "" > redo ""')
 """
-"""After a clean stop PostgreSQL needs only the file of its last checkpoint. A replica may ask for the one before."""
+"""After a clean stop PostgreSQL needs only the file of its last checkpoint. A replica may ask for the one before.
+
+Later files are recycled ones. If they came back after PostgreSQL has used their names, it would archive their old
+contents."""
 _REMOVE_SMALL_DISK = """\
 failed={data}.failed
 if small_disk "$failed/pg_wal"; then
@@ -345,11 +350,9 @@ stop -m fast -t 5 || stop -m immediate -t 10 || true  # before the lease ends; i
 if runuser -u postgres -- $bin/pg_ctl status -D "$wal/.." >&2; then exit 1; fi
 beneath=$(mktemp -d)
 mount --bind "$wal/.." "$beneath"  # shows the directory that the small disk covers
-old=$beneath/pg_wal
-for file in $(ls "$old" | grep -E '^[0-9A-F]{{24}}$'); do
-  [ -e "$old/archive_status/$file.ready" ] || rm -f "$old/$file" "$old/archive_status/$file.done"
-done
-cp -a "$wal/." "$old"
+unfinished=$(segments "$beneath/pg_wal" | tail -n 1)
+if [[ $(segments "$wal" | tail -n 1) > $unfinished ]]; then rm -f "$beneath/pg_wal/$unfinished"; fi
+cp -a "$wal/." "$beneath/pg_wal"
 umount "$beneath"
 rmdir "$beneath"
 umount -l "$wal"
@@ -357,8 +360,7 @@ umount -l "$wal"
 """Where the disk was too full for a rewind, Patroni copies the data again. It cannot delete a directory with a disk in
 it, and puts it aside as ``main.failed``.
 
-Of the old WAL files, only those stay that wait for the archive. Others were recycled under names that PostgreSQL has
-used since, and it would archive them under these names."""
+The file that was being written when the disk was placed is outdated, and must not be archived either."""
 
 
 def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:

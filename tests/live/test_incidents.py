@@ -320,7 +320,8 @@ def test_wal_moves_to_a_small_disk_and_back_without_a_loss(lab: Lab, kind: str) 
     before = led_by(lab)
     leader = before[0]
     eyes.sql(lab, leader, "create table if not exists kept(i int); truncate kept; insert into kept values (1)")
-    recycled = f"{lab.topology.data_directory}/pg_wal/00000001000000FF00000000"
+    later = eyes.sql(lab, leader, "select pg_walfile_name(pg_current_wal_lsn() + 1e10)")
+    recycled = f"{lab.topology.data_directory}/pg_wal/{later}"
     assert eyes.inside(lab, leader, f"sudo -u postgres touch {recycled}").returncode == 0
     running = incidents.inject(lab, kind)
     assert eyes.inside(lab, leader, WAL_DISK).stdout.split() == ["tmpfs", "320"]

@@ -281,10 +281,12 @@ def test_wal_is_taken_to_the_small_disk_and_back(driver: ScriptedDriver, tmp_pat
     assert sorted(path.name for path in wal.iterdir()) == needed
 
     (wal / "000000020000000000000008").write_text("after")
+    (wal / "000000020000000000000007").unlink()  # PostgreSQL has filled and archived it
     removed = run_on_a_stage(undo, tmp_path, mounted=SMALL_DISK)
     assert removed.returncode == 0, removed.stderr
     assert (wal / "000000020000000000000008").read_text() == "after"
     assert (wal / "000000020000000000000005").read_text() == "before"
+    assert sorted(path.name[-1] for path in wal.glob("0" * 7 + "20*")) == ["5", "6", "8"], "7 and 9 are outdated"
 
 
 def test_another_disk_for_the_wal_is_nobodys_to_take(driver: ScriptedDriver, tmp_path: Path) -> None:
