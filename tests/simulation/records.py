@@ -55,10 +55,9 @@ class Record:
     def dynamic(self) -> dict[str, Any]:
         """Its dynamic configuration, as far as it differs from Debian's."""
         if not self.is_cut:
-            return {"ttl": 20, "loop_wait": 5, "retry_timeout": 5, **SETTINGS[self.settings]}
+            return {**_LEASE, "loop_wait": 5, "retry_timeout": 5, **SETTINGS[self.settings]}
         failsafe, replication = re.findall(r"failsafe (\w+), synchronous (\w+)", self.settings)[0]
-        lease = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6}
-        return {**lease, "failsafe_mode": failsafe == "on", **_REPLICATION[replication]}
+        return {**_LEASE, "failsafe_mode": failsafe == "on", **_REPLICATION[replication]}
 
     @property
     def tags(self) -> dict[str, Any]:
@@ -96,7 +95,8 @@ def _number(text: str) -> float | None:
 
 # What is simulated for a record
 
-QUICK = {**DEBIANS.written, "ttl": 20, "loop_wait": 6, "retry_timeout": 6}
+_LEASE = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6}
+QUICK = {**DEBIANS.written, **_LEASE}
 """The shortest lease, and what Debian's configuration sets."""
 SETTINGS: Mapping[str, Mapping[str, Any]] = {
     "Patroni's own": {},
