@@ -40,11 +40,13 @@ class ClientNetwork:
             f"-n {name} link set dev lo up",
             f"-n {name} link set dev eth0 up",
             f"-n {name} route add default via {topology.gateway}",
-            f"link set dev {link} master {topology.bridge} up",
         )
         try:
             for command in commands:
                 as_root(["ip", *command.split()])
+            # A new address of this machine would abort Chromium's requests. This fails on a kernel without IPv6.
+            as_root(["ip", "link", "set", "dev", link, "addrgenmode", "none"], check=False)
+            as_root(["ip", "link", "set", "dev", link, "master", topology.bridge, "up"])
         except BaseException:
             self.remove()
             raise

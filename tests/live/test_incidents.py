@@ -128,6 +128,13 @@ def test_node_without_power_is_stopped_and_comes_back(lab: Lab, kind: str) -> No
         came_out_as_foreseen(lab, running, before)
 
 
+def test_the_links_give_this_machine_no_addresses(lab: Lab) -> None:
+    """Chromium aborts its requests whenever an address comes or goes, as it would with each start of a node."""
+    ClientNetwork(lab.topology).ensure()
+    listed = eyes.command("ip", "-brief", "address", "show", "master", lab.topology.bridge).stdout.splitlines()
+    assert [line.split()[1:] for line in listed] == [["UP"]] * (len(lab.topology.names) + 1)
+
+
 @pytest.mark.parametrize("kind", ["postgres-crash"])
 def test_crashed_postgresql_is_started_again_by_patroni(lab: Lab, kind: str) -> None:
     led = led_by(lab)

@@ -19,6 +19,7 @@ from typing import Any, Literal, TypeVar
 import httpx
 import nbformat
 from playwright.sync_api import Browser, Locator, Page, Playwright, expect
+from playwright.sync_api import TimeoutError as PageTimeout
 
 from labhelpers.course.chapters import clone_root
 from labhelpers.support.errors import WaitTimeout
@@ -26,8 +27,7 @@ from labhelpers.support.paths import LabPaths
 from labhelpers.support.waiting import slowness, wait_until
 
 T = TypeVar("T")
-CHROMIUM = os.environ.get("WORKSHOP_CHROMIUM", "/usr/bin/chromium-headless-shell")
-"""The same engine as the whole browser, which would draw its own toolbars for each page."""
+CHROMIUM = Path(__file__).with_name("chromium")
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking"]
 SCREENSHOTS = Path(os.environ.get("WORKSHOP_SCREENSHOTS", "test-screenshots"))
 PATIENCE_MILLISECONDS = 60_000 * slowness()
@@ -160,8 +160,15 @@ def await_kernel(page: Page) -> None:
 
 
 def await_in_page(page: Page, condition: str, argument: object = None) -> None:
-    """Wait until this expression or function of JavaScript is true."""
-    page.wait_for_function(condition, arg=argument, polling=POLLING_MILLISECONDS)
+    """Wait until this expression or function of JavaScript is true. The error's first line, which is all that a
+    summary shows, has the condition and the page's last complaints."""
+    try:
+        page.wait_for_function(condition, arg=argument, polling=POLLING_MILLISECONDS)
+    except PageTimeout as late:
+        errors = [f"{each.text} {each.location['url']}" for each in page.console_messages() if each.type == "error"]
+        dialogs = page.locator(".jp-Dialog").all_inner_texts()
+        told = f"never true: {condition}; dialogs: {dialogs}; errors: {[error[:200] for error in errors[-5:]]}"
+        raise AssertionError(" ".join(told.split())) from late
 
 
 def cell_with(page: Page, text: str) -> Locator:

@@ -14,6 +14,8 @@ generation() { basename "$(readlink "$lab_dir/current")"; }
 # Include only these two files: Debian 13's lxc has no debian.*.conf. The halt signal is systemd's, or each stop waits.
 # The hardware address is fixed, so that the node's neighbours need not learn a new one after each start.
 # In a container, AppArmor takes no profiles from LXC, which then would not start the node (lxc.container.conf(5)).
+# This machine's end of the link gets no IPv6 address: Chromium aborts its requests whenever an address comes or goes.
+# The command for that fails on a kernel without IPv6, where it is not needed.
 write_config() {
   local address hardware profile=generated
   [ -d /sys/kernel/security/apparmor ] || profile=unchanged
@@ -40,6 +42,7 @@ lxc.signal.halt = SIGRTMIN+3
 lxc.net.0.type = veth
 lxc.net.0.link = $BRIDGE
 lxc.net.0.veth.pair = $PREFIX-$1
+lxc.net.0.script.up = /bin/sh -c 'ip link set dev $PREFIX-$1 addrgenmode none || true'
 lxc.net.0.name = eth0
 lxc.net.0.flags = up
 lxc.net.0.hwaddr = $hardware
