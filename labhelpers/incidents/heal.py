@@ -29,10 +29,12 @@ from labhelpers.incidents.acts import (
 from labhelpers.incidents.catalogue import title_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncomplete
+from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.recovery import wait_for_health
 from labhelpers.support.errors import WaitTimeout
 from labhelpers.support.i18n import Message, in_seconds, tr
+from labhelpers.support.selected_lab import command
 from labhelpers.support.waiting import slowness, wait_until
 
 HEALTHY_WITHIN_SECONDS = 120.0
@@ -125,7 +127,7 @@ KINDS: Mapping[str, Kind] = {
 class HealReport:
     """The result of healing. ``healthy`` None: there is no cluster.
 
-    ``notes``: remarks on a healthy cluster, about things that healing does not change.
+    ``notes``: remarks about things that healing does not change.
     """
 
     undone: list[str] = field(default_factory=list)
@@ -285,17 +287,29 @@ def heal(
     report.unresolved = [*stuck.values(), *left]
     if wait and members:
         _wait_until_healthy(engine, report, members, set(stuck), within_seconds, progress)
+    again = command("heal", engine.driver.topology.lab)
+    report.notes += [
+        tr("{what} began during the healing, and was left alone. To undo it: {again}", what=_named(entry), again=again)
+        for entry in engine.active()
+        if entry.id not in stuck
+    ]
     report.seconds = time.monotonic() - started
     for sentence in report.sentences[-1:]:
         engine.say(sentence)
     return report
 
 
+def _named(entry: Incident) -> str:
+    return f"{title_of(entry.kind)} ({entry.where})"
+
+
 def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None]) -> dict[str, str]:
     """Undo the journal's incidents, and return the ids of those that remain, each with the reason."""
     stuck: dict[str, str] = {}
-    for entry in engine.active():
-        what = f"{title_of(entry.kind)} ({entry.where})"
+    with engine.journal.locked(tr("healing")):  # waits for an incident that is being injected
+        entries = engine.active()
+    for entry in entries:
+        what = _named(entry)
         progress(tr("undoing: {what}", what=what))
         try:
             if engine.undo(entry.id, tr("healed")):

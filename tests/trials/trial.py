@@ -228,9 +228,10 @@ def _strike(lab: Lab, blow: Blow, terminal: int, process: subprocess.Popen[bytes
             process.wait()
         heal = subprocess.run(
             [sys.executable, "-m", "labhelpers.cli", "heal", "--lab", lab.name],
-            capture_output=True, text=True, timeout=150, check=False,
+            env={**os.environ, "WORKSHOP_LANGUAGE": "en"}, capture_output=True, text=True, timeout=150, check=False,
         )  # fmt: skip
         if blow == "heal at once":
             process.kill()  # it may have been about to inject while the healing looked
-        if heal.returncode != 0:
+        came_too_early = blow == "heal at once" and "began during the healing" in heal.stdout
+        if heal.returncode != 0 and not came_too_early:  # else the automatic undo must clean up
             raise LabError(f"workshop heal: {heal.stderr.strip()[-300:]} {heal.stdout.strip()[-300:]}")

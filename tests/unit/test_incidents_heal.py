@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from datetime import timedelta
 from itertools import accumulate
@@ -23,7 +25,7 @@ from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoAbsent, JournalUnwritable
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.heal import find_residues, heal, survey
+from labhelpers.incidents.heal import HealReport, find_residues, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.nodes.ssh import Result
 from labhelpers.support.errors import Busy, LabError
@@ -114,6 +116,27 @@ def test_the_journal_is_free_while_healing_waits_and_what_begins_then_is_left_al
     report = heal(engine)
     assert [entry.kind for entry in engine.active()] == ["primary-frozen"]
     assert driver.containers.states()["pg-1"] == "frozen" and report.healthy is None
+    [note] = report.notes
+    assert "(pg-1) began during the healing" in note and "workshop heal" in note
+
+
+def test_an_incident_that_is_being_injected_is_awaited_and_undone(engine: Engine, driver: ScriptedDriver) -> None:
+    """The injection has the lock, but looks at the lab before it writes to the journal."""
+    looked = threading.Event()
+    driver.client_network.is_left_behind = lambda: bool(looked.set())  # type: ignore[method-assign, func-returns-value]
+    with ThreadPoolExecutor(1) as pool:
+        healing: list[Future[HealReport]] = []
+
+        class Slow(Journal):
+            def write(self, entry: Incident) -> None:
+                if not healing:
+                    healing.append(pool.submit(heal, engine))
+                    looked.wait(0.5)  # only a healing that does not wait gets so far
+                super().write(entry)
+
+        engine_with(Slow, driver).inject("primary-frozen")
+        report = healing[0].result()
+    assert report.ok and len(report.undone) == 1 and engine.active() == []
 
 
 def test_nodes_that_stay_silent_are_waited_for_side_by_side(
