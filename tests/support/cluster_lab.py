@@ -10,7 +10,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.operations.up import ensure_up
 from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import wait_until
+from labhelpers.support.waiting import slowness, wait_until
 
 LAB = os.environ.get("WORKSHOP_TEST_LAB", "test-inc")
 """Two clones on one machine need a lab each."""
@@ -127,7 +127,7 @@ def _lets_app_in(lab: Lab, node: str) -> bool:
 
 
 def command(*argv: str, timeout: float = 20) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(argv, capture_output=True, text=True, timeout=timeout, check=False)
+    return subprocess.run(argv, capture_output=True, text=True, timeout=timeout * slowness(), check=False)
 
 
 def lxc_state(lab: Lab, node: str) -> str:

@@ -30,14 +30,15 @@ from labhelpers.course.chapters import chapter_files
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.operations.up import ensure_up
 from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import wait_until
+from labhelpers.support.waiting import slowness, wait_until
 from tests.support.cluster_lab import left_outside
 from tests.support.options import lab_to_break
 
 CHAPTERS = ("03", "04", "05", "08")
-CELL_SECONDS = 30.0
+CELL_SECONDS = 120.0 * slowness()
+"""For a cell that is not meant to be interrupted. It may install packages."""
 PATIENCES_SECONDS = (3.0, 10.0, 20.0)
-INTERRUPT_SECONDS = 20.0
+INTERRUPT_SECONDS = 20.0 * slowness()
 FIRST, LAST = 5, 8
 DISTINCT = 4
 DRAWS_PER_SEQUENCE = 40

@@ -22,7 +22,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab
 from labhelpers.prediction import Prediction
 from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import wait_until
+from labhelpers.support.waiting import slowness, wait_until
 from tests.support.cluster_lab import left_behind
 
 Blow = Literal["kernel SIGKILL", "Ctrl-C", "SSH closed", "auto-undo killed", "heal at once"]
@@ -195,7 +195,7 @@ def _start_victim(lab: Lab, kind: str) -> tuple[int, subprocess.Popen[bytes]]:
         preexec_fn=_take_terminal,
     )  # fmt: skip
     os.close(theirs)
-    fdspawn(ours, timeout=60).expect(b"injecting")
+    fdspawn(ours, timeout=60 * slowness()).expect(b"injecting")
     return ours, process
 
 
@@ -228,7 +228,8 @@ def _strike(lab: Lab, blow: Blow, terminal: int, process: subprocess.Popen[bytes
             process.wait()
         heal = subprocess.run(
             [sys.executable, "-m", "labhelpers.cli", "heal", "--lab", lab.name],
-            env={**os.environ, "WORKSHOP_LANGUAGE": "en"}, capture_output=True, text=True, timeout=150, check=False,
+            env={**os.environ, "WORKSHOP_LANGUAGE": "en"},
+            capture_output=True, text=True, timeout=150 * slowness(), check=False,
         )  # fmt: skip
         if blow == "heal at once":
             process.kill()  # it may have been about to inject while the healing looked
