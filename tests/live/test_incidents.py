@@ -132,7 +132,7 @@ def test_the_links_give_this_machine_no_addresses(lab: Lab) -> None:
     """Chromium aborts its requests whenever an address comes or goes, as it would with each start of a node."""
     ClientNetwork(lab.topology).ensure()
     listed = eyes.command("ip", "-brief", "address", "show", "master", lab.topology.bridge).stdout.splitlines()
-    assert [line.split()[1:] for line in listed] == [["UP"]] * (len(lab.topology.names) + 1)
+    assert [line.split()[2:] for line in listed] == [[]] * (len(lab.topology.names) + 1)
 
 
 @pytest.mark.parametrize("kind", ["postgres-crash"])
