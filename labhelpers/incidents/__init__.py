@@ -46,7 +46,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from labhelpers.incidents import auto_undo
-from labhelpers.incidents.catalogue import CATALOGUE, Kind, kind_of, title_of
+from labhelpers.incidents.catalogue import CATALOGUE, Kind, kind_of, label_of
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.heal import HealReport, Residue, find_residues
@@ -147,7 +147,7 @@ def heal(
     report = HealReport()
     undone = engine(lab).undo(_id_of(incident))
     if undone is not None:
-        report.undone.append(f"{title_of(undone.kind)} ({undone.where})")
+        report.undone.append(label_of(undone))
     return report
 
 

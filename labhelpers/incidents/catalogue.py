@@ -12,7 +12,7 @@ from types import MappingProxyType
 
 from labhelpers.incidents import acts
 from labhelpers.incidents.acts import Act
-from labhelpers.incidents.journal import Group
+from labhelpers.incidents.journal import Group, Incident
 from labhelpers.incidents.network import CLIENT
 from labhelpers.incidents.situation import Aim, Situation
 from labhelpers.nodes.topology import Topology
@@ -272,3 +272,8 @@ def title_of(kind: str) -> str:
     if kind in CATALOGUE:
         return str(CATALOGUE[kind].title)
     return tr("frozen by hand")
+
+
+def label_of(incident: Incident) -> str:
+    """The incident's title, and its nodes in brackets."""
+    return f"{title_of(incident.kind)} ({incident.where})"

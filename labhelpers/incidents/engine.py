@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from labhelpers.incidents.acts import Freeze
-from labhelpers.incidents.catalogue import BY_HAND, Kind, kind_of, title_of
+from labhelpers.incidents.catalogue import BY_HAND, Kind, kind_of, label_of, title_of
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
@@ -155,7 +155,7 @@ class Engine:
                 self.journal.remove(entry.id)
         except Exception as problem:
             self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problem))
-            raise HealIncomplete(f"{title} ({nodes})", str(problem), self.driver.topology.lab) from problem
+            raise HealIncomplete(label_of(entry), str(problem), self.driver.topology.lab) from problem
         because = f" ({why})" if why else ""
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
 

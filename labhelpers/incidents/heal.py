@@ -26,10 +26,9 @@ from labhelpers.incidents.acts import (
     start_or_thaw,
     wait_until_reachable,
 )
-from labhelpers.incidents.catalogue import title_of
+from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncomplete
-from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.recovery import wait_for_health
 from labhelpers.support.errors import WaitTimeout
@@ -289,7 +288,11 @@ def heal(
         _wait_until_healthy(engine, report, members, set(stuck), within_seconds, progress)
     again = command("heal", engine.driver.topology.lab)
     report.notes += [
-        tr("{what} began during the healing, and was left alone. To undo it: {again}", what=_named(entry), again=again)
+        tr(
+            "{what} began during the healing, and was left alone. To undo it: {again}",
+            what=label_of(entry),
+            again=again,
+        )
         for entry in engine.active()
         if entry.id not in stuck
     ]
@@ -299,17 +302,13 @@ def heal(
     return report
 
 
-def _named(entry: Incident) -> str:
-    return f"{title_of(entry.kind)} ({entry.where})"
-
-
 def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None]) -> dict[str, str]:
     """Undo the journal's incidents, and return the ids of those that remain, each with the reason."""
     stuck: dict[str, str] = {}
     with engine.journal.locked(tr("healing")):  # waits for an incident that is being injected
         entries = engine.active()
     for entry in entries:
-        what = _named(entry)
+        what = label_of(entry)
         progress(tr("undoing: {what}", what=what))
         try:
             if engine.undo(entry.id, tr("healed")):
