@@ -179,18 +179,24 @@ def recall(lab: Lab, name: str) -> None:
 
 
 def tell(session: Session) -> None:
-    """Print what Patroni logs in a typical simulated run of the recording's incident, each line with its place in
-    Patroni's source. Raises :class:`LabError` if nothing was predicted."""
+    """Print what Patroni logs in a typical simulated run of the recording's incident, with the places in its source.
+
+    Each line is printed once, in however many rounds its member repeats it. Raises :class:`LabError` if nothing was
+    predicted.
+    """
     from labhelpers.simulation import simulate
 
     question = session.question()
     prediction = foresee(question)
     if question is None or not prediction.runs:
         raise LabError(tr("This recording has no incident that was simulated. Run the cell with the fault first."))
-    print(tr("A simulated run, not the lab's own log:"))
+    first_said: dict[str, float] = {}
     for line in simulate(*parts_of(question.text), prediction.seed).decisions:
         said = textwrap.shorten(question.with_names(line.text), TOLD_CHARACTERS, placeholder=" …")
-        print(f"{decimal(line.at):>5} s  {question.with_names(line.member)}  {line.source:10}  {said}")
+        first_said.setdefault(f"{question.with_names(line.member)}  {line.source:10}  {said}", line.at)
+    print(tr("A simulated run, not the lab's own log. Repeated lines are left out."))
+    for said, at in first_said.items():
+        print(f"{decimal(at):>5} s  {said}")
 
 
 __all__ = [

@@ -164,7 +164,7 @@ def test_the_output_of_each_cell_fits_a_screen_or_is_folded(course: Course) -> N
         for cell in notebook.cells
         if cell.cell_type == "code" and open_lines(cell) > FOLD_ABOVE
     ]
-    assert long == []
+    assert not long, "; ".join(long)
 
 
 def test_no_secret_of_the_lab_is_in_a_notebook_a_log_or_git(course: Course, tmp_path: Path) -> None:
