@@ -63,7 +63,8 @@ def _purge_machine(lab: str) -> None:
         return
     script = (
         f'[ ! -s {range_of_ids} ] || sed -i "/^$(cat {range_of_ids})\\$/d" /etc/subuid /etc/subgid; '
-        f"rm -rf --one-file-system {STATE}/images {STATE}/log {STATE}/ansible {labs} {held} {range_of_ids}; "
+        f"rm -rf --one-file-system {STATE}/images {STATE}/log {STATE}/ansible {labs} {held} {range_of_ids} "
+        f"{STATE}/.workshop-trial-*; "  # of a trial of the kernel that was killed
         f"mountpoint -q {STATE} || rmdir {STATE}"  # a container's volume
     )
     as_root(["sh", "-c", script], timeout=120)

@@ -10,6 +10,7 @@ import socket
 import stat
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -73,18 +74,38 @@ def test_a_container_without_our_mark_is_refused_before_anything_is_built(tmp_pa
     assert "--lab" in looked.stderr
 
 
-def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Path) -> None:
-    state, tools = tmp_path / "state", tmp_path / "tools"
-    tools.mkdir()
-    (tools / "tc").write_text("#!/bin/sh\necho no such qdisc >&2; exit 2\n")
-    (tools / "tc").chmod(0o755)
+def groups_of_trial(pid: int) -> list[Path]:
+    """Only of that process: other labs try the kernel meanwhile."""
+    groups = Path("/sys/fs/cgroup")
+    return [*groups.glob(f"workshop-trial-{pid}"), *groups.glob(f"freezer/workshop-trial-{pid}")]
+
+
+def trying_the_kernel(tmp_path: Path, tool: str, script: str) -> subprocess.Popen[str]:
+    """With a script in place of that tool. The trial's files are in ``tmp_path / "state"``."""
+    state, tools = tmp_path / "state", Path(tempfile.mkdtemp(dir=tmp_path))
+    state.mkdir(exist_ok=True)
+    (tools / tool).write_text(f"#!/bin/sh\n{script}\n")
+    (tools / tool).chmod(0o755)
     environ = {**os.environ, "STATE": str(state / "of-a-lab"), "PATH": f"{tools}:{os.environ['PATH']}"}
-    state.mkdir()
-    tried = subprocess.run([kernel.TRY], env=environ, capture_output=True, text=True, check=False)
-    assert (tried.stdout, tried.stderr) == ("slow-link\tno such qdisc\n", "")
-    groups = Path("/sys/fs/cgroup")  # not searched in depth: those of other labs come and go meanwhile
-    assert [*state.iterdir(), *groups.glob("workshop-trial-*"), *groups.glob("freezer/workshop-trial-*")] == []
+    pipe = subprocess.PIPE
+    return subprocess.Popen([kernel.TRY], env=environ, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
+
+
+def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Path) -> None:
+    trial = trying_the_kernel(tmp_path, "tc", "echo no such qdisc >&2; exit 2")
+    assert trial.communicate() == ("slow-link\tno such qdisc\n", "")
+    assert [*(tmp_path / "state").iterdir(), *groups_of_trial(trial.pid)] == []
     assert not re.findall(r" trial\S*", output_of("ip", "link") + output_of("nft", "list", "tables"))
+
+
+def test_what_a_killed_trial_has_left_goes_with_the_next_but_not_before(tmp_path: Path) -> None:
+    with trying_the_kernel(tmp_path, "umount", "echo tidying; read -r never") as killed:
+        assert killed.stdout and killed.stdout.readline() == "tidying\n"
+        trying_the_kernel(tmp_path, "tc", "true").communicate()
+        [directory], [group] = (tmp_path / "state").iterdir(), groups_of_trial(killed.pid)
+        killed.kill()
+    trying_the_kernel(tmp_path, "tc", "true").communicate()
+    assert not directory.exists() and not group.exists()
 
 
 def test_a_machine_that_has_given_root_no_ids_yet_lacks_nothing() -> None:

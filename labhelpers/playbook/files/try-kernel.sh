@@ -11,10 +11,16 @@ fi
 
 place="$STATE" # or where it will be
 while [ ! -d "$place" ]; do place="$(dirname "$place")"; done
-here="$(mktemp -d "$place/.workshop-trial-XXXXXX")"
-group=/sys/fs/cgroup
-[ ! -d "$group/freezer" ] || group+=/freezer
-group+=/workshop-trial-$$
+groups=/sys/fs/cgroup
+[ ! -d "$groups/freezer" ] || groups+=/freezer
+
+# A trial that was killed, as by Ctrl-C, could not tidy up. Its names end with its process id.
+has_ended() { [ -d "$1" ] && [ ! -d "/proc/${1##*-}" ]; }
+for left in "$place"/.workshop-trial-*; do ! has_ended "$left" || rm -rf --one-file-system "$left"; done
+for left in "$groups"/workshop-trial-*; do ! has_ended "$left" || rmdir "$left"; done
+
+here="$(mktemp -d "$place/.workshop-trial-XXXXXX-$$")"
+group="$groups/workshop-trial-$$"
 trap 'umount "$here/root" 2>/dev/null; rm -rf "$here"; [ ! -d "$group" ] || rmdir "$group"' EXIT
 mkdir "$here"/{image,upper,work,root}
 ids="$(sed -n '/^root:[0-9]*:65536$/{s/^root:\([0-9]*\):.*/\1/p;q}' /etc/subuid 2>/dev/null)"
