@@ -36,7 +36,6 @@ from labhelpers.support.waiting import wait_until
 from labhelpers.widgets.partition import sides_of
 from tests.simulation import records
 from tests.simulation.records import Record
-from tests.support.cluster_lab import ensure_rewind
 from tests.trials.outcomes import Writers, seen
 from tests.trials.predictions import prepared, settings, wait_until_in_force
 
@@ -132,9 +131,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     free: SimpleQueue[Lab] = SimpleQueue()
     for name in names:  # all are built first: that would disturb a measurement
         say(f"Preparing the lab {name}")
-        lab = prepared(name)
-        ensure_rewind(lab)
-        free.put(lab)
+        free.put(prepared(name))
 
     stop = Event()
 

@@ -95,7 +95,7 @@ def ensure_app(lab: Lab) -> None:
         "host replication all 127.0.0.1/32 scram-sha-256", f"host replication replicator {network} scram-sha-256",
         f"host all app {network} scram-sha-256",
     ]  # fmt: skip
-    if lab.patroni.config().get("postgresql", {}).get("pg_hba") != entries:
+    if lab.patroni.config().get("postgresql", {}).get("pg_hba", [])[: len(entries)] != entries:  # more may follow
         lab.patroni.patch_config({"postgresql": {"pg_hba": entries}})
     there = lab.nodes[leader].run("psql -Atc \"select 1 from pg_roles where rolname = 'app'\"", user="postgres")
     if not there.stdout.strip():

@@ -24,7 +24,7 @@ from labhelpers.observe.lease_settings import LEAST_TTL_SECONDS, Lease, set_leas
 from labhelpers.prediction import Prediction
 from labhelpers.support.errors import LabError
 from labhelpers.support.waiting import slowness, wait_until
-from tests.support.cluster_lab import LAB, cluster_lab, ensure_app
+from tests.support.cluster_lab import LAB, cluster_lab, ensure_app, ensure_rewind
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import Verdict, Writers, judge
 
@@ -231,10 +231,14 @@ def passed(results: Sequence[Result]) -> bool:
 
 
 def prepared(name: str) -> Lab:
-    """The lab, with a table for the writers."""
+    """The lab as chapter 07 leaves it, with a table for the writers.
+
+    Without the role for pg_rewind, a former leader that has diverged never follows by itself.
+    """
     lab = cluster_lab(name)
     incidents.heal(lab)
     ensure_app(lab)
+    ensure_rewind(lab)
     lab.postgres.query(
         lab.patroni.wait_for_leader(within=60), "create table if not exists trial (id serial primary key)"
     )

@@ -8,16 +8,17 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.lab.lab import Lab
-from tests.support.cluster_lab import cluster_lab, command, left_behind
+from tests.support.cluster_lab import LAB, command, left_behind, sql
 from tests.support.dice import dice
-from tests.trials.trial import run_trial
+from tests.trials.predictions import prepared
+from tests.trials.trial import run_trial, wait_until_clean
 
 pytestmark = pytest.mark.live
 
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
-    lab = cluster_lab()
+    lab = prepared(LAB)
     assert incidents.heal(lab).ok
     yield lab
     incidents.heal(lab)
@@ -38,3 +39,15 @@ def test_check_finds_a_residue_that_is_left_on_purpose(lab: Lab) -> None:
 def test_lab_comes_back(lab: Lab, number: int) -> None:
     outcome = run_trial(lab, number, dice(number))
     assert outcome.passed, outcome
+
+
+@pytest.mark.by_turns("en")
+def test_leader_that_had_not_sent_its_last_wal_comes_back_by_itself(lab: Lab) -> None:
+    """Any trial with a power cut may meet this by chance: PostgreSQL writes some WAL without a client."""
+    old = lab.patroni.wait_for_leader(within=60)
+    lab.nodes[old].run("kill -STOP $(psql -XAtc 'select pid from pg_stat_replication')", user="postgres")
+    lab.nodes[old].run("psql -Xc 'create table unsent ()'", user="postgres")
+    with incidents.incident(lab, "primary-power-cut"):
+        lab.patroni.wait_for_leader(*lab.topology.replicas(old), within=60)
+    wait_until_clean(lab)
+    assert sql(lab, old, "select count(*) from pg_class where relname = 'unsent'") == "0"

@@ -117,8 +117,7 @@ def run_trial(lab: Lab, number: int, dice: random.Random) -> Outcome:
     except (LabError, OSError, subprocess.SubprocessError) as problem:
         outcome.problem = f"{type(problem).__name__}: {problem}"
     if outcome.problem:
-        outcome.left = left_behind(lab)
-        incidents.heal(lab)
+        outcome.left = [*left_behind(lab), *incidents.heal(lab).sentences]  # healing says why
     return outcome
 
 
@@ -149,19 +148,24 @@ def _carry_out(lab: Lab, outcome: Outcome, held: bool) -> None:
         wait_until(lambda: not incidents.active(lab), what="the healing", within=undone)
         healed = time.monotonic()
         outcome.healed_seconds = healed - struck
-        left: list[str] = []
-
-        def is_well() -> bool:
-            left[:] = left_behind(lab)
-            return not left
-
-        wait_until(is_well, what="a healthy lab", within=CLEAN_WITHIN_SECONDS, every=0.5, seen=lambda: "; ".join(left))
+        wait_until_clean(lab)
         outcome.clean_seconds = time.monotonic() - healed
     finally:
         process.kill()
         process.wait()
         if outcome.blow != "SSH closed":
             os.close(terminal)
+
+
+def wait_until_clean(lab: Lab) -> None:
+    """Wait until the lab is healthy without any help. Raises :class:`WaitTimeout`, with what is left."""
+    left: list[str] = []
+
+    def is_well() -> bool:
+        left[:] = left_behind(lab)
+        return not left
+
+    wait_until(is_well, what="a healthy lab", within=CLEAN_WITHIN_SECONDS, every=0.5, seen=lambda: "; ".join(left))
 
 
 def _acted_at(lab: Lab) -> float | None:
