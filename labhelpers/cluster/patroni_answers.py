@@ -93,6 +93,12 @@ def read_status(document: object) -> dict[str, Any] | None:
     return kept
 
 
+def streamed_to(status: Mapping[str, Any]) -> list[str | None]:
+    """The name of each replica that streams from the node with this status (:func:`read_status`)."""
+    senders = status.get("replication", ())
+    return [_text(each.get("application_name")) for each in senders if each.get("state") == "streaming"]
+
+
 def _has_its_type(name: str, value: object) -> bool:
     wanted = _OF_A_NODE.get(name)
     if wanted is int:

@@ -10,7 +10,7 @@ from typing import Any
 from labhelpers.cluster.etcd import Etcd
 from labhelpers.cluster.model import Cluster, Member
 from labhelpers.cluster.patroni import Patroni
-from labhelpers.cluster.patroni_answers import HistoryLine
+from labhelpers.cluster.patroni_answers import HistoryLine, streamed_to
 from labhelpers.cluster.settings import TIMES, Settings, unreadable_times
 from labhelpers.diagnosis.arbiters import why_etcd_fails
 from labhelpers.diagnosis.log_lines import why_it_fails
@@ -75,8 +75,7 @@ def _why_not_all_follow(
     }
     doubted = [node for node, status in own.items() if is_in_doubt(status, before, after)]
     # A replica calls itself streaming while it asks for WAL, also in vain, and the list keeps that for a whole round.
-    fed = {each.get("application_name") for each in after.get("replication", ()) if each.get("state") == "streaming"}
-    unfed = [node for node in own if after and by_node[node].name not in fed]
+    unfed = [node for node in own if after and by_node[node].name not in streamed_to(after)]
     suspects = ill | {node: by_node[node] for node in (*doubted, *unfed)}
     unlisted = [node for node in running if node not in by_node]
     if not suspects and not unlisted:

@@ -37,7 +37,7 @@ def outage_text(effect: Effect) -> str:
 
 
 def span_text(span: Span) -> str:
-    """``21–32 s``, ``2–14 min`` where minutes say enough."""
+    """``21–32 s``, or ``21 s`` if both ends round to that."""
     low, high = (round(seconds) for seconds in span)
     return f"{low}–{high} s" if low < high else f"{high} s"
 

@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers import incidents
 from labhelpers.cluster.model import WRITABLE_ROLES
+from labhelpers.cluster.patroni_answers import streamed_to
 from labhelpers.lab.lab_lock import locked, say_waiting
 from labhelpers.lab.on_call import refuse_in_exam
 from labhelpers.lab.provision import Report, ensure_network, silent
@@ -333,7 +334,7 @@ def _streaming(lab: Lab) -> int:
     for node in lab.topology.postgres:
         status = lab.patroni.node_status(node)
         if status and status.get("role") in WRITABLE_ROLES and status.get("state") == "running":
-            return sum(each.get("state") == "streaming" for each in status.get("replication", ()))
+            return len(streamed_to(status))
     return -1
 
 
