@@ -36,8 +36,9 @@ from labhelpers.support.waiting import wait_until
 from labhelpers.widgets.partition import sides_of
 from tests.simulation import records
 from tests.simulation.records import Record
+from tests.support.cluster_lab import trial_lab
 from tests.trials.outcomes import Writers, seen
-from tests.trials.predictions import prepared, settings, wait_until_in_force
+from tests.trials.predictions import settings, wait_until_in_force
 
 COLUMNS = ("settings", "what", "etcd_leader", "kind", "seconds")
 UNSET = dict.fromkeys(name for each in records.SETTINGS.values() for name in each)
@@ -131,7 +132,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     free: SimpleQueue[Lab] = SimpleQueue()
     for name in names:  # all are built first: that would disturb a measurement
         say(f"Preparing the lab {name}")
-        free.put(prepared(name))
+        free.put(trial_lab(name))
 
     stop = Event()
 

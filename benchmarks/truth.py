@@ -39,9 +39,10 @@ from labhelpers.support.errors import LabError
 from labhelpers.support.waiting import slowness, wait_until
 from labhelpers.widgets.partition import sides_of
 from tests.simulation import records
+from tests.support.cluster_lab import trial_lab
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import EVERY_SECONDS, PAUSE_SECONDS, judge
-from tests.trials.predictions import QUICK, Result, passed, prepared, settings
+from tests.trials.predictions import QUICK, Result, passed, settings
 
 START = "before-each-cut"
 """The save to return to: the first node is the leader, both replicas stream, and the lease is the shortest that
@@ -241,7 +242,7 @@ def opened(name: str) -> Lab:
     if START in (save.name for save in read_saves(lab.paths)):
         return lab
     lab.close()
-    lab = prepared(name)
+    lab = trial_lab(name)
     set_lease(lab, QUICK.ttl)
     lab.patroni.switchover(lab.topology.postgres[0])
     saves.save(lab, START)

@@ -6,6 +6,7 @@ import os
 import subprocess
 from functools import partial
 
+from labhelpers import incidents
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.operations.up import ensure_up
@@ -78,6 +79,21 @@ def cluster_lab(name: str = LAB) -> Lab:
     return lab
 
 
+def trial_lab(name: str = LAB) -> Lab:
+    """The lab as chapter 07 leaves it, healed, with a table for the writers.
+
+    Without the role for pg_rewind, a former leader that has diverged never follows by itself.
+    """
+    lab = cluster_lab(name)
+    report = incidents.heal(lab)
+    assert report.ok, report
+    ensure_app(lab)
+    _ensure_rewind(lab)
+    leader = lab.patroni.wait_for_leader(within=60)
+    lab.postgres.query(leader, "create table if not exists trial (id serial primary key)")
+    return lab
+
+
 def replica_of(lab: Lab) -> str:
     """A replica; waits for a leader."""
     return lab.topology.replicas(lab.patroni.wait_for_leader(within=60))[0]
@@ -106,7 +122,7 @@ def ensure_app(lab: Lab) -> None:
         wait_until(partial(_lets_app_in, lab, node), what=f"the role app to be let in on {node}", within=90)
 
 
-def ensure_rewind(lab: Lab) -> None:
+def _ensure_rewind(lab: Lab) -> None:
     """What chapter 07 makes for pg_rewind: the role, its entry in pg_hba, and its password in each member's file."""
     topology, entry = lab.topology, "host postgres rewind samenet scram-sha-256"
     leader, entries = lab.patroni.wait_for_leader(within=60), lab.patroni.config()["postgresql"]["pg_hba"]

@@ -8,10 +8,9 @@ import sys
 import time
 from pathlib import Path
 
-from tests.support.cluster_lab import LAB
+from tests.support.cluster_lab import LAB, trial_lab
 from tests.support.dice import SEED
 from tests.support.options import lab_to_break
-from tests.trials.predictions import prepared
 from tests.trials.report import report
 from tests.trials.trial import Outcome, run_trial
 
@@ -25,7 +24,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=SEED)
     parser.add_argument("--report", type=Path, help="write the report there too")
     wanted = parser.parse_args()
-    lab = prepared(wanted.lab)
+    lab = trial_lab(wanted.lab)
     dice = random.Random(wanted.seed)
     began = time.monotonic()
     outcomes: list[Outcome] = []

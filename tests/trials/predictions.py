@@ -24,7 +24,7 @@ from labhelpers.observe.lease_settings import LEAST_TTL_SECONDS, Lease, set_leas
 from labhelpers.prediction import Prediction
 from labhelpers.support.errors import LabError
 from labhelpers.support.waiting import slowness, wait_until
-from tests.support.cluster_lab import LAB, cluster_lab, ensure_app, ensure_rewind
+from tests.support.cluster_lab import LAB, trial_lab
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import Verdict, Writers, judge
 
@@ -230,21 +230,6 @@ def passed(results: Sequence[Result]) -> bool:
     return all(result.right for result in results) and sum(timed) >= INSIDE_SHARE * len(timed)
 
 
-def prepared(name: str) -> Lab:
-    """The lab as chapter 07 leaves it, with a table for the writers.
-
-    Without the role for pg_rewind, a former leader that has diverged never follows by itself.
-    """
-    lab = cluster_lab(name)
-    incidents.heal(lab)
-    ensure_app(lab)
-    ensure_rewind(lab)
-    lab.postgres.query(
-        lab.patroni.wait_for_leader(within=60), "create table if not exists trial (id serial primary key)"
-    )
-    return lab
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.trials.predictions", description=__doc__)
     parser.add_argument("--trials", type=int, default=120)
@@ -256,7 +241,7 @@ def main() -> int:
     wanted = parser.parse_args()
     written = wanted.results.read_text(encoding="utf-8").splitlines() if wanted.results.exists() else []
     done = {result.number: result for result in (Result(**json.loads(line)) for line in written)}
-    lab = prepared(wanted.lab)
+    lab = trial_lab(wanted.lab)
     for trial in drawn(wanted.trials, wanted.seed):
         if trial.number in done:
             continue

@@ -3,17 +3,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from importlib.resources import files
 
 import pytest
 
-from labhelpers import incidents
 from labhelpers.lab.lab import Lab
-from tests.support.cluster_lab import LAB, inside
+from tests.support.cluster_lab import inside
 from tests.support.scenes import predict
 from tests.trials.outcomes import judge
-from tests.trials.predictions import COPY, Trial, prepared, run_trial
+from tests.trials.predictions import COPY, Trial, run_trial
 
 pytestmark = pytest.mark.live
 
@@ -33,14 +31,6 @@ PAIRS = (
     ("synchronous", ("postgres-hung",)),
 )
 """None of them is among the records with which the simulation was made."""
-
-
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Lab]:
-    lab = prepared(LAB)
-    yield lab
-    incidents.heal(lab)
-    lab.close()
 
 
 def test_a_busy_machine_may_pause_a_client_that_nothing_disturbs(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,27 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
 from labhelpers import incidents
 from labhelpers.lab.lab import Lab
-from tests.support.cluster_lab import LAB, command, left_behind, sql
+from tests.support.cluster_lab import command, left_behind, sql
 from tests.support.dice import dice
-from tests.trials.predictions import prepared
 from tests.trials.trial import run_trial, wait_until_clean
 
 pytestmark = pytest.mark.live
-
-
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Lab]:
-    lab = prepared(LAB)
-    assert incidents.heal(lab).ok
-    yield lab
-    incidents.heal(lab)
-    lab.close()
 
 
 def test_check_finds_a_residue_that_is_left_on_purpose(lab: Lab) -> None:

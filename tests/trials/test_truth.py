@@ -2,28 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from benchmarks.truth import Case, Cut, Line, try_cut
-from labhelpers import incidents
 from labhelpers.lab.lab import Lab
-from tests.support.cluster_lab import LAB
-from tests.trials.predictions import prepared, settings
+from tests.trials.predictions import settings
 
 pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 
 FROM_ETCD, FROM_REPLICAS, ALONE = (Cut(("leader", other)) for other in ("etcd", "replicas", "rest"))
-
-
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Lab]:
-    lab = prepared(LAB)
-    yield lab
-    incidents.heal(lab)
-    lab.close()
 
 
 def tried(lab: Lab, case: Case, directory: Path) -> Line:
