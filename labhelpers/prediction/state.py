@@ -21,8 +21,6 @@ LONG_AGO_SECONDS = 120.0
 """An older fault has had all its effects."""
 LONGEST_TTL_SECONDS = 600
 """A simulation lives through the whole lease, and nobody would wait for a longer one."""
-COPY_SECONDS = 600.0
-"""Nobody knows when a copy will be done: it is taken to outlast the fault."""
 DEBIANS = Settings(
     check_timeline=True, written={"check_timeline": True, "postgresql": dict.fromkeys(OF_POSTGRESQL, True)}
 )
@@ -77,10 +75,13 @@ class InitialState:
         return {node for fault in self.present if fault.kind != "slow-link" for node in fault.struck}
 
     def _unwell(self) -> Iterator[Fault]:
-        """Replicas without a running PostgreSQL that no fault explains: Patroni answers there, and can't take over."""
+        """Replicas without a running PostgreSQL that no fault explains: Patroni answers there, and can't take over.
+
+        Nobody knows when they will be back, so their copies never end.
+        """
         for member in self.cluster.replicas:
             if not member.runs and member.node not in self._struck:
-                yield Fault("copy", (member.node,), at=-self.settings.timing.loop_wait_seconds, until=COPY_SECONDS)
+                yield Fault("copy", (member.node,), at=-self.settings.timing.loop_wait_seconds)
 
     def _lags(self) -> Iterator[tuple[str, int]]:
         """Those that bar a replica. By how much makes no difference."""

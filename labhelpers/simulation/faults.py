@@ -64,6 +64,7 @@ class Faults:
             _suspend(node.patroni, name in suspended)
             _suspend(node.postgres, name in hangs)
             node.server.replays = name not in self._struck("pause-replay")
+            node.server.copy_may_end = name not in self._struck("copy")
             node.server.bytes_per_second = SLOW_BYTES_PER_SECOND if name in slow else None
             node.server.writes_per_second = WAL_BYTES_PER_SECOND if name in self._struck("write-wal") else 0
         world.network.cuts = {way for fault in self._present for way in fault.cuts}
@@ -89,7 +90,6 @@ class Faults:
         elif fault.kind == "restart-patroni":
             node.restart()
         elif fault.kind == "copy":
-            node.server.copied_at = world.begun + (fault.until or 0.0)
             node.patroni.spawn(node.api.patroni.ha.reinitialize)
 
     def _shut_down(self, fault: Fault, name: str) -> None:

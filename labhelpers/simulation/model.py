@@ -44,7 +44,7 @@ pause-replay     a replica receives WAL and does not replay it
 slow-link        a replica receives only 256 kbit/s
 write-wal        16 MB of WAL a second
 small-disk       PostgreSQL is stopped cleanly behind Patroni's back, and may start again some seconds later
-copy             a replica's data is thrown away and copied from the leader, as by ``patronictl reinit``
+copy             a replica's data is thrown away and copied (``patronictl reinit``), which takes as long as the fault
 partition        ``groups`` no longer hear each other; ``one_way``: what a group sends does not reach those after it
 switchover       ``patronictl switchover`` to that member
 restart-patroni  ``systemctl restart patroni``

@@ -77,8 +77,7 @@ class Server:
         self.writes_per_second = 0
         """How many bytes of WAL it writes beside its clients' commits, while it is a primary."""
         self.replays = True
-        self.copied_at = 0.0
-        """Until when a copy of its data lasts, if longer than usual."""
+        self.copy_may_end = True
         self.logs_in = True
         """Whether the other members let it in, as Patroni needs before it rewinds it."""
         self._received_at = 0.0
@@ -236,12 +235,17 @@ class Server:
 
     def _copy(self, arguments: Sequence[str]) -> Said:
         source = self._source(arguments)
-        return self._take_over(source, max(COPY_SECONDS, self.copied_at - self.kernel.now))
+        while not self.copy_may_end and self._hears(source):
+            self.kernel.sleep(1.0)
+        return self._take_over(source, COPY_SECONDS)
+
+    def _hears(self, source: Server) -> bool:
+        return source.up and self.network.hears(self.name, source.name)
 
     def _take_over(self, source: Server, seconds: float) -> Said:
         """Get the source's data, which takes a while and fails if it is lost."""
         ends = self.kernel.now + seconds
-        while source.up and self.network.hears(self.name, source.name):
+        while self._hears(source):
             if self.kernel.now >= ends:
                 self.timeline, self.lsn, self.history = source.timeline, source.lsn, source.history
                 self.state, self.empty = "shut down in recovery", False

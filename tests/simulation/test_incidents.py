@@ -104,6 +104,16 @@ def test_a_replica_with_a_flaw_is_not_promoted(flaw: dict[str, Any], engine: Eng
     assert predicted(engine, "primary-frozen").leaders == ("pg-3",)
 
 
+@pytest.mark.parametrize("kind", ["primary-frozen", "replica-power-cut"])
+def test_no_time_is_promised_where_commits_wait_for_a_stopped_replica(
+    kind: str, engine: Engine, driver: ScriptedDriver
+) -> None:
+    leader, second, third = HEALTHY.members
+    members = (leader, replace(second, state="stopped"), replace(third, role="sync_standby"))
+    driver.cluster.seen, driver.cluster.set_to = Cluster("17-main", members), Settings(synchronous="on", strict=True)
+    assert predicted(engine, kind).mechanism == "until-healed"
+
+
 def test_who_needs_a_watchdog_and_has_none_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.watchdog_of["pg-3"] = {"mode": "required"}
     assert engine.inject("primary-frozen").prediction.leaders == ("pg-2",)

@@ -106,7 +106,7 @@ def test_who_is_left_behind_is_not_promoted(situation: Situation, reason: str) -
 @pytest.mark.parametrize(
     "fault",
     [
-        Fault("copy", (ONE, OTHER), at=-10, until=90),
+        Fault("copy", (ONE, OTHER), at=-10),
         Fault("hang-postgres", (ONE, OTHER), at=-10),
         Fault("stop-patroni", (ONE, OTHER), at=-10),
     ],
@@ -114,8 +114,15 @@ def test_who_is_left_behind_is_not_promoted(situation: Situation, reason: str) -
 )
 def test_a_replica_that_is_not_well_does_not_take_over(fault: Fault) -> None:
     assert told(fault, FROZEN).shares == {"nobody": 1}
-    alone = Fault(fault.kind, (ONE,), at=fault.at, until=fault.until)
+    alone = Fault(fault.kind, (ONE,), at=fault.at)
     assert OTHER in told(alone, FROZEN).leaders
+
+
+@pytest.mark.parametrize(("until", "is_back"), [(40, True), (None, False)])
+def test_a_copy_lasts_as_long_as_its_fault(until: float | None, is_back: bool) -> None:
+    story = simulate(CLUSTER, [Fault("copy", (ONE,), at=-10, until=until)], Situation(LEADER), watch_seconds=90)
+    back = [state.at for state in story.states if state.member == ONE and state.role == "replica"]
+    assert bool(back) == is_back and all(at >= 40 for at in back)
 
 
 def test_a_replica_that_does_not_replay_may_be_chosen_and_then_nobody_writes() -> None:
