@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import run
 from tests.run import LANES, LONG, ROOT, SHARED, Runner, chosen, counted, in_turn, summary, until_it_ends
 from tests.support import turns
 
@@ -108,6 +109,19 @@ def test_the_two_turns_share_out_the_marked_tests(tmp_path: Path) -> None:
     assert collected(WORKSHOP_TEST_TURN="en") == ["quick", "dealt[1]", "dealt[3]"]
     assert collected(WORKSHOP_TEST_TURN="fr") == ["quick", "named", "dealt[2]"]
     assert len(collected()) == 5
+
+
+@pytest.mark.parametrize(("everything", "turn"), [(False, "fr"), (True, None)])
+def test_all_tests_run_whatever_turn_is_set(
+    everything: bool, turn: str | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    told = []
+    monkeypatch.setenv(turns.TURN, "fr")
+    monkeypatch.setattr(run, "ensure_kernels", lambda: None)
+    monkeypatch.setattr(run, "made_labs", set)
+    monkeypatch.setattr(Runner, "run", lambda self, lanes: told.append(run.environment("unit", ()).get(turns.TURN)))
+    run.main(["unit"], everything)
+    assert told == [turn]
 
 
 def test_a_part_may_have_nothing_of_a_selection_but_not_all_of_them(tmp_path: Path) -> None:
