@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 import time
 from typing import TYPE_CHECKING
@@ -120,7 +121,7 @@ def _no_such_lab(lab: str, purge: bool) -> str:
     known, images = lab_names(), STATE / "images"
     said = tr("There is no lab {lab!r}: nothing to do.", lab=lab)
     if purge and not known and images.is_dir():
-        return said + tr(" The nodes' image stays; to remove it: sudo rm -r {images}", images=images)
+        return said + tr(" The nodes' image stays; to remove it: sudo rm -r {images}", images=shlex.quote(str(images)))
     return said + did_you_mean(lab, known)
 
 

@@ -15,6 +15,14 @@ from labhelpers.nodes.topology import Topology, load_topology
 from labhelpers.observe.early_end import end_recording
 from labhelpers.support.paths import STATE, LabPaths
 
+PURGE = """
+[ ! -s "$1/id-range" ] || sed -i "/^$(cat "$1/id-range")\\$/d" /etc/subuid /etc/subgid
+for name in images log ansible labs locks id-range; do rm -rf --one-file-system "$1/$name"; done
+rm -rf --one-file-system "$1"/.workshop-trial-*  # of a trial of the kernel that was killed
+mountpoint -q "$1" || rmdir "$1"  # a container's volume stays
+"""
+"""Removes the workshop's directory, which is its argument, and our range of user ids."""
+
 
 def destroy(
     lab: str, report: Report = silent, waiting: Callable[[], None] = lambda: None, *, purge: bool = False
@@ -56,15 +64,9 @@ def _purge_machine(lab: str) -> None:
 
     The caller holds ``lab``.
     """
-    labs, held, range_of_ids = STATE / "labs", STATE / "locks", STATE / "id-range"
+    labs, held = STATE / "labs", STATE / "locks"
     if labs.is_dir() and any(labs.iterdir()):
         return
     if any(is_held(path.name) for path in held.glob("[!.]*") if path.name != lab):
         return
-    script = (
-        f'[ ! -s {range_of_ids} ] || sed -i "/^$(cat {range_of_ids})\\$/d" /etc/subuid /etc/subgid; '
-        f"rm -rf --one-file-system {STATE}/images {STATE}/log {STATE}/ansible {labs} {held} {range_of_ids} "
-        f"{STATE}/.workshop-trial-*; "  # of a trial of the kernel that was killed
-        f"mountpoint -q {STATE} || rmdir {STATE}"  # a container's volume
-    )
-    as_root(["sh", "-c", script], timeout=120)
+    as_root(["sh", "-c", PURGE, "purge", str(STATE)], timeout=120)

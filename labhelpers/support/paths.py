@@ -14,7 +14,7 @@ from pathlib import Path
 from labhelpers.support.errors import UsageProblem
 from labhelpers.support.i18n import tr
 
-STATE = Path(os.environ.get("WORKSHOP_STATE", "/var/lib/patroni-workshop"))
+STATE = Path(os.environ.get("WORKSHOP_STATE") or "/var/lib/patroni-workshop")
 """The workshop's directory on this machine: images, and a directory for each lab."""
 
 LONGEST_LAB_NAME = 11

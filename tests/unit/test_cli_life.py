@@ -25,6 +25,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
 from labhelpers.lab.labs import state_of
 from labhelpers.lab.provision import _work_on_image
+from labhelpers.operations import down
 from labhelpers.snapshots import archive, saves
 from labhelpers.snapshots.records import read_saves, record_path
 from labhelpers.snapshots.transition import Transition
@@ -143,6 +144,28 @@ def test_purging_a_lab_that_is_not_there_leaves_the_image(tmp_path: Path) -> Non
     done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=60, check=True)
     assert "There is no lab 'test-typo'" in done.stdout
     assert image.is_dir()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="root removes these files")
+@pytest.mark.parametrize("another_lab", [False, True])
+def test_what_labs_share_is_purged_with_the_last_one(
+    another_lab: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    state, neighbour = tmp_path / "my state", tmp_path / "my"
+    shared = [state / "images" / "0123abcd", state / ".workshop-trial-killed-7"]
+    for directory in (neighbour, *shared, state / "labs" / ("test-other" if another_lab else "")):
+        directory.mkdir(parents=True)
+    monkeypatch.setattr(down, "STATE", state)
+    down._purge_machine("test")
+    assert neighbour.exists()
+    assert [path.exists() for path in (state, *shared)] == [another_lab] * 3
+
+
+def test_an_empty_variable_does_not_make_the_current_directory_the_workshops() -> None:
+    command = [sys.executable, "-c", "from labhelpers.support.paths import STATE; print(STATE)"]
+    said = subprocess.check_output(command, env={**os.environ, "WORKSHOP_STATE": ""}, text=True, timeout=60)
+    assert said == "/var/lib/patroni-workshop\n"
 
 
 def test_where_one_may_not_write_is_told_before_packing(
