@@ -189,6 +189,11 @@ def network_is_up(topology: Topology) -> bool:
     return bridge_is_up(topology) and ["*", f"{subnet:08X}"] in routes
 
 
+def bridge_is_unfinished(topology: Topology) -> bool:
+    """Whether an ``up`` was killed before ``network.sh`` had given the bridge its mark and its name."""
+    return (NETWORK_DEVICES / f"{topology.prefix}-new").exists()
+
+
 def bridge_is_ours(topology: Topology) -> bool:
     """Whether the bridge exists and was created by the lab. Another one of that name (lxc-net's) is used but never
     removed."""

@@ -10,7 +10,7 @@ from labhelpers.lab.lab import open_lab
 from labhelpers.lab.lab_lock import is_held, locked
 from labhelpers.lab.ownership import hand_over, is_mine
 from labhelpers.lab.provision import Report, play, silent
-from labhelpers.nodes.host import as_root, bridge_is_ours
+from labhelpers.nodes.host import as_root, bridge_is_ours, bridge_is_unfinished
 from labhelpers.nodes.topology import Topology, load_topology
 from labhelpers.observe.early_end import end_recording
 from labhelpers.support.paths import STATE, LabPaths
@@ -35,7 +35,7 @@ def destroy(
     paths = LabPaths(lab)
     with locked(lab, waiting):
         topology = load_topology(lab)
-        there = paths.root.exists() or bridge_is_ours(topology)
+        there = paths.root.exists() or bridge_is_ours(topology) or bridge_is_unfinished(topology)
         if there:
             _end_watching(topology)
             play("teardown.yml", topology, report)

@@ -179,8 +179,7 @@ def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -
         assert is_up(load_topology(LAB)), f"cut off after {moment:.2f} s"
 
 
-@pytest.mark.by_turns
-def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
+def cut_off_before_the_bridges_mark(tmp_path: Path) -> None:
     destroy(LAB)
     topology = load_topology(LAB)
     (tmp_path / "ip").write_text(f'#!/bin/sh\n{shutil.which("ip")} "$@"\nkill -KILL $PPID\n')
@@ -192,8 +191,13 @@ def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(t
     cut_off = subprocess.run([PLAYBOOK / "files" / "network.sh", "up"], env=settings, check=False)
     assert cut_off.returncode == -signal.SIGKILL
     assert any(line.startswith("interface") for line in residues(LAB))
+
+
+@pytest.mark.by_turns
+def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
+    cut_off_before_the_bridges_mark(tmp_path)
     ensure_up(LAB)
-    assert is_up(topology)
+    assert is_up(load_topology(LAB))
     destroy(LAB)
     assert residues(LAB) == []
 
@@ -280,3 +284,9 @@ def test_a_lab_that_is_not_there_is_absent_and_down_is_done() -> None:
         assert refused.returncode == 1
         assert f"workshop up --lab {LAB}" in refused.stderr
         assert "Traceback" not in refused.stderr
+
+
+def test_a_bridge_that_was_cut_off_before_its_mark_is_removed_by_down(tmp_path: Path) -> None:
+    cut_off_before_the_bridges_mark(tmp_path)
+    assert "is gone" in workshop("down", "--lab", LAB).stdout
+    assert residues(LAB) == []
