@@ -268,18 +268,23 @@ def _with_port(driver: LabDriver, node: str, script: str) -> None:
 
 _PAUSE_REPLAY = """\
 sql() { sudo -u postgres psql -p $port -XAtqc "$1" </dev/null; }
-sql 'select pg_wal_replay_pause()' >/dev/null || exit 3
-for _ in $(seq 50); do
-  if [ "$(sql 'select pg_get_wal_replay_pause_state()')" = paused ]; then
-    kill -STOP "$(sql "select pid from pg_stat_activity where backend_type = 'startup'")"
-    exit
+is_paused() { [ "$(sql 'select pg_get_wal_replay_pause_state()')" = paused ]; }
+startup=$(sql "select pid from pg_stat_activity where backend_type = 'startup'")
+ends=$(($(date +%s) + 5))
+while [ "$(date +%s)" -le $ends ]; do
+  sql 'select pg_wal_replay_pause()' >/dev/null || exit 3
+  if is_paused; then
+    kill -STOP "$startup" || exit
+    ! is_paused || exit 0
+    kill -CONT "$startup"
   fi
   sleep 0.1
 done
 echo NEVER_PAUSED >&2
 exit 4
 """
-"""If the startup process were stopped anywhere else than in the pause, it could hold a lock."""
+"""Patroni may resume the replay at any moment. So each round asks for the pause again, and looks once more after the
+signal: if the startup process were stopped anywhere else than in the pause, it could hold a lock."""
 _RESUME_REPLAY = """\
 ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
   case $stat in T*) [ "$comm" != postgres ] || kill -CONT "$pid" ;; esac

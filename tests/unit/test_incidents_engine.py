@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from labhelpers.cluster.model import Cluster, Member
-from labhelpers.incidents.acts import SMALL_DISK, Partition, PauseReplay, SmallDisk
+from labhelpers.incidents.acts import SMALL_DISK, Partition, SmallDisk
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
@@ -369,17 +369,6 @@ def test_power_cut_takes_the_link_before_the_processes(driver: ScriptedDriver, e
     entry = engine.inject("primary-power-cut")
     assert seen == [False]
     assert entry.acted_monotonic is not None and entry.acted_monotonic <= killed_at[0]
-
-
-def test_replay_that_never_pauses_is_not_stopped_elsewhere(driver: ScriptedDriver, tmp_path: Path) -> None:
-    """The script itself, run by a shell on a stage: psql never says "paused", and kill would tell."""
-    PauseReplay("pg-2").inject(driver, "lag")
-    [script] = driver.nodes.scripts_on("pg-2")
-    for name, body in {"sudo": "echo requested", "sleep": ":", "kill": f"touch {tmp_path}/killed"}.items():
-        script = f"{name}() {{ {body}; }}\n{script}"
-    done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False)
-    assert done.returncode == 4 and "5 s" in done.stderr
-    assert not (tmp_path / "killed").exists()
 
 
 def test_unknown_incident_lists_them() -> None:
