@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labhelpers import incidents
 from labhelpers.challenges import faults
 from labhelpers.checks import run_check
 from labhelpers.lab.lab import Lab
@@ -50,6 +51,8 @@ REWIND = _where_missing(
     on("leader", _LET_IN.format(_LINE), _LET_IN.format("/wrong_rewind/d"), user="postgres"),
     edited(CONFIG, "pg-1 pg-2 pg-3", _LOGIN),
 )
+NO_REPLAY = Step(lambda lab: incidents.inject(lab, "replica-lag", "pg-3"), lambda lab: incidents.heal(lab, wait=False))
+"""A pause alone would last only until Patroni's next loop."""
 COMMITS = _where_missing(
     "07.one-history",
     psql(
@@ -116,8 +119,7 @@ CASES: tuple[Case, ...] = (
     wrong("one node has another rewind role", "07.rewind", "rewind-login", "pg-3",
           faulty(faults.REWIND_LOGIN, node="pg-3", login="rewinder"), fast=True).given(REWIND),
     wrong("a replica has stopped replaying", "07.one-history", "other-history", "pg-3",
-          on("pg-3", "psql -X -c 'select pg_wal_replay_pause()'", "psql -X -c 'select pg_wal_replay_resume()'",
-             user="postgres"),
+          NO_REPLAY,
           psql("insert into commits (client, sequence) values ('wrong', 1)",
                "delete from commits where client = 'wrong'", database="app"))
     .given(COMMITS),
