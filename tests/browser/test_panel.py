@@ -24,6 +24,7 @@ from tests.support.jupyterlab import (
     opened,
     ran,
     run_cell,
+    save,
     settled,
     sideways,
     standing_still,
@@ -171,7 +172,7 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
     title, bars = standing_still(
         lambda: (chart.locator(".gtitle").text_content(), chart.locator(".barlayer .point").count())
     )
-    page.evaluate("window.jupyterapp.commands.execute('docmanager:save')")
+    save(page)
     page.reload()
     opened(page)
     await_kernel(page)

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labhelpers.observe.recordings import RecordingWriter
-from tests.support.jupyterlab import JupyterLab, cell_with, open_notebook, opened, run_cell
+from tests.support.jupyterlab import JupyterLab, cell_with, open_notebook, opened, run_cell, save
 from tests.support.scenes import MEMBERS, frozen_primary
 
 pytestmark = [pytest.mark.browser]
@@ -47,7 +47,7 @@ live.widget"""
             writer.write(record)
     expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the key")
 
-    page.evaluate("window.jupyterapp.commands.execute('docmanager:save')")
+    save(page)
     for _ in range(RELOADS):
         page.reload()
         opened(page)

@@ -96,6 +96,10 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     configuration = directory / "configuration"
     configuration.mkdir()
     (configuration / "jupyter_lab_config.json").write_text(json.dumps({"LabApp": {"expose_app_in_browser": True}}))
+    # A save that begins during an autosave finds the file changed, and asks whether to overwrite it.
+    saving = directory / "settings" / "@jupyterlab" / "docmanager-extension" / "plugin.jupyterlab-settings"
+    saving.parent.mkdir(parents=True)
+    saving.write_text(json.dumps({"autosave": False}))
     port, token = _free_port(), secrets.token_hex(8)
     environment = {
         **os.environ,
@@ -237,6 +241,18 @@ def ran(cell: Locator) -> None:
 def command(page: Page, name: str, **arguments: str) -> None:
     """One of JupyterLab's own commands."""
     page.evaluate("([name, args]) => { window.jupyterapp.commands.execute(name, args) }", [name, arguments])
+
+
+def save(page: Page) -> None:
+    """Save the notebook. ``page.evaluate`` has no time limit, so it is not given the command's promise to wait for."""
+    page.evaluate(
+        """() => {
+            window.isSaved = false;
+            window.jupyterapp.commands.execute('docmanager:save').then(() => { window.isSaved = true });
+        }"""
+    )
+    await_in_page(page, "window.isSaved || document.querySelector('.jp-Dialog')")
+    assert page.evaluate("window.isSaved"), f"not saved: {page.locator('.jp-Dialog').all_inner_texts()}"
 
 
 @contextmanager
