@@ -2,4 +2,9 @@
 
 from __future__ import annotations
 
-pytest_plugins = ("tests.support.turns", "tests.support.state", "tests.notebooks.nbval_rules")
+pytest_plugins = (
+    "tests.support.turns",
+    "tests.support.state",
+    "tests.support.interrupted",
+    "tests.notebooks.nbval_rules",
+)

@@ -30,7 +30,7 @@ from labhelpers.operations.down import destroy
 from labhelpers.support.child_environment import for_kernel
 from labhelpers.support.errors import LabError
 from labhelpers.support.paths import STATE
-from tests.support import turns
+from tests.support import interrupted, turns
 from tests.support.cluster_lab import LAB
 from tests.support.course_labs import KEEP
 from tests.support.listening import lines_of
@@ -176,6 +176,8 @@ class Runner:
             sys.stdout.flush()
             if found := re.match(r"(?:FAILED|ERROR) (\S.*?)(?: - .*)?$", line):
                 failures.append(f"{line.rstrip()}\n    again: ./workshop test {again(part, found[1])}")
+            elif line.startswith(interrupted.AT):
+                failures.append(f"{part} was {line}")
             counts = counted(line) or counts  # a kernel or another child may still write after pytest's closing line
         status = process.wait()
         self._running.discard(process)

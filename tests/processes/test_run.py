@@ -86,6 +86,12 @@ def test_a_part_that_hangs_is_ended_and_its_last_words_are_told(hangs: str) -> N
     assert process.returncode == -(signal.SIGKILL if hangs else signal.SIGINT)
 
 
+def test_the_summary_has_the_lines_at_which_a_test_hung(tmp_path: Path) -> None:
+    code = "import signal\ndef wait(): signal.raise_signal(signal.SIGINT)\ndef test_a():\n    wait()"
+    done = ran(tmp_path, {"hung": code}, options=("-p", "tests.support.interrupted"))
+    assert "interrupted at test_hung.py:4, test_hung.py:2\n" in summary(done.results, 0)
+
+
 def test_a_test_that_hangs_under_xdist_is_named_and_the_others_run(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text("import signal\ndef test_hangs(): signal.pause()\ndef test_b(): pass")
     arguments = {"shared": (f"{tmp_path}/test_it.py", f"--rootdir={tmp_path}", f"--confcutdir={tmp_path}", *SHARED)}
