@@ -12,11 +12,11 @@ RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no
 
 # The nodes' image, from those files alone that make it. `made` tells it from another day's, whose packages may be others.
 WORKDIR /opt/patroni-workshop
-COPY labhelpers/playbook/warmup.sh labhelpers/playbook/inventory.yml labhelpers/playbook/
-COPY labhelpers/playbook/files/customize-image.sh labhelpers/playbook/files/dpkg.cfg \
-     labhelpers/playbook/files/shift_owners.py labhelpers/playbook/files/
+COPY labhelpers/lab/playbook/warmup.sh labhelpers/lab/playbook/inventory.yml labhelpers/lab/playbook/
+COPY labhelpers/lab/playbook/files/customize-image.sh labhelpers/lab/playbook/files/dpkg.cfg \
+     labhelpers/lab/playbook/files/shift_owners.py labhelpers/lab/playbook/files/
 RUN mkdir /usr/share/patroni-workshop && date >/usr/share/patroni-workshop/made && \
-    STATE=/usr/share/patroni-workshop labhelpers/playbook/warmup.sh && \
+    STATE=/usr/share/patroni-workshop labhelpers/lab/playbook/warmup.sh && \
     rm -rf /usr/share/patroni-workshop/log /usr/share/patroni-workshop/images/*/root/var/cache/apt/*.bin \
       /var/lib/apt/lists/* /var/cache/apt/*
 
@@ -29,7 +29,7 @@ RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=certificates \
 COPY . .
 RUN .venv/bin/pip install -q --no-index --no-build-isolation --no-deps --editable . && \
     .venv/bin/python3 -m compileall -q labhelpers && \
-    .venv/bin/python3 -c 'from labhelpers.course import jupyterlab_settings as lab, kernels; \
+    .venv/bin/python3 -c 'from labhelpers.jupyter import jupyterlab_settings as lab, kernels; \
       kernels.ensure_kernels(); lab.ensure_settings()' && \
     ln -s /opt/patroni-workshop/container/workshop /usr/local/bin/
 

@@ -1,6 +1,6 @@
 """All benchmarks in one run, with one report: ``python -m benchmarks [--only NAME…] [--loss] [--report FILE]``.
 
-``lab``, ``labs``, ``goto``, ``observe`` and ``kernels`` one after another (about half an hour), as BENCHMARKS.md has
+``lab``, ``labs``, ``goto``, ``recording`` and ``kernels`` one after another (about half an hour), as BENCHMARKS.md has
 them; ``loss``, which takes more than an hour, where ``--loss`` or ``--only loss`` asks for it. One that fails is told
 in the report, and the others still run. The report is Markdown on stdout, and in FILE after each benchmark; exit
 status 1 if one failed or missed its target. Each makes its own labs (test-bench, test-side-1, …) and removes them.
@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.progress import say
-from labhelpers.support.errors import LabError
+from labhelpers.common.errors import LabError
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ BENCHMARKS = (
     Benchmark("lab", "How long a lab takes", ("--runs", "3", "--from-nothing")),
     Benchmark("labs", "Several labs on one machine"),
     Benchmark("goto", "How long a return takes", ("--resets", "20")),
-    Benchmark("observe", "What watching costs"),
+    Benchmark("recording", "What watching costs"),
     Benchmark("kernels", "Whether kernels start"),
     Benchmark("loss", "What a failover loses", long=True),
 )

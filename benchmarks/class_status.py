@@ -1,8 +1,8 @@
 """What it costs the trainer's machine to look at a whole class: ``python -m benchmarks.class_status INVENTORY``.
 
 Three ways to run ``true`` on each machine of an Ansible inventory: a playbook, OpenSSH with ControlPersist, and
-:class:`labhelpers.classroom.status.Lookout`. Each is measured at its first look, when it connects, and at its second.
-The processor time is this machine's alone; the whole time also depends on the machines.
+:class:`labhelpers.trainer.classroom.status.Lookout`. Each is measured at its first look, when it connects, and at its
+second. The processor time is this machine's alone; the whole time also depends on the machines.
 
 One machine under a hundred names will do: give it a hundred addresses, or each name would share a connection, and
 ``MaxStartups 500:30:1000`` and ``PerSourcePenalties no`` in its sshd, which otherwise turns so many logins away.
@@ -21,10 +21,10 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from labhelpers.classroom.ansible import FORKS, SETTINGS
-from labhelpers.classroom.inventory import Classroom, Seat, read_class
-from labhelpers.classroom.status import Lookout
-from labhelpers.lab.provision import ansible_playbook
+from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.trainer.classroom.ansible import FORKS, SETTINGS
+from labhelpers.trainer.classroom.inventory import Classroom, Seat, read_class
+from labhelpers.trainer.classroom.status import Lookout
 
 ATTEMPTS = 20
 PLAYBOOK = "- {hosts: all, gather_facts: false, strategy: free, tasks: [{raw: 'true'}]}"

@@ -22,15 +22,15 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.progress import say
-from labhelpers.course import chapter_states
-from labhelpers.course.chapters import chapter_files, choose
-from labhelpers.course.execute import execute_notebook
-from labhelpers.course.kernels import ensure_kernels
-from labhelpers.course.repeated_runs import nearest_rank
+from labhelpers.course.authoring.chapter_index import chapter_files, choose
+from labhelpers.course.execution import start_states
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.kernels import ensure_kernels
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
-from labhelpers.snapshots import saves
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.up import ensure_up
+from labhelpers.trainer.batch.statistics import nearest_rank
 from tests.support.options import lab_to_break
 
 TARGET_SECONDS = 12.0
@@ -106,7 +106,7 @@ def build(name: str) -> tuple[Lab, Measured]:
     first = {}
     for chapter in (*OTHERS, CHAPTER):
         lab.close()
-        lab, first[chapter] = timed(f"goto {chapter}", name, partial(chapter_states.goto, target=chapter))
+        lab, first[chapter] = timed(f"goto {chapter}", name, partial(start_states.goto, target=chapter))
     return lab, Measured(chapters, first)
 
 
@@ -116,7 +116,7 @@ def go_back(lab: Lab, times: int, measured: Measured) -> bool:
         changed = number % 2 == 0  # every other one keeps what was there
         if changed:
             change(lab, number)
-        arrival = chapter_states.goto(lab, CHAPTER)
+        arrival = start_states.goto(lab, CHAPTER)
         measured.resets.append(arrival.ready_seconds)
         if changed:
             measured.kept.append(arrival.ready_seconds)
@@ -159,8 +159,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         if not go_back(lab, options.resets, measured):
             return 1
-        measured.saved = saves.save(lab, "benchmark").ready_seconds
-        saves.delete(options.lab, "benchmark")
+        measured.saved = operations.save(lab, "benchmark").ready_seconds
+        operations.delete(options.lab, "benchmark")
     finally:
         lab.close()
         destroy(options.lab)

@@ -18,9 +18,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from benchmarks.progress import say
-from labhelpers.course.execute import execute_notebook
-from labhelpers.course.kernels import KERNELS, ensure_kernels
-from labhelpers.course.repeated_runs import nearest_rank
+from labhelpers.course.authoring.kernelspecs import KERNELS
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.kernels import ensure_kernels
+from labhelpers.trainer.batch.statistics import nearest_rank
 
 TELL_EVERY = 10
 

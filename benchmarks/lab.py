@@ -21,13 +21,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.progress import say
+from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lab import open_lab
-from labhelpers.lab.provision import ansible_playbook, warm_up
-from labhelpers.nodes.host import as_root
-from labhelpers.nodes.topology import INVENTORY, load_topology
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
-from labhelpers.support.paths import LabPaths
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.topology import INVENTORY, load_topology
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.provision import ansible_playbook, warm_up
+from labhelpers.lifecycle.up import ensure_up
 
 LAB = "test-bench"
 THREE = ("pg-1", "pg-2", "pg-3")

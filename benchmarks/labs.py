@@ -19,13 +19,13 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from benchmarks.progress import say
-from labhelpers.lab.provision import warm_up
-from labhelpers.nodes.container_states import CGROUPS
-from labhelpers.nodes.host import as_root
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.paths import LabPaths
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.container_states import CGROUPS
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.provision import warm_up
+from labhelpers.lifecycle.up import ensure_up
 
 PREFIX = "test-side"
 """A lab's name has 11 characters at most."""

@@ -24,12 +24,12 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labhelpers import incidents, observe
-from labhelpers.course.repeated_runs import nearest_rank
-from labhelpers.incidents.acts import Partition
+from labhelpers import incidents, recording
+from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.actions import Partition
 from labhelpers.lab.lab import Lab
-from labhelpers.support.errors import WaitTimeout
-from labhelpers.support.waiting import wait_until
+from labhelpers.trainer.batch.statistics import nearest_rank
 from tests.support.cluster_lab import cluster_lab, ensure_app
 from tests.support.options import lab_to_break
 
@@ -110,8 +110,8 @@ def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory
     """At least ``commits`` acknowledged commits, a power cut of the leader, and the account of every commit."""
     set_up(lab, mode)
     leader = lab.patroni.wait_for_leader(within=30)
-    clients = [observe.ClientSpec(name=f"loss{number}", rate=RATE) for number in range(CLIENTS)]
-    with observe.recording(lab, "loss", clients, directory=directory) as session:
+    clients = [recording.ClientSpec(name=f"loss{number}", rate=RATE) for number in range(CLIENTS)]
+    with recording.recording(lab, "loss", clients, directory=directory) as session:
         wait_until(
             lambda: acknowledged(session) >= commits, what=f"{commits} acknowledged commits",
             within=WRITING_WITHIN_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",
@@ -154,12 +154,12 @@ def let_time_pass(seconds: float) -> None:
     wait_until(lambda: time.monotonic() >= end, what="the moment", within=seconds + 5, every=0.01)
 
 
-def acknowledged(session: observe.Session) -> int:
+def acknowledged(session: recording.Session) -> int:
     session.check()
     return sum(attempt.outcome == "acknowledged" for attempt in session.recording.attempts)
 
 
-def writes_elsewhere(session: observe.Session, old_leader: str, since: float) -> bool:
+def writes_elsewhere(session: recording.Session, old_leader: str, since: float) -> bool:
     """Every client has a commit that another node acknowledged after the fault."""
     session.check()
     back = {

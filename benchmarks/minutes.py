@@ -23,11 +23,11 @@ from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
 
-from labhelpers.course.chapters import read_course
-from labhelpers.course.records import RunRecord
-from labhelpers.course.source import Cell, Chapter
-from labhelpers.support.i18n import LANGUAGES, Language
-from labhelpers.support.state_files import read
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.common.state_files import read
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.source import Cell, Chapter
+from labhelpers.course.execution.results import RunRecord
 
 WORDS_A_MINUTE = 250
 LOOK_SECONDS = 20.0

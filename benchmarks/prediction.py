@@ -1,4 +1,4 @@
-"""How soon does the panel know what each incident will do? ``python -m benchmarks.foresight``
+"""How soon does the panel know what each incident will do? ``python -m benchmarks.prediction``
 
 Once for settings that the table has, and once for new ones. It needs no lab. Prints a Markdown table; exit status 1 if
 the first estimates take too long.
@@ -10,11 +10,11 @@ import sys
 import time
 from collections.abc import Callable
 
-from labhelpers.incidents.usual import in_health
-from labhelpers.nodes.topology import load_topology
-from labhelpers.prediction import Foresight, Question, known
-from labhelpers.support.waiting import wait_until
-from labhelpers.widgets.panel_model import panel_state
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.precompute import in_health
+from labhelpers.incidents.prediction import Foresight, Question, known
+from labhelpers.jupyter.widgets.panel_model import panel_state
+from labhelpers.lab.nodes.topology import load_topology
 
 TARGET_SECONDS = 2.0
 

@@ -1,4 +1,4 @@
-"""What watching costs: ``python -m benchmarks.observe [--lab NAME] [--pairs N] [--seconds S]``.
+"""What watching costs: ``python -m benchmarks.recording [--lab NAME] [--pairs N] [--seconds S]``.
 
 Two things are measured on a lab with a healthy cluster, which is made (and taken down afterwards) where it is not
 there. The sampler's share of one core, from the process's own CPU time. And its cost to a pgbench at a fixed rate on
@@ -18,10 +18,10 @@ import time
 from collections.abc import Sequence
 
 from benchmarks.progress import say
-from labhelpers import observe
+from labhelpers import recording
+from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lab import Lab
-from labhelpers.operations.down import destroy
-from labhelpers.support.paths import LabPaths
+from labhelpers.lifecycle.down import destroy
 from tests.support.cluster_lab import cluster_lab, ensure_app
 from tests.support.options import lab_name
 
@@ -47,14 +47,14 @@ STUDENT = {
 
 def sampler_share(lab: Lab, seconds: float) -> tuple[float, float]:
     """The sampler's share of one core, and of the looks that were due the share that was made."""
-    session = observe.start(lab, "cost", [])
+    session = recording.start(lab, "cost", [])
     time.sleep(2)  # connections are open by then
     begin, used = time.monotonic(), sum(os.times()[:2])
     time.sleep(seconds)
     share = (sum(os.times()[:2]) - used) / (time.monotonic() - begin)
     end = time.monotonic()
-    recording = session.stop()
-    made = sum(begin <= sample.at <= end for sample in recording.samples)
+    recorded = session.stop()
+    made = sum(begin <= sample.at <= end for sample in recorded.samples)
     return share, made / (4 * (end - begin) * len(lab.topology.postgres))
 
 
@@ -92,14 +92,14 @@ def pairs(lab: Lab, leader: str, count: int, seconds: float) -> tuple[list[float
             if not watched:
                 latencies[False].append(pgbench_latency(lab, leader, seconds))
                 continue
-            with observe.recording(lab, "cost", []):
+            with recording.recording(lab, "cost", []):
                 latencies[True].append(pgbench_latency(lab, leader, seconds))
     return latencies[True], latencies[False]
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     options = argparse.ArgumentParser(
-        prog="benchmarks.observe", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+        prog="benchmarks.recording", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     options.add_argument("--lab", type=lab_name, default="test-bench")
     options.add_argument("--pairs", type=int, default=6)

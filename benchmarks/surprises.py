@@ -28,8 +28,8 @@ from typing import Any
 
 from benchmarks.progress import say
 from labhelpers.simulation import Cluster, Fault, Situation, Story, simulate
+from labhelpers.simulation.engine.world import SimulationFault
 from labhelpers.simulation.model import Kind
-from labhelpers.simulation.world import SimulationFault
 
 MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 BATCH = 200

@@ -28,12 +28,12 @@ from threading import Event
 from benchmarks.progress import say
 from benchmarks.truth import SETTLE_SECONDS, is_taken_over
 from labhelpers import incidents
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.prediction import Timing
+from labhelpers.jupyter.widgets.partition import sides_of
 from labhelpers.lab.lab import Lab
-from labhelpers.operations.down import destroy
-from labhelpers.prediction import Timing
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import wait_until
-from labhelpers.widgets.partition import sides_of
+from labhelpers.lifecycle.down import destroy
 from tests.simulation import records
 from tests.simulation.records import Record
 from tests.support.cluster_lab import trial_lab

@@ -25,19 +25,19 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.progress import say
-from labhelpers import incidents, observe
-from labhelpers.course import experiment
+from labhelpers import incidents, recording
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.incidents.prediction import Prediction, Timing
+from labhelpers.jupyter.widgets.partition import sides_of
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.invariants import dual_acknowledgement
-from labhelpers.observe.lease_settings import ordinary_client, set_lease
-from labhelpers.operations.up import ensure_up
-from labhelpers.prediction import Prediction, Timing
-from labhelpers.snapshots import saves
-from labhelpers.snapshots.records import read_saves
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import slowness, wait_until
-from labhelpers.widgets.partition import sides_of
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.records import read_saves
+from labhelpers.lifecycle.up import ensure_up
+from labhelpers.recording import experiment
+from labhelpers.recording.invariants import dual_acknowledgement
+from labhelpers.recording.lease_settings import ordinary_client, set_lease
 from tests.simulation import records
 from tests.support.cluster_lab import trial_lab
 from tests.support.options import lab_to_break
@@ -142,9 +142,9 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
     """Make the cut on a healthy cluster that has the settings already. It is healed at the end; the cluster may still
     be recovering."""
     probes = [
-        observe.ClientSpec(pinned_to=node, rate=1 / EVERY_SECONDS, own_network=True) for node in lab.topology.postgres
+        recording.ClientSpec(pinned_to=node, rate=1 / EVERY_SECONDS, own_network=True) for node in lab.topology.postgres
     ]
-    with observe.recording(lab, "truth", [ordinary_client(), *probes], directory=directory) as session:
+    with recording.recording(lab, "truth", [ordinary_client(), *probes], directory=directory) as session:
         before = incidents.engine(lab).situation()
         assert before.cluster is not None and before.leader is not None
         old = before.leader
@@ -186,7 +186,7 @@ def is_taken_over(acknowledged: Mapping[str, Sequence[float]], old: str, now: fl
     return bool(others) and now - max([min(others), *acknowledged[old][-1:]]) > SETTLE_SECONDS
 
 
-def _acknowledged(session: observe.Session, until: float = float("inf")) -> dict[str, Sequence[float]]:
+def _acknowledged(session: recording.Session, until: float = float("inf")) -> dict[str, Sequence[float]]:
     """When each node acknowledged a commit of the client that stays there (monotonic seconds)."""
     session.check()
     return {
@@ -245,14 +245,14 @@ def opened(name: str) -> Lab:
     lab = trial_lab(name)
     set_lease(lab, QUICK.ttl)
     lab.patroni.switchover(lab.topology.postgres[0])
-    saves.save(lab, START)
+    operations.save(lab, START)
     return lab
 
 
 def run(lab: Lab, wanted: Sequence[tuple[int, Case]], results: Path, minutes: float) -> None:
     """Try them one after another, none after that time. One that can't be tried is told, and stays to be done."""
     until = time.monotonic() + 60 * minutes
-    saves.goto(lab, START)
+    operations.goto(lab, START)
     with tempfile.TemporaryDirectory(prefix="truth-") as directory:
         for number, case in wanted:
             if time.monotonic() > until:
@@ -266,7 +266,7 @@ def run(lab: Lab, wanted: Sequence[tuple[int, Case]], results: Path, minutes: fl
                     say(f"{number} {case}: {line.seen} {_mark(line)}")
             except LabError as problem:
                 say(f"{number} {case}: {problem}")
-                saves.goto(lab, START, keep=False)
+                operations.goto(lab, START, keep=False)
 
 
 def print_simulated(only: str) -> bool:

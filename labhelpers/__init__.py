@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING, Any
 __all__ = ["Lab", "LabError", "current_lab", "open_lab"]
 
 if TYPE_CHECKING:
+    from labhelpers.common.errors import LabError
     from labhelpers.lab.lab import Lab, current_lab, open_lab
-    from labhelpers.support.errors import LabError
 
 
 def __getattr__(name: str) -> Any:
     """Import a public name at its first use, so that the command line answers at once."""
     if name == "LabError":
-        from labhelpers.support.errors import LabError
+        from labhelpers.common.errors import LabError
 
         return LabError
     if name in __all__:
@@ -34,6 +34,6 @@ def __getattr__(name: str) -> Any:
 
 def load_ipython_extension(ipython: Any) -> None:
     """What ``%load_ext labhelpers`` calls."""
-    from labhelpers.magics import load
+    from labhelpers.jupyter.magics import load
 
     load(ipython)

@@ -25,11 +25,11 @@ from pathlib import Path
 
 import click
 
-from labhelpers.course.kernels import ensure_kernels
-from labhelpers.operations.down import destroy
-from labhelpers.support.child_environment import for_kernel
-from labhelpers.support.errors import LabError
-from labhelpers.support.paths import STATE
+from labhelpers.common.child_environment import for_kernel
+from labhelpers.common.errors import LabError
+from labhelpers.common.paths import STATE
+from labhelpers.course.execution.kernels import ensure_kernels
+from labhelpers.lifecycle.down import destroy
 from tests.support import interrupted, turns
 from tests.support.cluster_lab import LAB
 from tests.support.course_labs import KEEP

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from labhelpers.cli import main
+from labhelpers.cli.main import main
 
 main()

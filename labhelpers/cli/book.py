@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import sources_option
-from labhelpers.support.i18n import LANGUAGES, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import LANGUAGES, tr
 
 if TYPE_CHECKING:
-    from labhelpers.course.book import Book
-    from labhelpers.support.i18n import Language
+    from labhelpers.common.i18n import Language
+    from labhelpers.trainer.book import Book
 
 
 @click.command()
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 )
 def book(sources: tuple[Path, ...], output: Path | None) -> None:
     from labhelpers.cli.printing import steps
-    from labhelpers.course.book import build_book
-    from labhelpers.course.chapters import own_folder
+    from labhelpers.course.authoring.chapter_index import own_folder
+    from labhelpers.trainer.book import build_book
 
     with steps() as report:
         report(tr("Making the pages"), {})

@@ -8,12 +8,12 @@ import click
 
 from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
 from labhelpers.cli.printing import steps
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import program
+from labhelpers.common.command_hints import program
+from labhelpers.common.i18n import tr
 
 
 def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from labhelpers.challenges.catalogue import CHALLENGES
+    from labhelpers.course.challenges.catalogue import CHALLENGES
 
     return [name for name in CHALLENGES if name.startswith(incomplete)]
 
@@ -46,12 +46,12 @@ def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: 
 def challenge(
     lab: str, seed: int | None, no_wait: bool, hint: bool, status: bool, give_up: bool, name: str | None
 ) -> int:
-    from labhelpers.challenges.conversation import answer
-    from labhelpers.lab import ledger
+    from labhelpers.course.challenges.commands import answer
+    from labhelpers.lab import progress_log
     from labhelpers.lab.lab import open_lab
 
     if sys.stdout.isatty():  # otherwise a program reads the output
-        ledger.begin()
+        progress_log.begin()
     tell_what_was_cut_off(lab)
     ended_well = answer(
         lab, lambda: open_lab(lab), click.echo,
@@ -67,7 +67,7 @@ def challenge(
 @click.option("--reset", is_flag=True, help=tr("Give Patroni the course's settings again."))
 @click.argument("chapter", required=False, help=tr("A chapter's number; without it, the commissions are listed."))
 def commission(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
-    from labhelpers.challenges.acceptance import answer
+    from labhelpers.course.challenges.acceptance import answer
     from labhelpers.lab.lab import open_lab
 
     return 0 if answer(lambda: open_lab(lab), click.echo, chapter, test=test, reset=reset, seed=seed) else 1

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import json_option, lab_option, tell_what_was_cut_off
-from labhelpers.support import documents
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import tr
 
 if TYPE_CHECKING:
-    from labhelpers.checks import CheckResult
+    from labhelpers.course.checks import CheckResult
     from labhelpers.lab.lab import Lab
 
 HINT, SOLUTION = 2, 3
@@ -22,7 +22,7 @@ HINT, SOLUTION = 2, 3
 
 def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The chapters that have checks."""
-    from labhelpers.checks import chapters
+    from labhelpers.course.checks import chapters
 
     return [number for number in chapters() if number.startswith(incomplete)]
 
@@ -43,11 +43,11 @@ def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: st
     help=tr("A chapter's number, such as 03."),
 )
 def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bool) -> int:
-    from labhelpers.challenges.under_way import require_no_challenge
-    from labhelpers.checks import chapters, nothing_to_check
-    from labhelpers.course.chapters import chapter_numbers
-    from labhelpers.course.errors import UnknownChapter
-    from labhelpers.lab import ledger
+    from labhelpers.course.authoring.chapter_index import chapter_numbers
+    from labhelpers.course.authoring.errors import UnknownChapter
+    from labhelpers.course.challenges.state import require_no_challenge
+    from labhelpers.course.checks import chapters, nothing_to_check
+    from labhelpers.lab import progress_log
     from labhelpers.lab.lab import open_lab
 
     known, only = chapters(), f"{chapter:0>2}" if chapter is not None else None
@@ -56,17 +56,17 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
         if only not in numbers:
             raise UnknownChapter(str(chapter), numbers or known)
         if as_json:
-            documents.print_document(documents.Check(lab=lab, chapters=[{"chapter": only, "checks": []}]))
+            json_output.print_document(json_output.Check(lab=lab, chapters=[{"chapter": only, "checks": []}]))
         else:
             click.echo(nothing_to_check(only))
         return 0
     level = SOLUTION if solution else HINT if hint else 1
     opened = open_lab(lab)
     if sys.stdout.isatty() and not as_json:  # otherwise a program reads the output
-        ledger.begin()
+        progress_log.begin()
     tell_what_was_cut_off(lab)
     require_no_challenge(opened)
-    checked: list[documents.CheckedChapter] = []
+    checked: list[json_output.CheckedChapter] = []
     all_passed = True
     try:
         for number in [only] if only else known:
@@ -81,28 +81,28 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     finally:
         opened.close()
     if as_json:
-        documents.print_document(documents.Check(lab=lab, chapters=checked))
+        json_output.print_document(json_output.Check(lab=lab, chapters=checked))
     return 0 if all_passed else 1
 
 
 def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
     """Run the chapter's checks, and record them and the hints given for them."""
-    from labhelpers.checks import check_in_order, checks_of
-    from labhelpers.lab import ledger
+    from labhelpers.course.checks import check_in_order, checks_of
+    from labhelpers.lab import progress_log
 
     results = list(check_in_order(lab, [each.name for each in checks_of(chapter)]))
     for result in results:
-        ledger.write(lab.paths, result.to_ledger())
+        progress_log.write(lab.paths, result.to_ledger())
     failed = [result.check.name for result in results if not result.passed]
     if failed and level > 1:
-        ledger.write(lab.paths, ledger.Hint(failed[0], level, chapter=chapter))
+        progress_log.write(lab.paths, progress_log.Hint(failed[0], level, chapter=chapter))
     return results
 
 
 def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed: bool, lab: str) -> None:
-    from labhelpers.checks import cannot_tell, leaves_no_trace
-    from labhelpers.magics.checkview import result_text
-    from labhelpers.widgets.output import plain_bar
+    from labhelpers.course.checks import cannot_tell, leaves_no_trace
+    from labhelpers.jupyter.magics.checkview import result_text
+    from labhelpers.jupyter.widgets.output import plain_bar
 
     passed = sum(result.passed for result in results)
     heading = tr("Chapter {number}", number=chapter)
@@ -118,7 +118,7 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
         click.echo(tr("More: {more}", more=more))
 
 
-def _document(result: CheckResult, level: int) -> documents.CheckedStep:
+def _document(result: CheckResult, level: int) -> json_output.CheckedStep:
     return {
         "name": result.check.name,
         "title": str(result.check.title),

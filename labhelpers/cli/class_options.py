@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from labhelpers.classroom.selection import CLASS_FILE, VARIABLE, select
 from labhelpers.cli.printing import print_table
-from labhelpers.support.errors import printable
-from labhelpers.support.i18n import Message, duration, tr
+from labhelpers.common.errors import printable
+from labhelpers.common.i18n import Message, duration, tr
+from labhelpers.trainer.classroom.selection import CLASS_FILE, VARIABLE, select
 
 if TYPE_CHECKING:
-    from labhelpers.classroom.ansible import Answer, Report
-    from labhelpers.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.ansible import Answer, Report
+    from labhelpers.trainer.classroom.inventory import Classroom
 
 ALL = "all"
 
@@ -36,7 +36,7 @@ STEPS = {
 
 
 def _read(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
-    from labhelpers.classroom.inventory import read_class
+    from labhelpers.trainer.classroom.inventory import read_class
 
     select(value)
     return read_class(value)
@@ -119,7 +119,7 @@ def seat_steps(names: Sequence[str], playbook: str) -> Iterator[Report]:
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn, TimeElapsedColumn
 
-    from labhelpers.classroom.ansible import task_count
+    from labhelpers.trainer.classroom.ansible import task_count
 
     steps = task_count(playbook)
     columns = (TextColumn("{task.description}"), BarColumn(), TimeElapsedColumn(), TextColumn("{task.fields[step]}"))

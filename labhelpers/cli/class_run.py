@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.classroom.selection import class_command
 from labhelpers.cli.class_options import class_option, log_line, print_problems, seat_steps, seats_option
 from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
-from labhelpers.support.i18n import Language, duration, language, tr
+from labhelpers.common.i18n import Language, duration, language, tr
+from labhelpers.trainer.classroom.selection import class_command
 
 if TYPE_CHECKING:
-    from labhelpers.classroom.batches import Batch, BatchState
-    from labhelpers.classroom.inventory import Classroom
-    from labhelpers.course.repeated_runs import Summary
+    from labhelpers.trainer.batch.statistics import Summary
+    from labhelpers.trainer.classroom.batches import Batch, BatchState
+    from labhelpers.trainer.classroom.inventory import Classroom
 
 LOOK_SECONDS = 10
 
@@ -48,8 +48,8 @@ def run(
     repeat: int,
     resume: bool,
 ) -> int:
-    from labhelpers.classroom import batches
-    from labhelpers.course.chapters import chapter_files, choose
+    from labhelpers.course.authoring.chapter_index import chapter_files, choose
+    from labhelpers.trainer.classroom import batches
 
     if resume:
         if chapters or seats or spoken or repeat > 1:
@@ -75,7 +75,7 @@ def run(
 
 def _carry_out(classroom: Classroom, batch: Batch) -> dict[str, str]:
     """Start the batch everywhere, await its end and fetch the reports. Returns the problems, by machine."""
-    from labhelpers.classroom import batches
+    from labhelpers.trainer.classroom import batches
 
     with seat_steps(batch.seats, "start_batch.yml") as told:
         started = batches.start(classroom, batch, told)
@@ -93,8 +93,8 @@ def _follow(classroom: Classroom, batch: Batch, names: list[str]) -> Mapping[str
 
     A machine that can't be reached is awaited for as long as another one still runs, and :data:`SILENT_SECONDS` more.
     """
-    from labhelpers.classroom import batches
-    from labhelpers.classroom.status import Lookout
+    from labhelpers.trainer.classroom import batches
+    from labhelpers.trainer.classroom.status import Lookout
 
     began = active = time.monotonic()
     shown = ""

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.classroom.selection import inventory_option
 from labhelpers.cli.class_options import class_option, complete_seats, print_answers, print_problems, seat_steps
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import tr
+from labhelpers.trainer.classroom.selection import inventory_option
 
 if TYPE_CHECKING:
-    from labhelpers.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.inventory import Classroom
 
 seat_argument = click.argument("seat", shell_complete=complete_seats, help=tr("A machine of the class, such as ada."))
 
@@ -24,23 +24,23 @@ seat_argument = click.argument("seat", shell_complete=complete_seats, help=tr("A
 @lab_option
 @seat_argument
 def fetch(classroom: Classroom, seat: str, lab: str) -> int:
-    from labhelpers.classroom import exchange
+    from labhelpers.common.waiting import WaitTimeout
     from labhelpers.lab.lab import open_lab
-    from labhelpers.support.waiting import WaitTimeout
+    from labhelpers.trainer.classroom import lab_transfer
 
     here = open_lab(lab)
     with seat_steps([seat], "give_lab.yml") as told:
-        answer, file = exchange.fetch(classroom, seat, told)
+        answer, file = lab_transfer.fetch(classroom, seat, told)
     if not answer.ok:
         return print_problems({seat: answer.problem})
     try:
         with steps() as report:
-            exchange.open_here(classroom, here, seat, file, report)
+            lab_transfer.open_here(classroom, here, seat, file, report)
     except WaitTimeout as problem:
-        if exchange.guest(classroom, here) is None:
+        if lab_transfer.guest(classroom, here) is None:
             raise  # the trainer's own lab could not be kept, and is still here
         click.echo(tr("It is as broken here as it was there: {problem}", problem=problem))
-    guest = exchange.guest(classroom, here)
+    guest = lab_transfer.guest(classroom, here)
     assert guest is not None
     click.echo(
         tr(
@@ -58,22 +58,22 @@ def fetch(classroom: Classroom, seat: str, lab: str) -> int:
 @lab_option
 @seat_argument
 def return_(classroom: Classroom, seat: str, lab: str) -> int:
-    from labhelpers.classroom import exchange
     from labhelpers.lab.lab import open_lab
+    from labhelpers.trainer.classroom import lab_transfer
 
     classroom.chosen([seat])
     here = open_lab(lab)
-    exchange.require_guest(classroom, here, seat)
-    there = exchange.saves_there(classroom, seat)
+    lab_transfer.require_guest(classroom, here, seat)
+    there = lab_transfer.saves_there(classroom, seat)
     if not there.ok:
         return print_problems({seat: there.problem})
     with steps() as report:
-        file = exchange.pack(classroom, here, seat, there, report)
+        file = lab_transfer.pack(classroom, here, seat, there, report)
     with seat_steps([seat], "take_lab.yml") as told:
-        answer = exchange.give_back(classroom, seat, file, told)
+        answer = lab_transfer.give_back(classroom, seat, file, told)
     exited = print_answers({seat: answer})
     if answer.ok:
         with steps() as report:
-            arrival = exchange.take_up_own(classroom, here, report)
+            arrival = lab_transfer.take_up_own(classroom, here, report)
         click.echo(arrival.describe())
     return exited

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli import class_exchange, class_run
+from labhelpers.cli import class_run, class_transfer
 from labhelpers.cli.class_options import (
     class_option,
     print_answers,
@@ -20,20 +20,20 @@ from labhelpers.cli.class_options import (
     seat_steps,
     seats_argument,
 )
+from labhelpers.cli.help_texts import CLASS_COMMANDS
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.cli.shift import shift_options
-from labhelpers.support.commands import CLASS_COMMANDS
-from labhelpers.support.i18n import duration, megabytes, tr
+from labhelpers.common.i18n import duration, megabytes, tr
 
 if TYPE_CHECKING:
-    from labhelpers.classroom.inventory import Classroom
-    from labhelpers.classroom.status import SeatStatus
+    from labhelpers.trainer.classroom.inventory import Classroom
+    from labhelpers.trainer.classroom.status import SeatStatus
 
 WATCH_SECONDS = 10
 
 
 class ClassGroup(click.Group):
-    """Its commands have their help in ``labhelpers/support/commands.py``, as all others."""
+    """Its commands have their help in ``labhelpers/cli/help_texts.py``, as all others."""
 
     def add_command(self, cmd: click.Command, name: str | None = None) -> None:
         known = name or str(cmd.name)
@@ -54,9 +54,9 @@ def class_() -> None:
 @class_option
 @seats_argument(required=False)
 def check(classroom: Classroom, seats: list[str]) -> int:
-    from labhelpers.classroom.ansible import play
-    from labhelpers.classroom.preflight import course_text, facts, unfit
-    from labhelpers.classroom.shipping import course_commit
+    from labhelpers.trainer.classroom.ansible import play
+    from labhelpers.trainer.classroom.bundle import course_commit
+    from labhelpers.trainer.classroom.preflight import course_text, facts, unfit
 
     answers = play(classroom, "check.yml", only=seats)
     found = {name: said for name, answer in answers.items() if answer.ok and (said := facts(answer))}
@@ -76,9 +76,9 @@ def check(classroom: Classroom, seats: list[str]) -> int:
 @class_option
 @seats_argument(required=False)
 def setup(classroom: Classroom, seats: list[str]) -> int:
-    from labhelpers.classroom.ansible import play
-    from labhelpers.classroom.preflight import unfit
-    from labhelpers.classroom.shipping import prepare
+    from labhelpers.trainer.classroom.ansible import play
+    from labhelpers.trainer.classroom.bundle import prepare
+    from labhelpers.trainer.classroom.preflight import unfit
 
     looked_at = play(classroom, "check.yml", only=seats)
     left_out = unfit(looked_at)
@@ -97,8 +97,8 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
 @seats_argument(required=False)
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
 def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
-    from labhelpers.classroom.page import write_page
-    from labhelpers.classroom.status import Lookout
+    from labhelpers.trainer.classroom.page import write_page
+    from labhelpers.trainer.classroom.status import Lookout
 
     page = classroom.directory / "class.html"
     classroom.directory.mkdir(parents=True, exist_ok=True)
@@ -124,7 +124,7 @@ def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
 
 
 def _print_status(seen: list[SeatStatus]) -> int:
-    from labhelpers.classroom.standing import standing
+    from labhelpers.trainer.classroom.trainee_progress import standing
 
     now = datetime.datetime.now().astimezone()
     standings = [standing(each) for each in seen]
@@ -146,8 +146,8 @@ def _print_status(seen: list[SeatStatus]) -> int:
 @class_.command()
 @class_option
 def cards(classroom: Classroom) -> None:
-    from labhelpers.classroom.page import cards_page
-    from labhelpers.support.state_files import write_text
+    from labhelpers.common.state_files import write_text
+    from labhelpers.trainer.classroom.page import cards_page
 
     page = classroom.directory / "cards.html"
     write_text(page, cards_page(classroom))
@@ -156,7 +156,7 @@ def cards(classroom: Classroom) -> None:
 
 def _everywhere(classroom: Classroom, seats: list[str], *words: str) -> int:
     """Run a command of the workshop on the machines, and print their answers."""
-    from labhelpers.classroom.ansible import play
+    from labhelpers.trainer.classroom.ansible import play
 
     names = [seat.name for seat in classroom.chosen(seats)]
     with seat_steps(names, "command.yml") as told:
@@ -201,7 +201,7 @@ def save(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
 )
 @click.argument("name", help=tr("The challenge's name, as in the list."))
 def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> int:
-    from labhelpers.challenges.engine import find
+    from labhelpers.course.challenges.engine import find
 
     find(name)
     return _everywhere(classroom, seats, "challenge", "--no-wait", "--seed", str(seed), name)
@@ -214,11 +214,11 @@ def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> i
 def shift(
     classroom: Classroom, seats: list[str], minutes: int | None, seed: int | None, chapters: str | None, exam: bool
 ) -> int:
-    from labhelpers.shift import desk
+    from labhelpers.course.oncall import commands
 
-    taught = ",".join(desk.chapters_in(chapters or desk.FIRST_YEAR))
+    taught = ",".join(commands.chapters_in(chapters or commands.FIRST_YEAR))
     seed = secrets.randbelow(10_000) if seed is None else seed
-    options = f"--minutes {minutes or desk.MINUTES} --seed {seed} --chapters {taught}{' --exam' * exam}"
+    options = f"--minutes {minutes or commands.MINUTES} --seed {seed} --chapters {taught}{' --exam' * exam}"
     return _everywhere(classroom, seats, "shift", "--no-wait", *options.split())
 
 
@@ -252,7 +252,7 @@ def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
 )
 @click.option("--user", default="trainee", show_default=True, help=tr("The account on the machine."))
 def cloud_init(repository: str, keys: tuple[Path, ...], user: str) -> None:
-    from labhelpers.classroom.cloud_init import user_data
+    from labhelpers.trainer.classroom.cloud_init import user_data
 
     texts = [key.read_text(encoding="utf-8").strip() for key in keys]
     for key, text in zip(keys, texts, strict=True):
@@ -261,5 +261,5 @@ def cloud_init(repository: str, keys: tuple[Path, ...], user: str) -> None:
     click.echo(user_data(repository, texts, user), nl=False)
 
 
-for each in (class_run.run, class_exchange.fetch, class_exchange.return_):
+for each in (class_run.run, class_transfer.fetch, class_transfer.return_):
     class_.add_command(each)

@@ -11,8 +11,8 @@ from labhelpers.cli.options import json_option, lab_option
 @lab_option
 @json_option
 def doctor(lab: str, as_json: bool) -> int:
-    from labhelpers.lab.doctor import examine_machine, tell
-    from labhelpers.lab.provision import is_up
-    from labhelpers.nodes.topology import load_topology
+    from labhelpers.lab.nodes.topology import load_topology
+    from labhelpers.lifecycle.doctor import examine_machine, tell
+    from labhelpers.lifecycle.provision import is_up
 
     return tell(lab, list(examine_machine(lab, lab_is_up=is_up(load_topology(lab)))), as_json=as_json)

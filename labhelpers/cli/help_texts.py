@@ -9,8 +9,8 @@ import sys
 import textwrap
 from dataclasses import dataclass
 
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import program
+from labhelpers.common.command_hints import program
+from labhelpers.common.i18n import tr
 
 AS_IT_STANDS = "\b\n"
 """Begins a paragraph that click does not rewrap."""
@@ -160,7 +160,7 @@ GROUPS: dict[str, dict[str, Command]] = {
             (("packages", ""),),
         ),
         "progress": Command(
-            "ledger:progress",
+            "progress:progress",
             tr("Show what you have done and how good your predictions were."),
             (tr(
                 "The lab's directory has a ledger, `ledger.jsonl`. It holds your answers to the course's questions, "
@@ -173,7 +173,7 @@ GROUPS: dict[str, dict[str, Command]] = {
     },
     tr("States of the lab"): {
         "goto": Command(
-            "saves:goto",
+            "snapshots:goto",
             tr("Go to where a chapter starts, or back to a save."),
             (tr("The present state is first kept as an automatic save; the last five of these stay."),),
             (("goto 07", tr("where chapter 07 starts")),
@@ -181,14 +181,14 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("goto fresh", tr("new nodes"))),
         ),
         "save": Command(
-            "saves:save",
+            "snapshots:save",
             tr("Keep the lab's present state under a name."),
             (tr("The nodes stop for a few seconds, then continue."),),
             (("save before-lunch", ""),
              ("goto before-lunch", tr("return to it"))),
         ),
         "saves": Command(
-            "saves:list_saves",
+            "snapshots:list_saves",
             tr("List the saves; delete, export or import one."),
             (),
             (("saves", ""),
@@ -218,7 +218,7 @@ GROUPS: dict[str, dict[str, Command]] = {
     },
     tr("Your own cluster"): {
         "rehearse": Command(
-            "rehearse:rehearse",
+            "simulate:rehearse",
             tr("Say what your own Patroni cluster will do after each fault."),
             (tr(
                 "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is touched. "
@@ -434,7 +434,7 @@ def introduction() -> str:
 
 
 def main(argv: list[str]) -> None:
-    """``python -m labhelpers.support.commands [COMMAND]``: the help without the options, which only click knows."""
+    """``python -m labhelpers.cli.help_texts [COMMAND]``: the help without the options, which only click knows."""
     if argv and argv[0] in COMMANDS:
         _print_paragraphs(COMMANDS[argv[0]].help)
         print(tr("Its options are shown once {program} start has installed what is missing.", program=program()))

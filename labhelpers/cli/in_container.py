@@ -18,12 +18,12 @@ import uuid
 from collections.abc import Sequence
 from pathlib import Path
 
-from labhelpers.cli import run_guarded, speak_in_any_locale
-from labhelpers.support.child_environment import as_child, python_argv
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import take
-from labhelpers.support.paths import STATE
+from labhelpers.cli.main import run_guarded, speak_in_any_locale
+from labhelpers.common.child_environment import as_child, python_argv
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import take
+from labhelpers.common.paths import STATE
 
 NOTEBOOKS = Path("/notebooks")
 HOME = STATE / "home"

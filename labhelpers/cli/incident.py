@@ -7,9 +7,9 @@ from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, tell_what_was_cut_off
 from labhelpers.cli.printing import print_table
-from labhelpers.support import documents
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import tr
 
 
 def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -46,9 +46,9 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
 def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...]) -> None:
     from labhelpers import incidents
     from labhelpers.incidents.engine import checked_minutes
-    from labhelpers.incidents.situation import groups_of
+    from labhelpers.incidents.targets import groups_of
     from labhelpers.lab.lab import open_lab
-    from labhelpers.nodes.topology import load_topology
+    from labhelpers.lab.nodes.topology import load_topology
 
     if incident is None:
         _list_incidents()
@@ -75,7 +75,7 @@ def _say(sentence: str) -> None:
 
 def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
-    from labhelpers.incidents.situation import AIMS
+    from labhelpers.incidents.targets import AIMS
 
     targets = {aim: str(target.words) for aim, target in AIMS.items()} | {"groups": tr("two groups")}
     print_table(
@@ -92,9 +92,9 @@ def _list_incidents() -> None:
 @click.option("--no-wait", is_flag=True, help=tr("Do not wait until the cluster is healthy."))
 def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     from labhelpers import incidents
-    from labhelpers.challenges.under_way import require_no_challenge
+    from labhelpers.course.challenges.state import require_no_challenge
     from labhelpers.lab.lab import open_lab
-    from labhelpers.operations.up import ensure_up_after_reboot
+    from labhelpers.lifecycle.up import ensure_up_after_reboot
 
     opened = open_lab(lab)
     tell_what_was_cut_off(lab)
@@ -102,7 +102,7 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     ensure_up_after_reboot(opened, _say)
     report = incidents.heal(opened, wait=not no_wait, progress=_say)
     if as_json:
-        documents.print_document(documents.Heal(
+        json_output.print_document(json_output.Heal(
             lab=lab, undone=report.undone, repaired=report.repaired, unresolved=report.unresolved, notes=report.notes,
             healthy=report.healthy, cluster=report.cluster, seconds=round(report.seconds, 1),
         ))  # fmt: skip

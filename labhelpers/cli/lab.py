@@ -11,21 +11,21 @@ import click
 
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
-from labhelpers.support import documents
-from labhelpers.support.errors import did_you_mean
-from labhelpers.support.i18n import bytes_text, duration, megabytes, plural, state_text, tr
-from labhelpers.support.selected_lab import command, program
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import command, program
+from labhelpers.common.errors import did_you_mean
+from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
-    from labhelpers.operations.status import LabStatus
+    from labhelpers.lifecycle.status import LabStatus
 
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
 
 
 @click.command()
 def warmup() -> None:
-    from labhelpers.lab.provision import warm_up
+    from labhelpers.lifecycle.provision import warm_up
 
     started = time.monotonic()
     with steps() as report:
@@ -43,8 +43,8 @@ def up(lab: str, as_json: bool) -> None:
 
 def ensure_up(lab: str, *, as_json: bool = False) -> None:
     """Build the lab or bring it back, with progress on the terminal. Raises :class:`HostProblem`."""
-    from labhelpers.lab.lab_lock import say_waiting
-    from labhelpers.operations import up
+    from labhelpers.lab.lock import say_waiting
+    from labhelpers.lifecycle import up
 
     started = time.monotonic()
     with steps() as report:
@@ -52,7 +52,7 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
     seconds = time.monotonic() - started
     took = duration(seconds)
     if as_json:
-        documents.print_document(documents.Up(lab=lab, changed=changed, seconds=round(seconds, 1)))
+        json_output.print_document(json_output.Up(lab=lab, changed=changed, seconds=round(seconds, 1)))
     elif changed:
         click.echo(tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=took))
     else:
@@ -68,9 +68,9 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
 )
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 def down(lab: str, purge: bool, yes: bool) -> int:
-    from labhelpers.lab.lab_lock import say_waiting
-    from labhelpers.operations.down import destroy
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.lab.lock import say_waiting
+    from labhelpers.lifecycle.down import destroy
 
     if LabPaths(lab).root.exists() and not yes and sys.stdin.isatty():
         click.echo(_what_is_lost(lab, purge))
@@ -95,8 +95,8 @@ def agreed(question: str) -> bool:
 
 
 def _what_is_lost(lab: str, purge: bool) -> str:
-    from labhelpers.snapshots.records import read_saves
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.lifecycle.snapshots.records import read_saves
 
     saves = read_saves(LabPaths(lab))
     named = [save.name for save in saves if save.kind == "named"]
@@ -115,8 +115,8 @@ def _what_is_lost(lab: str, purge: bool) -> str:
 
 def _no_such_lab(lab: str, purge: bool) -> str:
     """Say that there was nothing to remove. With ``--purge`` and no lab left, also say where the image is."""
-    from labhelpers.lab.labs import lab_names
-    from labhelpers.support.paths import STATE
+    from labhelpers.common.paths import STATE
+    from labhelpers.lifecycle.list_labs import lab_names
 
     known, images = lab_names(), STATE / "images"
     said = tr("There is no lab {lab!r}: nothing to do.", lab=lab)
@@ -129,7 +129,7 @@ def _no_such_lab(lab: str, purge: bool) -> str:
 @lab_option
 def stop(lab: str) -> None:
     from labhelpers.lab.lab import open_lab
-    from labhelpers.operations.stop import stop
+    from labhelpers.lifecycle.stop import stop
 
     started = time.monotonic()
     with steps() as report:
@@ -146,11 +146,11 @@ def stop(lab: str) -> None:
 @click.command()
 @json_option
 def labs(as_json: bool) -> None:
-    from labhelpers.lab import labs as on_this_machine
+    from labhelpers.lifecycle import list_labs as on_this_machine
 
     found = on_this_machine.labs()
     if as_json:
-        documents.print_document(documents.Labs(labs=found))
+        json_output.print_document(json_output.Labs(labs=found))
         return
     if not found:
         build = f"{program()} up"
@@ -171,7 +171,7 @@ def labs(as_json: bool) -> None:
 )  # fmt: skip
 def packages(lab: str, names: tuple[str, ...]) -> None:
     from labhelpers.lab.lab import open_lab
-    from labhelpers.lab.packages import DIRECTORY, RELEASES, provide
+    from labhelpers.lifecycle.packages import DIRECTORY, RELEASES, provide
 
     opened = open_lab(lab)
     for name in names or RELEASES:
@@ -184,17 +184,17 @@ def packages(lab: str, names: tuple[str, ...]) -> None:
 @lab_option
 @json_option
 def status(lab: str, as_json: bool) -> None:
-    from labhelpers.challenges.under_way import reminder
+    from labhelpers.course.challenges.state import reminder
     from labhelpers.lab.lab import Lab
-    from labhelpers.nodes.topology import load_topology
-    from labhelpers.operations.status import lab_status
-    from labhelpers.snapshots.interrupted import unfinished_text
+    from labhelpers.lab.nodes.topology import load_topology
+    from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
+    from labhelpers.lifecycle.status import lab_status
 
     topology = load_topology(lab)
     seen = lab_status(topology)
     unfinished = unfinished_text(lab)
     if as_json:
-        documents.print_document(seen.to_json(unfinished))
+        json_output.print_document(seen.to_json(unfinished))
         return
     if seen.is_absent:
         build = command("up", lab)
@@ -215,7 +215,7 @@ def _print_tables(seen: LabStatus, *, causes: bool) -> None:
     from rich.console import Console
     from rich.table import Table
 
-    from labhelpers.diagnosis import listed
+    from labhelpers.lab.diagnosis import listed
 
     console = Console()
     nodes = Table(title=tr("Lab {lab}, {subnet}", lab=seen.lab, subnet=seen.subnet), title_justify="left")

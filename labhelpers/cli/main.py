@@ -1,7 +1,7 @@
 """The command line: ``workshop COMMAND``. The file ``./workshop`` creates the environment and then runs this in it.
 
 Each command lives in a module of this package and is imported when it is called. Its help is in
-``labhelpers/support/commands.py``, so that ``workshop --help`` answers at once.
+``labhelpers/cli/help_texts.py``, so that ``workshop --help`` answers at once.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from typing import Any
 
 import click
 
-from labhelpers.course.typography import NO_BREAK_SPACE, french
-from labhelpers.support import documents
-from labhelpers.support.commands import COMMANDS, GROUPS, NAMES_WIDTH, introduction
-from labhelpers.support.errors import HostProblem, LabError, did_you_mean, printable
-from labhelpers.support.i18n import LOCALE, language, megabytes, tr
-from labhelpers.support.paths import STATE
-from labhelpers.support.selected_lab import command
+from labhelpers.cli.help_texts import COMMANDS, GROUPS, NAMES_WIDTH, introduction
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import HostProblem, LabError, did_you_mean, printable
+from labhelpers.common.i18n import LOCALE, language, megabytes, tr
+from labhelpers.common.paths import STATE
+from labhelpers.common.typography import NO_BREAK_SPACE, french
 
 INTERRUPTED = 130
 PASSING_ON = ("ssh", "test")
@@ -207,6 +207,6 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
 def _complain(sentence: str, *, as_json: bool) -> None:
     sentence = printable(sentence)  # a file's name may be anything
     if as_json:
-        documents.print_document(documents.Problem(error=sentence))
+        json_output.print_document(json_output.Problem(error=sentence))
     else:
         click.echo(f"workshop: {sentence}", err=True)

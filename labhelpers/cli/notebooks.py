@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import program
+from labhelpers.common.command_hints import program
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
 
 
 @click.command()
@@ -16,8 +16,8 @@ from labhelpers.support.selected_lab import program
     help=tr("Write nothing; fail with the names of the notebooks that differ."),
 )
 def notebooks(check: bool) -> None:
-    from labhelpers.course.chapters import clone_root, notebooks_directory, read_course
-    from labhelpers.course.generate import differences, generate
+    from labhelpers.course.authoring.chapter_index import clone_root, notebooks_directory, read_course
+    from labhelpers.course.authoring.generate import differences, generate
 
     directory = notebooks_directory()
     course = read_course(directory)

@@ -9,10 +9,10 @@ from typing import Any
 
 import click
 
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.i18n import LANGUAGES, tr
-from labhelpers.support.paths import validate_lab_name
-from labhelpers.support.selected_lab import default_lab, selecting
+from labhelpers.common.command_hints import default_lab, selecting
+from labhelpers.common.i18n import LANGUAGES, tr
+from labhelpers.common.paths import validate_lab_name
+from labhelpers.lab.nodes.topology import load_topology
 
 
 def _lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
@@ -26,14 +26,14 @@ def complete_nodes(ctx: click.Context, param: click.Parameter, incomplete: str) 
 
 def complete_labs(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The labs that are on this machine."""
-    from labhelpers.lab.labs import lab_names
+    from labhelpers.lifecycle.list_labs import lab_names
 
     return [name for name in lab_names() if name.startswith(incomplete)]
 
 
 def tell_what_was_cut_off(lab: str) -> None:
     """Report on stderr if a ``goto`` or a ``save`` of this lab is under way or was interrupted."""
-    from labhelpers.snapshots.interrupted import unfinished_text
+    from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
     told = unfinished_text(lab)
     if told:

@@ -8,14 +8,14 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from labhelpers.support.errors import printable
-from labhelpers.support.i18n import duration, state_text
+from labhelpers.common.errors import printable
+from labhelpers.common.i18n import duration, state_text
 
 if TYPE_CHECKING:
     from rich.live import Live
     from rich.text import Text
 
-    from labhelpers.lab.provision import Report
+    from labhelpers.lifecycle.provision import Report
 
 WIDEST = 1_000
 """Characters of a table's row."""

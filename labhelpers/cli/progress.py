@@ -9,12 +9,12 @@ import click
 
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
-from labhelpers.support import documents
-from labhelpers.support.i18n import duration, number, tr
+from labhelpers.common import json_output
+from labhelpers.common.i18n import duration, number, tr
 
 if TYPE_CHECKING:
-    from labhelpers.course.ledger_summary import Calibration, ChapterTally, Tally
-    from labhelpers.lab.ledger import Challenge, Outage
+    from labhelpers.lab.progress_log import Challenge, Outage
+    from labhelpers.trainer.progress_summary import Calibration, ChapterTally, Tally
 
 SHOWN_OUTAGES = 20
 """So many of the latest outages are shown; ``--json`` has all."""
@@ -26,18 +26,18 @@ SHOWN_OUTAGES = 20
 def progress(lab: str, as_json: bool) -> None:
     import msgspec
 
-    from labhelpers.course.ledger_summary import tally
-    from labhelpers.lab import ledger
-    from labhelpers.support.errors import LabAbsent
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.errors import LabAbsent
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.lab import progress_log
+    from labhelpers.trainer.progress_summary import tally
 
     paths = LabPaths(lab)
     if not paths.exists:
         raise LabAbsent(lab)
-    lines = ledger.read(paths)
+    lines = progress_log.read(paths)
     counted = tally(lines)
     if as_json:
-        documents.print_document({"lab": lab, **msgspec.to_builtins(counted)})
+        json_output.print_document({"lab": lab, **msgspec.to_builtins(counted)})
     elif not lines:
         click.echo(tr("Nothing yet. Open a chapter in JupyterLab, answer its questions and run its checks."))
     else:
@@ -78,7 +78,7 @@ def _chapter_row(of: ChapterTally) -> tuple[str, ...]:
 
 
 def _outage_row(outage: Outage) -> tuple[str, ...]:
-    from labhelpers.observe.findings import known_title
+    from labhelpers.recording.findings import known_title
 
     waited = tr("not over") if outage.seconds is None else duration(outage.seconds)
     lost = "?" if outage.lost is None else number(outage.lost)

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import chapters_argument, lab_option, language_option
-from labhelpers.course.chapters import PATHS
-from labhelpers.support.i18n import Language, Message, duration, language, tr
-from labhelpers.support.selected_lab import program, selecting
+from labhelpers.common.command_hints import program, selecting
+from labhelpers.common.i18n import Language, Message, duration, language, tr
+from labhelpers.course.authoring.chapter_index import PATHS
 
 if TYPE_CHECKING:
-    from labhelpers.course.records import RunRecord
-    from labhelpers.course.run_request import RunRequest
+    from labhelpers.course.execution.results import RunRecord
+    from labhelpers.trainer.batch.resume import RunRequest
 
 LAST = "\0last"
 """The value of ``--resume`` without a directory."""
@@ -68,9 +68,9 @@ def run(
     repeat: int,
     resume: str | None,
 ) -> None:
-    from labhelpers.course.chapters import chapter_files, choose
-    from labhelpers.course.parameters import require_known, typed
-    from labhelpers.course.run_request import RunRequest, begin, held, is_unfinished
+    from labhelpers.course.authoring.chapter_index import chapter_files, choose
+    from labhelpers.trainer.batch.parameters import require_known, typed
+    from labhelpers.trainer.batch.resume import RunRequest, begin, held, is_unfinished
 
     if resume is not None:
         _refuse_beside_resume(context)
@@ -109,8 +109,8 @@ def _refuse_beside_resume(context: click.Context) -> None:
 
 
 def _request_to_resume(named: str) -> tuple[RunRequest, Path]:
-    from labhelpers.course.chapters import own_folder
-    from labhelpers.course.run_request import last_cut_off, read_request, require_something_to_do
+    from labhelpers.course.authoring.chapter_index import own_folder
+    from labhelpers.trainer.batch.resume import last_cut_off, read_request, require_something_to_do
 
     directory = last_cut_off(own_folder() / "runs") if named == LAST else Path(named).resolve()
     request = read_request(directory)
@@ -121,14 +121,14 @@ def _request_to_resume(named: str) -> tuple[RunRequest, Path]:
 def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[RunRecord]:
     """Carry out a request's runs one after the other. A resumed one does not repeat those that had passed."""
     from labhelpers.cli.lab import ensure_up
-    from labhelpers.course import batch
-    from labhelpers.course.chapters import chapter_files, choose, foundations, read_course
-    from labhelpers.course.checkpoints import LabCheckpoints
-    from labhelpers.course.progress import watcher
-    from labhelpers.course.repeated_runs import summarise
-    from labhelpers.course.report import write_report, write_summary
-    from labhelpers.course.run_request import is_cut_off, read_record
-    from labhelpers.nodes.host import require_root_without_terminal
+    from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
+    from labhelpers.lab.nodes.host import require_root_without_terminal
+    from labhelpers.trainer.batch import runner
+    from labhelpers.trainer.batch.checkpoints import LabCheckpoints
+    from labhelpers.trainer.batch.progress import watcher
+    from labhelpers.trainer.batch.report import write_report, write_summary
+    from labhelpers.trainer.batch.resume import is_cut_off, read_record
+    from labhelpers.trainer.batch.statistics import summarise
 
     require_root_without_terminal()
     course = read_course()
@@ -143,7 +143,7 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
             records.append(earlier)
             continue
         with watcher() as shown:
-            record = batch.run_batch(
+            record = runner.run_batch(
                 chosen,
                 foundations=foundations(course),
                 lab=request.lab,
@@ -168,8 +168,8 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
 
 def fresh_directory(wanted: Path | None) -> Path:
     """The requested directory, or a new ``runs/DATE`` in the clone. It is created."""
-    from labhelpers.course.chapters import own_folder
-    from labhelpers.support.errors import LabError
+    from labhelpers.common.errors import LabError
+    from labhelpers.course.authoring.chapter_index import own_folder
 
     if wanted is None:
         wanted = own_folder() / "runs" / datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
@@ -192,8 +192,8 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     from rich.console import Console
     from rich.table import Table
 
-    from labhelpers.course.records import OUTCOMES
-    from labhelpers.course.report import counts
+    from labhelpers.course.execution.results import OUTCOMES
+    from labhelpers.trainer.batch.report import counts
 
     table = Table(box=None, pad_edge=False, header_style="bold")
     table.add_column(Message("Chapter").told(record.language))

@@ -9,11 +9,11 @@ import click
 
 from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
 from labhelpers.cli.printing import steps
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
 
 
 def complete_causes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from labhelpers.shift.cases import CAUSES
+    from labhelpers.course.oncall.scenarios import CAUSES
 
     return [cause for cause in CAUSES if cause.startswith(incomplete)]
 
@@ -44,33 +44,33 @@ def shift(
     lab: str, minutes: int | None, seed: int | None, chapters: str | None, exam: bool, no_wait: bool,
     cause: str | None, action: str | None,
 ) -> None:  # fmt: skip
-    from labhelpers.lab import on_call
+    from labhelpers.course.oncall import commands
+    from labhelpers.lab import exam_mode
     from labhelpers.lab.lab import open_lab
-    from labhelpers.shift import desk
 
-    taught = desk.chapters_in(chapters or desk.FIRST_YEAR)
+    taught = commands.chapters_in(chapters or commands.FIRST_YEAR)
     opened = open_lab(lab)
     paths = opened.paths
     tell_what_was_cut_off(lab)
     if cause is not None:
-        desk.name_cause(paths, cause)
+        commands.name_cause(paths, cause)
     if action == "hint":
-        click.echo(desk.hint(paths))
+        click.echo(commands.hint(paths))
     elif action == "report":
-        desk.listen(paths, click.echo, wait=False)
+        commands.listen(paths, click.echo, wait=False)
     elif action == "give-up":
         with steps() as progress:
-            arrival = desk.give_up(opened, progress=progress)
+            arrival = commands.give_up(opened, progress=progress)
         click.echo(arrival.describe())
     elif action or cause:
         if action:
-            (desk.hurry if action == "next" else desk.acknowledge)(paths)
+            (commands.hurry if action == "next" else commands.acknowledge)(paths)
         click.echo(tr("Noted."))
     else:
-        if minutes or chapters or exam or seed is not None or not (no_wait or desk.has_news(paths)):
+        if minutes or chapters or exam or seed is not None or not (no_wait or commands.has_news(paths)):
             with steps() as progress:
-                desk.begin(opened, minutes or desk.MINUTES, seed, taught, exam=exam, progress=progress)
+                commands.begin(opened, minutes or commands.MINUTES, seed, taught, exam=exam, progress=progress)
         try:
-            desk.listen(paths, click.echo, wait=not no_wait)
+            commands.listen(paths, click.echo, wait=not no_wait)
         except KeyboardInterrupt:
-            click.echo(f"\n{on_call.reminder()}")
+            click.echo(f"\n{exam_mode.reminder()}")

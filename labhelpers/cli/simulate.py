@@ -9,18 +9,18 @@ import click
 from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import json_option
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
 
 MOST_RUNS = 200
 
 
 def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Those that a usual cluster has."""
-    from labhelpers.rehearsal.description import Description
-    from labhelpers.rehearsal.faults import troubles_of
     from labhelpers.simulation import Cluster
+    from labhelpers.simulation.report.cluster_spec import Description
+    from labhelpers.simulation.report.scenarios import troubles_of
 
     usual = Description(Cluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
     return [
@@ -81,12 +81,12 @@ def rehearse(
     sites: dict[str, tuple[str, ...]], tell: str | None, runs: int, page: Path | None, as_json: bool,
     etcd_two_names: bool,
 ) -> None:  # fmt: skip
-    from labhelpers.cli import rehearsal_printing as printing
-    from labhelpers.rehearsal.corrections import understood
-    from labhelpers.rehearsal.description import Wishes, describe, describe_other
-    from labhelpers.rehearsal.faults import trouble_named, troubles_of
-    from labhelpers.rehearsal.page import require_place, write_page
-    from labhelpers.rehearsal.pool import Rehearsal, require_all, results
+    from labhelpers.cli import simulate_output as printing
+    from labhelpers.recording.charts.simulation_page import require_place, write_page
+    from labhelpers.simulation.report.clamped_settings import understood
+    from labhelpers.simulation.report.cluster_spec import Wishes, describe, describe_other
+    from labhelpers.simulation.report.pool import Rehearsal, require_all, results
+    from labhelpers.simulation.report.scenarios import trouble_named, troubles_of
 
     if against and (tell or page):
         raise UsageProblem(tr("--against shows a comparison: it goes neither with --tell nor with --html."))

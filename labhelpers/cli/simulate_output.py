@@ -9,13 +9,13 @@ from importlib.metadata import version
 from rich.console import Console
 from rich.text import Text
 
-from labhelpers.rehearsal import words
-from labhelpers.rehearsal.corrections import Understood
-from labhelpers.rehearsal.description import Description
-from labhelpers.rehearsal.effects import Effect, Result, differ, surprises
-from labhelpers.support import documents
-from labhelpers.support.errors import printable
-from labhelpers.support.i18n import decimal, tr
+from labhelpers.common import json_output
+from labhelpers.common.errors import printable
+from labhelpers.common.i18n import decimal, tr
+from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.clamped_settings import Understood
+from labhelpers.simulation.report.cluster_spec import Description
+from labhelpers.simulation.report.effects import Effect, Result, differ, surprises
 
 NAME, WHO, OUTAGE = 25, 23, 8
 """Characters for the fault, who writes, and the outage. With what is lost, a row has less than 80."""
@@ -59,18 +59,18 @@ class Sheet:
         for number, effect in enumerate(result.effects):
             style = BAD if effect.is_bad(synchronous) else ""
             fault = result.trouble.name if name_too and not number else ""
-            who, outage = words.who_writes(effect, leader), words.outage_text(effect)
+            who, outage = formatting.who_writes(effect, leader), formatting.outage_text(effect)
             self.line(
                 begin, ("! " if style else "  ", style), f"{fault:{NAME}}  ",
                 (f"{who:{self._who}}  ", style), f"{outage:{self._outage}}  ",
-                words.loss_text(effect), words.share_text(effect, result),
+                formatting.loss_text(effect), formatting.share_text(effect, result),
             )  # fmt: skip
 
 
 def print_table(described: Description, known: Understood, found: Iterable[Result]) -> list[Result]:
     """All faults, and below them what should surprise nobody."""
     sheet = Sheet(described)
-    for line in words.cluster_text(described, known).splitlines():
+    for line in formatting.cluster_text(described, known).splitlines():
         sheet.line(line)
     sheet.line()
     sheet.heading()
@@ -81,9 +81,9 @@ def print_table(described: Description, known: Understood, found: Iterable[Resul
     sheet.line()
     for surprise in surprises(results, known.synchronous):
         sheet.paragraph(f"{surprise.text} ({', '.join(surprise.faults)})", "! ")
-    for sentence in words.corrections_text(known):
+    for sentence in formatting.corrections_text(known):
         sheet.paragraph(sentence, "! ")
-    for sentence in words.limits_text(described):
+    for sentence in formatting.limits_text(described):
         sheet.paragraph(sentence, style="dim")
     bad = (one.trouble.name for one in results if any(effect.is_bad(known.synchronous) for effect in one.effects))
     sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=next(bad, results[0].trouble.name)))
@@ -104,7 +104,7 @@ def print_differences(
     sheet.line(f"- {', '.join(names[:-1])}")
     sheet.line(f"+ {names[-1]}")
     sheet.line()
-    for line in words.settings_that_differ(before, after):
+    for line in formatting.settings_that_differ(before, after):
         sheet.line(line)
     number = 0
     for number, (one, other) in enumerate(pairs, start=1):
@@ -139,7 +139,7 @@ def print_document(
     pairs = list(differing(found)) if len(known) > 1 else None
     results = list(found) if pairs is None else [one for one, _ in pairs]
     cluster = described.cluster
-    document: documents.Rehearse = {
+    document: json_output.Rehearse = {
         "patroni": version("patroni"),
         "members": list(cluster.members), "etcd": list(cluster.etcd), "leader": described.leader,
         "settings": dict(known[0].settings),
@@ -155,11 +155,11 @@ def print_document(
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
             for line in results[0].told
         ]
-    documents.print_document(document)
+    json_output.print_document(document)
     return results
 
 
-def _faults(results: Iterable[Result]) -> list[documents.RehearsedFault]:
+def _faults(results: Iterable[Result]) -> list[json_output.RehearsedFault]:
     """Their part of the document."""
     return [
         {"name": each.trouble.name, "title": each.trouble.title, "effects": [_effect(one) for one in each.effects]}
@@ -167,7 +167,7 @@ def _faults(results: Iterable[Result]) -> list[documents.RehearsedFault]:
     ]
 
 
-def _effect(effect: Effect) -> documents.Effect:
+def _effect(effect: Effect) -> json_output.Effect:
     return {
         "kind": effect.kind, "share": effect.share, "writers": list(effect.writers),
         "outage_seconds": None if effect.outage is None else [round(seconds, 1) for seconds in effect.outage],

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import chapters_argument, sources_option
-from labhelpers.support.i18n import LANGUAGES, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import LANGUAGES, tr
 
 if TYPE_CHECKING:
-    from labhelpers.course.slides import Decks
+    from labhelpers.trainer.slides import Decks
 
 
 @click.command()
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     help=tr("Where the slides go. Default: slides in the clone."),
 )
 def slides(chapters: tuple[str, ...], sources: tuple[Path, ...], output: Path | None) -> None:
-    from labhelpers.course.chapters import own_folder
-    from labhelpers.course.slides import make_decks
+    from labhelpers.course.authoring.chapter_index import own_folder
+    from labhelpers.trainer.slides import make_decks
 
     made = make_decks(chapters, sources or (own_folder() / "runs",), output or own_folder() / "slides")
     if made.left_out:

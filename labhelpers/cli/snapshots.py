@@ -10,19 +10,19 @@ import click
 
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
-from labhelpers.support import documents
-from labhelpers.support.i18n import duration, megabytes, tr
-from labhelpers.support.selected_lab import command, default_lab
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import command, default_lab
+from labhelpers.common.i18n import duration, megabytes, tr
 
 if TYPE_CHECKING:
-    from labhelpers.snapshots.records import Save
+    from labhelpers.lifecycle.snapshots.records import Save
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The chapters' numbers and the saves' names that begin with what is typed."""
-    from labhelpers.course.chapters import chapter_numbers
-    from labhelpers.snapshots.records import FRESH, read_saves
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.course.authoring.chapter_index import chapter_numbers
+    from labhelpers.lifecycle.snapshots.records import FRESH, read_saves
 
     names = [save.name for save in read_saves(LabPaths(ctx.params.get("lab") or default_lab()))]
     chapters = [*chapter_numbers(), FRESH] if param.name == "target" else []
@@ -39,13 +39,13 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
     help=tr("A chapter's number, a save's name, or fresh."),
 )
 def goto(lab: str, target: str, as_json: bool) -> None:
-    from labhelpers.course import chapter_states
+    from labhelpers.course.execution import start_states
     from labhelpers.lab.lab import open_lab
 
     with steps() as report:
-        arrival = chapter_states.goto(open_lab(lab), target, progress=report)
+        arrival = start_states.goto(open_lab(lab), target, progress=report)
     if as_json:
-        documents.print_document(documents.Goto(
+        json_output.print_document(json_output.Goto(
             lab=lab, save=arrival.save.name if arrival.save else None,
             kept=arrival.automatic.name if arrival.automatic else None, seconds=round(arrival.ready_seconds, 1),
         ))  # fmt: skip
@@ -59,10 +59,10 @@ def goto(lab: str, target: str, as_json: bool) -> None:
 @click.argument("name", metavar="NAME", help=tr("Its name."))
 def save(lab: str, name: str, force: bool) -> None:
     from labhelpers.lab.lab import open_lab
-    from labhelpers.snapshots import saves
+    from labhelpers.lifecycle.snapshots import operations
 
     with steps() as report:
-        arrival = saves.save(open_lab(lab), name, replace=force, progress=report)
+        arrival = operations.save(open_lab(lab), name, replace=force, progress=report)
     took, back = duration(arrival.ready_seconds), command(f"goto {name}", lab)
     click.echo(
         tr(
@@ -101,21 +101,21 @@ def save(lab: str, name: str, force: bool) -> None:
 def list_saves(
     lab: str, deleted: str | None, exported: tuple[str, str] | None, imported: Path | None, as_json: bool
 ) -> None:
-    from labhelpers.snapshots import archive, saves
-    from labhelpers.snapshots.records import read_saves
-    from labhelpers.support.errors import LabAbsent
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.errors import LabAbsent
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.lifecycle.snapshots import archive, operations
+    from labhelpers.lifecycle.snapshots.records import read_saves
 
-    paths, done = LabPaths(lab), documents.Saves(saves=[])
+    paths, done = LabPaths(lab), json_output.Saves(saves=[])
     if deleted:
-        saves.find_in(paths, deleted)
+        operations.find_in(paths, deleted)
         with steps() as report:
             report(tr("Removing what only this save needs"), {})
-            saves.delete(lab, deleted)
+            operations.delete(lab, deleted)
         click.echo(tr("The save {deleted!r} is deleted.", deleted=deleted), err=as_json)
     if exported:
         with steps() as report:
-            chosen = saves.find_in(paths, exported[0])
+            chosen = operations.find_in(paths, exported[0])
             file = archive.export(chosen, paths, Path(exported[1]), progress=report)
         size = megabytes(file.stat().st_size)
         click.echo(tr("{file}: the save {chosen!r} ({size}).", file=file, chosen=chosen.name, size=size), err=as_json)
@@ -133,15 +133,15 @@ def list_saves(
     found = read_saves(paths)
     if not (found or paths.exists or as_json):
         raise LabAbsent(lab)
-    sizes = saves.sizes(paths)
+    sizes = operations.sizes(paths)
     done["saves"] = [_row(save, found, sizes) for save in found]
     if as_json:
-        documents.print_document(done)
+        json_output.print_document(done)
     else:
         _print(done["saves"])
 
 
-def _print(rows: list[documents.Save]) -> None:
+def _print(rows: list[json_output.Save]) -> None:
     if not rows:
         keep = command(tr("save NAME"))
         click.echo(tr("There are no saves yet. Keep the present state: {keep}", keep=keep))
@@ -161,7 +161,7 @@ def _print(rows: list[documents.Save]) -> None:
     print_table(headings, lines, right=(3, 4))
 
 
-def _row(save: Save, others: list[Save], sizes: dict[str, int]) -> documents.Save:
+def _row(save: Save, others: list[Save], sizes: dict[str, int]) -> json_output.Save:
     """``own_bytes`` are in no other save: deleting this one frees them unless the lab itself uses it."""
     elsewhere = {layer for other in others if other.id != save.id for layer in other.layers}
     return {

@@ -8,9 +8,9 @@ import shutil
 import click
 
 from labhelpers.cli.options import complete_nodes, lab_option, tell_what_was_cut_off
-from labhelpers.support import selected_lab
-from labhelpers.support.errors import HostProblem, LabAbsent, LabError
-from labhelpers.support.i18n import state_text, tr
+from labhelpers.common import command_hints
+from labhelpers.common.errors import HostProblem, LabAbsent, LabError
+from labhelpers.common.i18n import state_text, tr
 
 
 @click.command(context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
@@ -23,11 +23,11 @@ from labhelpers.support.i18n import state_text, tr
     help=tr("What to run there; without it, a shell."),
 )
 def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
-    from labhelpers.lab import on_call
-    from labhelpers.nodes.containers import Containers
-    from labhelpers.nodes.host import bridge_is_up
-    from labhelpers.nodes.topology import load_topology
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.lab import exam_mode
+    from labhelpers.lab.nodes.containers import Containers
+    from labhelpers.lab.nodes.host import bridge_is_up
+    from labhelpers.lab.nodes.topology import load_topology
 
     topology = load_topology(lab)
     name = topology.node(node).name
@@ -36,8 +36,8 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     if not paths.exists or state == "absent" or not bridge_is_up(topology):
         raise LabAbsent(lab)
     if state != "running":
-        heal = selected_lab.command("heal", lab)
-        if on_call.holder(paths):  # a shift is practice for a place that has no `heal`
+        heal = command_hints.command("heal", lab)
+        if exam_mode.holder(paths):  # a shift is practice for a place that has no `heal`
             heal = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
         raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=heal))
     tell_what_was_cut_off(lab)
@@ -50,9 +50,9 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
 @click.command("ssh-config")
 @lab_option
 def ssh_config(lab: str) -> None:
-    from labhelpers.lab import ownership
-    from labhelpers.nodes.topology import load_topology
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.lab.nodes.topology import load_topology
+    from labhelpers.lifecycle import ownership
 
     if not LabPaths(lab).exists:
         raise LabAbsent(lab)

@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from labhelpers.cli.options import lab_option
-from labhelpers.support.i18n import LANGUAGES, Language, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import LANGUAGES, Language, tr
 
 SERVER = "server.pid"
 """The file of a lab that names the process of its JupyterLab."""
@@ -38,12 +38,13 @@ SERVER = "server.pid"
 )
 def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> None:
     from labhelpers.cli.lab import ensure_up
-    from labhelpers.course import jupyterlab_settings, server_extension
-    from labhelpers.course.chapters import chapter_files
-    from labhelpers.course.kernels import KERNELS, ensure_kernels, environment
-    from labhelpers.nodes.host import require_root_without_terminal
-    from labhelpers.support.errors import LabError
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.errors import LabError
+    from labhelpers.common.paths import LabPaths
+    from labhelpers.course.authoring.chapter_index import chapter_files
+    from labhelpers.course.authoring.kernelspecs import KERNELS
+    from labhelpers.course.execution.kernels import ensure_kernels, environment
+    from labhelpers.jupyter import jupyterlab_settings, server_extension
+    from labhelpers.lab.nodes.host import require_root_without_terminal
 
     first = chapter_files()[0]
     require_root_without_terminal()
@@ -74,7 +75,7 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
         "ServerApp.ip": os.environ.get(server_extension.LISTEN, "localhost"),
         "ServerApp.port": port,
         "ServerApp.root_dir": root,
-        "ServerApp.jpserver_extensions": {"labhelpers.course.server_extension": True},
+        "ServerApp.jpserver_extensions": {"labhelpers.jupyter.server_extension": True},
         "ServerApp.terminado_settings": {"shell_command": shell},
         "ServerApp.open_browser": not no_browser and _has_desktop(),
         "ServerApp.allow_root": os.geteuid() == 0,
@@ -108,7 +109,7 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
 
 def _undo_what_a_reboot_left(lab: str) -> None:
     """Incidents stay in the journal when this machine or container is killed, and their automatic undo does not."""
-    from labhelpers.support.paths import LabPaths
+    from labhelpers.common.paths import LabPaths
 
     if any(LabPaths(lab).journal.glob("*.json")):
         from labhelpers.incidents import auto_undo
@@ -118,8 +119,8 @@ def _undo_what_a_reboot_left(lab: str) -> None:
 
 def _notebooks() -> Path:
     """The folder that JupyterLab shows: the clone's or, once the notebooks are delivered there, the person's own."""
-    from labhelpers.course.chapters import OWN, notebooks_directory, own_folder
-    from labhelpers.course.delivery import deliver
+    from labhelpers.course.authoring.chapter_index import OWN, notebooks_directory, own_folder
+    from labhelpers.course.authoring.install import deliver
 
     course = notebooks_directory()
     if OWN not in os.environ:

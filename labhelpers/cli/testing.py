@@ -6,7 +6,7 @@ import sys
 
 import click
 
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
@@ -27,8 +27,8 @@ from labhelpers.support.i18n import tr
     ),
 )
 def test(arguments: tuple[str, ...], everything: bool) -> None:
-    from labhelpers.course.chapters import clone_root
-    from labhelpers.support.errors import LabError
+    from labhelpers.common.errors import LabError
+    from labhelpers.course.authoring.chapter_index import clone_root
 
     root = clone_root()
     if not (root / "tests").is_dir():

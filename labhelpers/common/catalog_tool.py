@@ -1,4 +1,4 @@
-"""The catalogue of messages: ``python -m labhelpers.support.messages`` brings it up to date with the code.
+"""The catalogue of messages: ``python -m labhelpers.common.catalog_tool`` brings it up to date with the code.
 
 A new message is added to ``labhelpers.po`` without its French, or with that of a similar one, marked *fuzzy*. Messages
 that are no longer in the code are removed. The ``.mo`` files, which are read at run time, are compiled again.
@@ -17,7 +17,7 @@ from babel.messages.frontend import CommandLineInterface
 from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po
 
-from labhelpers.support.i18n import LOCALE
+from labhelpers.common.i18n import LOCALE
 
 ROOT = LOCALE.parents[1]
 WIDTH = 120

@@ -41,7 +41,8 @@ OF_A_SHELL = frozenset({"BASH_ENV", "ENV", "CDPATH", "POSIXLY_CORRECT"})
 OF_PYTHON_THAT_PASS = frozenset({"PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE", "PYTHONUTF8", "PYTHONIOENCODING"})
 
 NOWHERE = "/nonexistent"
-"""A path that Debian keeps free (https://www.debian.org/doc/debian-policy/ch-opersys.html#non-existent-home-directories)."""
+"""A path that Debian keeps free
+(https://www.debian.org/doc/debian-policy/ch-opersys.html#non-existent-home-directories)."""
 
 LIBPQ = {
     "sslmode": "prefer", "gssencmode": "disable", "sslrootcert": NOWHERE, "sslcert": NOWHERE, "sslkey": NOWHERE,

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import codecs
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
 
 CHUNK = 1 << 16
 """Bytes that are read at once."""
@@ -115,3 +116,28 @@ class Stream:
 def _last_drawing(line: str) -> str:
     """The final state of a line that is redrawn by carriage returns, as a progress bar is."""
     return line[line.rstrip("\r").rfind("\r") + 1 :]
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """What a command did on one node.
+
+    ``exited`` is its exit status; ``None`` if it did not run or did not end, and ``error`` says why. If lines were
+    passed on (``on_line``), ``stdout`` and ``stderr`` have only the end.
+    """
+
+    node: str
+    command: str
+    exited: int | None
+    stdout: str
+    stderr: str
+    seconds: float
+    error: str | None = None
+
+    @property
+    def ok(self) -> bool:
+        return self.exited == 0
+
+    @property
+    def failed(self) -> bool:
+        return not self.ok

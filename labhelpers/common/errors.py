@@ -32,15 +32,11 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 from unicodedata import category
 
-from labhelpers.support.command_output import shortened
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
-
-if TYPE_CHECKING:
-    from labhelpers.nodes.ssh import Result
+from labhelpers.common.command_hints import command
+from labhelpers.common.command_output import Result, shortened
+from labhelpers.common.i18n import tr
 
 STDERR_LINES = 5
 LONGEST_QUOTE = 1_000

@@ -6,18 +6,18 @@ import datetime
 from functools import partial
 from typing import TYPE_CHECKING
 
-from labhelpers.support.i18n import Language, decimal, duration, translator
+from labhelpers.common.i18n import Language, decimal, duration, translator
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
 
-def environment(language: Language, package: str = "labhelpers.course") -> Environment:
+def environment(language: Language, package: str) -> Environment:
     """The templates of that package, which may extend ``page.html.j2``. Everything is escaped."""
     from jinja2 import ChoiceLoader, Environment, PackageLoader, StrictUndefined
 
     made = Environment(
-        loader=ChoiceLoader([PackageLoader(package), PackageLoader("labhelpers.course")]),
+        loader=ChoiceLoader([PackageLoader(package), PackageLoader("labhelpers.common")]),
         autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True,
         auto_reload=False,  # the clone may be brought up to date during a long run
     )  # fmt: skip

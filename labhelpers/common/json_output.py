@@ -5,7 +5,7 @@ take none away. A time is ISO 8601 with its zone. None means unknown, or that th
 reader's language; names and kinds are the same in each.
 
 Where the program's own model says the same, it is printed as it is, and the field's docstring names its class.
-``progress`` prints ``lab`` and the fields of :class:`labhelpers.course.ledger_summary.Tally`.
+``progress`` prints ``lab`` and the fields of :class:`labhelpers.trainer.progress_summary.Tally`.
 
 The exit status is the same as without ``--json``. A command that fails prints a :class:`Problem`.
 
@@ -109,7 +109,7 @@ class Doctor(TypedDict):
 
     lab: str
     machine: Sequence[object]
-    """:class:`labhelpers.lab.doctor.MachineFact`"""
+    """:class:`labhelpers.lifecycle.doctor.MachineFact`"""
 
 
 class Status(TypedDict):
@@ -118,14 +118,14 @@ class Status(TypedDict):
     lab: str
     subnet: str
     nodes: Sequence[object]
-    """:class:`labhelpers.operations.status.NodeStatus`"""
+    """:class:`labhelpers.lifecycle.status.NodeStatus`"""
     cluster: Cluster | None
     """None: Patroni does not answer."""
     other_clusters: NotRequired[dict[str, Cluster]]
     """By their scope. Earlier versions do not tell them."""
     incidents: list[Incident]
     troubles: Sequence[object]
-    """What keeps the cluster from being whole: :class:`labhelpers.diagnosis.Trouble`"""
+    """What keeps the cluster from being whole: :class:`labhelpers.lab.diagnosis.Trouble`"""
     unfinished: str | None
     """A ``goto`` or ``save`` that is under way or was interrupted, in words."""
 
@@ -156,7 +156,7 @@ class Labs(TypedDict):
     """``labs``"""
 
     labs: Sequence[object]
-    """:class:`labhelpers.lab.labs.LabOnMachine`"""
+    """:class:`labhelpers.lifecycle.list_labs.LabOnMachine`"""
 
 
 class Saves(TypedDict):
@@ -193,12 +193,12 @@ class Rehearse(TypedDict):
     settings: dict[str, str]
     """As Patroni uses them."""
     corrections: Sequence[object]
-    """:class:`labhelpers.rehearsal.corrections.Correction`"""
+    """:class:`labhelpers.simulation.report.clamped_settings.Correction`"""
     not_simulated: list[str]
     faults: list[RehearsedFault]
     """With ``--against``, only those that end differently."""
     surprises: Sequence[object]
-    """:class:`labhelpers.rehearsal.effects.Surprise`"""
+    """:class:`labhelpers.simulation.report.effects.Surprise`"""
     against: NotRequired[list[RehearsedFault]]
     """The same faults with the other configuration."""
     told: NotRequired[list[LogLine]]

@@ -22,11 +22,11 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import IO
 
-from labhelpers.support import state_files
-from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.i18n import tr
-from labhelpers.support.process_identity import Owner
-from labhelpers.support.waiting import wait_until
+from labhelpers.common import state_files
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.i18n import tr
+from labhelpers.common.process_identity import Owner
+from labhelpers.common.waiting import wait_until
 
 LOOK_AGAIN_SECONDS = 0.05
 LONGEST_NOTE_BYTES = 4096

@@ -11,8 +11,8 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
 
 STATE = Path(os.environ.get("WORKSHOP_STATE") or "/var/lib/patroni-workshop")
 """The workshop's directory on this machine: images, and a directory for each lab."""
@@ -101,7 +101,7 @@ class LabPaths:
 
     @property
     def ledger(self) -> Path:
-        """``ledger.jsonl``: what its trainee answered, checked and measured (:mod:`labhelpers.lab.ledger`)."""
+        """``ledger.jsonl``: what its trainee answered, checked and measured (:mod:`labhelpers.lab.progress_log`)."""
         return self.root / "ledger.jsonl"
 
     @property

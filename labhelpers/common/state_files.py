@@ -26,8 +26,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from labhelpers.support.errors import LabError, printable
-from labhelpers.support.i18n import megabytes, tr
+from labhelpers.common.errors import LabError, printable
+from labhelpers.common.i18n import megabytes, tr
 
 T = TypeVar("T")
 

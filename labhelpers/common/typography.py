@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 
-from labhelpers.support.i18n import NARROW_NO_BREAK_SPACE
+from labhelpers.common.i18n import NARROW_NO_BREAK_SPACE
 
 NO_BREAK_SPACE = "\u00a0"
 

@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
-from labhelpers.support.errors import UsageProblem, WaitTimeout
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import UsageProblem, WaitTimeout
+from labhelpers.common.i18n import tr
 
 T = TypeVar("T")
 

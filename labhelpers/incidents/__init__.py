@@ -45,6 +45,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from labhelpers.common.errors import Busy
+from labhelpers.common.i18n import tr
+from labhelpers.common.process_identity import Owner
 from labhelpers.incidents import auto_undo
 from labhelpers.incidents.catalogue import CATALOGUE, Kind, kind_of, label_of
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
@@ -53,11 +56,8 @@ from labhelpers.incidents.heal import HealReport, Residue, find_residues
 from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
-from labhelpers.lab.lab_lock import is_held
-from labhelpers.lab.on_call import refuse_in_exam
-from labhelpers.support.errors import Busy
-from labhelpers.support.i18n import tr
-from labhelpers.support.process_identity import Owner
+from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lock import is_held
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

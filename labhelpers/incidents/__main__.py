@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 
+from labhelpers.common.command_hints import selecting
 from labhelpers.incidents import auto_undo
-from labhelpers.support.selected_lab import selecting
 
 parser = argparse.ArgumentParser(prog="labhelpers.incidents", description="Watch over a lab's incidents.")
 parser.add_argument("role", choices=["auto_undo"])

@@ -20,13 +20,14 @@ from typing import ClassVar, TypeAlias, cast
 
 import msgspec
 
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import CommandFailed
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.nodes.ssh import Nodes, Result
+from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import Kind
-from labhelpers.support.errors import CommandFailed
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
 
 REACH_SECONDS = 30.0
 """The longest time until a started node answers (measured: 3.5 s for seven)."""

@@ -25,19 +25,19 @@ from importlib import import_module
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from labhelpers.cluster.access import ANYBODY
+from labhelpers.common.child_environment import as_child, for_python, python_argv
+from labhelpers.common.errors import Busy, LabError, WaitTimeout
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import holder_of, is_locked, take
+from labhelpers.common.process_identity import Owner
+from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
-from labhelpers.lab.lab_lock import is_held
-from labhelpers.nodes.host import as_root
-from labhelpers.support.child_environment import as_child, for_python, python_argv
-from labhelpers.support.errors import Busy, LabError, WaitTimeout
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import holder_of, is_locked, take
-from labhelpers.support.process_identity import Owner
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab.clients.access import ANYBODY
+from labhelpers.lab.lock import is_held
+from labhelpers.lab.nodes.host import as_root
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

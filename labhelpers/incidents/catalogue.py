@@ -1,7 +1,7 @@
 """The catalogue of incidents, with one declaration for each.
 
 A declaration names the targets, the act (which has an inverse), and what to watch. The outcome is predicted from the
-act and the cluster (:mod:`labhelpers.prediction`).
+act and the cluster (:mod:`labhelpers.incidents.prediction`).
 """
 
 from __future__ import annotations
@@ -9,16 +9,23 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from types import MappingProxyType
+from typing import Literal, TypeAlias
 
-from labhelpers.incidents import acts
-from labhelpers.incidents.acts import Act
+from labhelpers.common.errors import UsageProblem, did_you_mean
+from labhelpers.common.i18n import Message, tr
+from labhelpers.incidents import actions
+from labhelpers.incidents.actions import Act
 from labhelpers.incidents.journal import Group, Incident
+from labhelpers.incidents.lab_state import Situation
 from labhelpers.incidents.network import CLIENT
-from labhelpers.incidents.situation import Aim, Situation
-from labhelpers.nodes.topology import Topology
-from labhelpers.prediction import Question
-from labhelpers.support.errors import UsageProblem, did_you_mean
-from labhelpers.support.i18n import Message, tr
+from labhelpers.incidents.prediction import Question
+from labhelpers.lab.nodes.topology import Topology
+
+Aim: TypeAlias = Literal[
+    "leader", "replica", "postgres", "etcd-all", "etcd-majority", "etcd-follower", "etcd-leader", "groups"
+]
+"""The possible targets of an incident. ``postgres``: any member, by default the leader. ``groups``: the sides of a
+partition."""
 
 _WATCH = {
     "leader-key": Message("the leader key"),
@@ -60,7 +67,7 @@ class Kind:
 
 
 def _freeze(_: Topology, nodes: Group) -> Act:
-    return acts.Freeze(nodes)
+    return actions.Freeze(nodes)
 
 
 def _on_node(act: Callable[[str], Act]) -> Callable[[Topology, Group], Act]:
@@ -68,23 +75,23 @@ def _on_node(act: Callable[[str], Act]) -> Callable[[Topology, Group], Act]:
 
 
 def _cut_from_etcd(topology: Topology, leader: Group) -> Act:
-    return acts.Partition((leader, topology.etcd))
+    return actions.Partition((leader, topology.etcd))
 
 
 def _cut_from_replicas(topology: Topology, leader: Group) -> Act:
-    return acts.Partition((leader, tuple(topology.replicas(*leader))))
+    return actions.Partition((leader, tuple(topology.replicas(*leader))))
 
 
 def _cut_from_client(_: Topology, leader: Group) -> Act:
-    return acts.Partition(((CLIENT,), leader))
+    return actions.Partition(((CLIENT,), leader))
 
 
 def _partition(_: Topology, *groups: Group) -> Act:
-    return acts.Partition(groups)
+    return actions.Partition(groups)
 
 
 def _one_way_partition(_: Topology, *groups: Group) -> Act:
-    return acts.Partition(groups, one_way=True)
+    return actions.Partition(groups, one_way=True)
 
 
 _FREEZE = Message("Freeze {nodes}")
@@ -103,14 +110,14 @@ _KINDS = (
         Message("Power cut"),
         Message("The leader's node loses its power: {nodes}."),
         Message("Cut {nodes}"), _RESTORE_POWER,
-        "leader", _on_node(acts.PowerCut), ("leader-key", "leader", "timeline", "client"),
+        "leader", _on_node(actions.PowerCut), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "postgres-crash",
         Message("PostgreSQL crash"),
         Message("SIGKILL of the postmaster on the leader, {nodes}."),
         Message("Crash {nodes}"), Message("Close"),
-        "leader", _on_node(acts.CrashPostgres), ("members", "timeline", "client"),
+        "leader", _on_node(actions.CrashPostgres), ("members", "timeline", "client"),
     ),
     Kind(
         "primary-cut-from-etcd",
@@ -149,14 +156,14 @@ _KINDS = (
         Message("Lagging replica"),
         Message("{nodes} stops replaying; it still receives."),
         Message("Pause {nodes}"), Message("Resume {nodes}"),
-        "replica", _on_node(acts.PauseReplay), ("lag",),
+        "replica", _on_node(actions.PauseReplay), ("lag",),
     ),
     Kind(
         "replica-slow-link",
         Message("Slow link"),
         Message("Traffic to {nodes} is limited to 256 kbit/s."),
         Message("Slow {nodes}"), Message("Full speed"),
-        "replica", _on_node(acts.SlowLink), ("lag",),
+        "replica", _on_node(actions.SlowLink), ("lag",),
     ),
     Kind(
         "replica-frozen",
@@ -169,28 +176,28 @@ _KINDS = (
         Message("Power cut of a replica"),
         Message("{nodes} loses its power."),
         Message("Cut {nodes}"), _RESTORE_POWER,
-        "replica", _on_node(acts.PowerCut), ("members", "client"),
+        "replica", _on_node(actions.PowerCut), ("members", "client"),
     ),
     Kind(
         "patroni-crash",
         Message("Patroni crash"),
         Message("SIGKILL of Patroni on {nodes}: PostgreSQL continues without it and stays writable."),
         Message("Kill Patroni"), Message("Start it again"),
-        "postgres", _on_node(acts.CrashPatroni), ("leader-key", "leader", "timeline", "client"),
+        "postgres", _on_node(actions.CrashPatroni), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "patroni-frozen",
         Message("Patroni frozen"),
         Message("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
         Message("Stop Patroni"), Message("Let it go on"),
-        "postgres", _on_node(acts.StopPatroni), ("leader-key", "leader", "timeline", "client"),
+        "postgres", _on_node(actions.StopPatroni), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "postgres-hung",
         Message("PostgreSQL hangs"),
         Message("SIGSTOP of all of PostgreSQL on {nodes}: its Patroni waits for an answer."),
         Message("Suspend PostgreSQL"), Message("Let it go on"),
-        "leader", _on_node(acts.HangPostgres), ("leader-key", "leader", "timeline", "client"),
+        "leader", _on_node(actions.HangPostgres), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "primary-cut-from-replicas",
@@ -211,21 +218,21 @@ _KINDS = (
         Message("Clean shutdown"),
         Message("systemctl poweroff on {nodes}: the key is released."),
         Message("Power {nodes} off"), _RESTORE_POWER,
-        "leader", _on_node(acts.Shutdown), ("leader-key", "leader", "timeline", "client"),
+        "leader", _on_node(actions.Shutdown), ("leader-key", "leader", "timeline", "client"),
     ),
     Kind(
         "small-disk",
         Message("Small disk for the WAL"),
         Message("PostgreSQL on {nodes} is restarted, with only 320 MB for its WAL."),
         Message("Shrink the disk"), Message("Give the room back"),
-        "leader", _on_node(acts.SmallDisk), ("members", "client"),
+        "leader", _on_node(actions.SmallDisk), ("members", "client"),
     ),
     Kind(
         "wal-writer",
         Message("WAL writer"),
         Message("A job on {nodes} writes a WAL file a second, without end."),
         Message("Start the job"), Message("Stop the job"),
-        "leader", _on_node(acts.WriteWal), ("lag", "client"),
+        "leader", _on_node(actions.WriteWal), ("lag", "client"),
     ),
     Kind(
         "partition",

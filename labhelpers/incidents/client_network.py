@@ -9,8 +9,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from labhelpers.incidents.network import client_link
-from labhelpers.nodes.host import NETWORK_DEVICES, as_root
-from labhelpers.nodes.topology import Topology
+from labhelpers.lab.nodes.host import NETWORK_DEVICES, as_root
+from labhelpers.lab.nodes.topology import Topology
 
 NAMESPACES = Path("/run/netns")
 

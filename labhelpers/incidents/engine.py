@@ -10,18 +10,19 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from labhelpers.incidents.acts import Freeze
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.process_identity import Owner
+from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import BY_HAND, Kind, kind_of, label_of, title_of
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
+from labhelpers.incidents.lab_state import Situation
 from labhelpers.incidents.signals import signals_blocked
-from labhelpers.incidents.situation import Situation, choose, groups_of
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.process_identity import Owner
-from labhelpers.support.selected_lab import command
+from labhelpers.incidents.targets import choose, groups_of
 
 DEFAULT_MINUTES = 5.0
 LONGEST_MINUTES = 120.0
@@ -57,7 +58,7 @@ class Engine:
         return None
 
     def targets(self, kind: Kind, nodes: Sequence[str | Group], situation: Situation) -> tuple[Group, ...]:
-        """The nodes that it would strike now. Raises what :func:`labhelpers.incidents.situation.choose` raises."""
+        """The nodes that it would strike now. Raises what :func:`labhelpers.incidents.targets.choose` raises."""
         return choose(kind.id, kind.aim, situation, groups_of(situation.topology, nodes))
 
     def inject(

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
 
 
 class IncidentNotPossible(LabError):

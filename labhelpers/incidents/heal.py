@@ -12,9 +12,11 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 
-from labhelpers.cluster.access import yaml_document
-from labhelpers.diagnosis import listed
-from labhelpers.incidents.acts import (
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.i18n import Message, in_seconds, tr
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.incidents.actions import (
     SMALL_DISK,
     WAL_WRITER,
     Act,
@@ -30,11 +32,9 @@ from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncomplete
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.recovery import wait_for_health
-from labhelpers.support.errors import WaitTimeout
-from labhelpers.support.i18n import Message, in_seconds, tr
-from labhelpers.support.selected_lab import command
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.incidents.wait_healthy import wait_for_health
+from labhelpers.lab.clients.access import yaml_document
+from labhelpers.lab.diagnosis import listed
 
 HEALTHY_WITHIN_SECONDS = 120.0
 """Enough for the expiry of a lease, the rebuilding of a diverged member, and a loop of Patroni."""

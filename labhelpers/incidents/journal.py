@@ -20,18 +20,18 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
-from labhelpers.cluster.model import Cluster
-from labhelpers.incidents.acts import POWEROFF_SECONDS, REACH_SECONDS, Act
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import Busy, LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import LockHeld, held
+from labhelpers.common.process_identity import Owner, boot_id
+from labhelpers.common.state_files import sync, try_read, write
+from labhelpers.incidents.actions import POWEROFF_SECONDS, REACH_SECONDS, Act
 from labhelpers.incidents.errors import JournalUnwritable
-from labhelpers.prediction import Prediction, Question, foresee
+from labhelpers.incidents.prediction import Prediction, Question, foresee
+from labhelpers.lab.cluster_state import Cluster
 from labhelpers.simulation import Fault
-from labhelpers.support import documents
-from labhelpers.support.errors import Busy, LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import LockHeld, held
-from labhelpers.support.process_identity import Owner, boot_id
-from labhelpers.support.selected_lab import command
-from labhelpers.support.state_files import sync, try_read, write
 
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
 """How long others wait for the journal. The longest undo is that of a shutdown: the node has to stop and start
@@ -100,7 +100,7 @@ class Incident:
             return time.monotonic() - self.since_monotonic
         return (datetime.now(UTC) - self.since).total_seconds()
 
-    def to_json(self) -> documents.Incident:
+    def to_json(self) -> json_output.Incident:
         """The incident as a part of the lab's status."""
         return {
             "id": self.id, "kind": self.kind, "nodes": list(self.nodes),

@@ -9,9 +9,9 @@ from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.incidents.live_cluster import LiveCluster
 from labhelpers.incidents.network import HostNetwork
 from labhelpers.lab.lab import Lab
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import Topology
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.lab.nodes.topology import Topology
 
 
 @dataclass(slots=True)

@@ -12,14 +12,14 @@ from contextlib import suppress
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from labhelpers.cluster.access import yaml_document
-from labhelpers.cluster.model import Cluster
-from labhelpers.cluster.settings import Settings
-from labhelpers.diagnosis import Trouble, diagnose, rejoin, why_etcd_fails
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.simulation.selection import section
-from labhelpers.support.errors import EtcdUnreachable, LabError, PatroniRefused
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import EtcdUnreachable, LabError, PatroniRefused
+from labhelpers.common.i18n import tr
+from labhelpers.lab.clients.access import yaml_document
+from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.diagnosis import Trouble, diagnose, rejoin, why_etcd_fails
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.simulation.config_allowlist import section
+from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -20,8 +20,8 @@ from functools import cache, cached_property
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from labhelpers.nodes.host import NETWORK_DEVICES, as_root
-from labhelpers.nodes.topology import Topology
+from labhelpers.lab.nodes.host import NETWORK_DEVICES, as_root
+from labhelpers.lab.nodes.topology import Topology
 
 CHAIN = "cuts"
 CLIENT = "client"

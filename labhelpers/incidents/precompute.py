@@ -1,7 +1,7 @@
 """The predictions that the course needs most: each incident on a healthy cluster, with the chapters' settings.
 
-``python -m labhelpers.incidents.usual`` simulates them, which takes some minutes, and writes the table from which they
-are answered at once. A test says when it has to be made again.
+``python -m labhelpers.incidents.precompute`` simulates them, which takes some minutes, and writes the table from which
+they are answered at once. A test says when it has to be made again.
 """
 
 from __future__ import annotations
@@ -16,11 +16,12 @@ from typing import Any
 import msgspec
 
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.incidents.situation import Situation, choose
-from labhelpers.nodes.topology import Topology, load_topology
-from labhelpers.prediction import Question, Settings, healthy
-from labhelpers.prediction.answers import TABLE
-from labhelpers.prediction.state import DEBIANS
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.prediction import Question, Settings, healthy
+from labhelpers.incidents.prediction.cache import TABLE
+from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.targets import choose
+from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.simulation.model import RUNS
 
 TIMINGS = ({"ttl": 30, "loop_wait": 10, "retry_timeout": 10}, {"ttl": 20, "loop_wait": 6, "retry_timeout": 6})
@@ -55,7 +56,7 @@ def _asked(topology: Topology) -> Iterator[Question | None]:
 def write_table() -> None:
     from patroni.version import __version__
 
-    from labhelpers.prediction.runs import answer
+    from labhelpers.incidents.prediction.worker import answer
 
     asked = questions()
     with Pool() as pool:

@@ -1,4 +1,4 @@
-"""The lab's present state as far as incidents need it, and the choice of their targets.
+"""Chooses the nodes that an incident strikes.
 
 A target is chosen from the present state (the *current* leader, not always ``pg-1``). If this is impossible, the reason
 is a sentence, the same on the panel's card, in the terminal and in the exception.
@@ -6,101 +6,20 @@ is a sentence, the same on the panel's card, in the terminal and in the exceptio
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Literal, TypeAlias
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 
-from labhelpers.cluster.model import Cluster
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import Message, state_text, tr
+from labhelpers.incidents.catalogue import Aim, title_of
 from labhelpers.incidents.errors import IncidentNotPossible
-from labhelpers.incidents.journal import Group, Incident
-from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.nodes.topology import Role, Topology
-from labhelpers.prediction import InitialState, Settings
-from labhelpers.prediction.state import LONG_AGO_SECONDS
-from labhelpers.simulation import Fault
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import Message, state_text, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.incidents.journal import Group
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.lab.nodes.topology import Role, Topology
 
-Aim: TypeAlias = Literal[
-    "leader", "replica", "postgres", "etcd-all", "etcd-majority", "etcd-follower", "etcd-leader", "groups"
-]
-"""The possible targets of an incident. ``postgres``: any member, by default the leader. ``groups``: the sides of a
-partition."""
 TOGETHER = frozenset({"small-disk", "wal-writer"})
 """The only two incidents that a node can have at the same time: one matters because of the other."""
-
-
-@dataclass(frozen=True, slots=True)
-class Situation:
-    topology: Topology
-    states: Mapping[str, str]
-    cluster: Cluster | None
-    etcd_leader: str | None
-    active: tuple[Incident, ...]
-    settings: Settings = field(default_factory=Settings)
-    exact_to_seconds: int = 1
-    """How exactly predictions take the age of the active incidents."""
-
-    @classmethod
-    def of(cls, driver: LabDriver, active: Sequence[Incident]) -> Situation:
-        """Look at the lab now. Nodes that do not run are not asked."""
-        states = dict(driver.containers.states())
-        running = {name for name, state in states.items() if state == "running"}
-        ask_cluster = running & set(driver.topology.postgres)
-        ask_etcd = running & set(driver.topology.etcd)
-        return cls(
-            topology=driver.topology,
-            states=states,
-            cluster=driver.cluster.look() if ask_cluster else None,
-            etcd_leader=driver.cluster.etcd_leader() if ask_etcd else None,
-            active=tuple(active),
-            settings=driver.cluster.settings() if ask_cluster else Settings(),
-        )
-
-    @property
-    def leader(self) -> str | None:
-        leader = self.cluster.leader if self.cluster else None
-        return leader.node if leader else None
-
-    def entry_on(self, node: str) -> Incident | None:
-        return next((entry for entry in self.active if node in entry.nodes), None)
-
-    def running(self, nodes: Sequence[str]) -> list[str]:
-        return [node for node in nodes if self.states.get(node) == "running"]
-
-    def free(self, nodes: Sequence[str]) -> list[str]:
-        """The nodes that run and have no incident."""
-        return [node for node in self.running(nodes) if self.entry_on(node) is None]
-
-    def as_predicted_from(self) -> InitialState:
-        """The state from which a further fault is simulated."""
-        seen = [entry.before for entry in self.active if entry.before and entry.before.leader]
-        # Without the DCS nobody can tell the roles, and the key stays where it was.
-        cluster = self.cluster or (seen[-1] if seen else Cluster(self.topology.scope))
-        return InitialState(
-            cluster, replace(self.settings, paused=self.settings.paused or cluster.paused), self.topology.etcd,
-            self.etcd_leader, tuple(self._present_faults(cluster)), seen[0] if seen else None,
-        )  # fmt: skip
-
-    def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:
-        """Nodes that were frozen or stopped by hand, then the incidents."""
-        for node in (*self.topology.etcd, *self.topology.postgres):
-            if self.states.get(node) != "running" and self.entry_on(node) is None:
-                age = 1.0 if cluster.on(node) else LONG_AGO_SECONDS  # a member is listed until its lease ends
-                yield Fault("freeze" if self.states.get(node) == "frozen" else "power-cut", (node,), at=-age)
-        if not self.active:
-            return
-        latest, step = self.active[-1], self.exact_to_seconds
-        age = float(min(math.ceil(latest.age_seconds / step) * step, LONG_AGO_SECONDS))
-        for entry in self.active:
-            fault, at = entry.fault or entry.act.fault, round((entry.since - latest.since).total_seconds()) - age
-            yield replace(fault, at=at, until=None if fault.until is None else at + fault.until)
-
-    @property
-    def has_quorum(self) -> bool:
-        return len(self.running(self.topology.etcd)) > len(self.topology.etcd) // 2
 
 
 def groups_of(topology: Topology, named: Sequence[str | Group]) -> tuple[Group, ...]:
@@ -191,8 +110,6 @@ def _refuse_incomplete_etcd(kind: str, situation: Situation) -> None:
 
 def _refuse_taken(kind: str, node: str, situation: Situation) -> None:
     """Refuse nodes that do not run or already have an incident."""
-    from labhelpers.incidents.catalogue import title_of
-
     others = (each for each in situation.active if node in each.nodes and {kind, each.kind} != TOGETHER)
     entry = next(others, None)
     if entry is not None:

@@ -12,12 +12,12 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
-from labhelpers.cluster.model import Cluster, Member, health
-from labhelpers.diagnosis import Trouble
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import slowness, wait_until
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.lab.cluster_state import Cluster, Member, health
+from labhelpers.lab.diagnosis import Trouble
 
 DIVERGED_AFTER_SECONDS = 12.0
 """How long a running, diverged member may take for its rewind."""

@@ -13,11 +13,11 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from labhelpers.course.chapters import ChapterFile
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.i18n import LANGUAGES, Language
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.state_files import ensure_text
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import ensure_text
+from labhelpers.course.authoring.chapter_index import ChapterFile
+from labhelpers.lab.nodes.topology import load_topology
 
 SETTINGS: dict[str, dict[str, Any]] = {
     # No question about news at the first start, and no request to the network.

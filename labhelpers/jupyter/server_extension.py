@@ -18,10 +18,10 @@ from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
-from labhelpers.course.chapters import chapter_files
-from labhelpers.course.jupyterlab_settings import first_page
-from labhelpers.support.i18n import Language, language, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import Language, language, tr
+from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.jupyter.jupyterlab_settings import first_page
 
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"
@@ -64,7 +64,7 @@ class FirstPageHandler(JupyterHandler):
 
 
 def _jupyter_server_extension_points() -> list[dict[str, str]]:
-    return [{"module": "labhelpers.course.server_extension"}]
+    return [{"module": "labhelpers.jupyter.server_extension"}]
 
 
 def _load_jupyter_server_extension(server: Any) -> None:

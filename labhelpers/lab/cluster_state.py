@@ -13,8 +13,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labhelpers.cluster.settings import may_lead, streams
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.patroni_settings import may_lead, streams
 
 WRITABLE_ROLES = ("leader", "primary", "master")
 """The roles with which different versions of Patroni name the writable member, in the DCS and on the node."""
@@ -128,7 +128,7 @@ def health(cluster: Cluster, expected: Collection[str]) -> Health:
     """Whether there is a leader, and every node in ``expected`` is the leader or streams on its timeline.
 
     This relies on the DCS, which keeps a dead member's last state for a while
-    (:meth:`labhelpers.cluster.patroni.Patroni.is_confirmed`).
+    (:meth:`labhelpers.lab.clients.patroni.Patroni.is_confirmed`).
     """
     leader = cluster.leader
     timeline = leader.timeline if leader else None

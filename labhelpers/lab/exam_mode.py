@@ -8,11 +8,11 @@ from __future__ import annotations
 import os
 from contextlib import AbstractContextManager
 
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import Holder, held, holder_of
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import Holder, held, holder_of
+from labhelpers.common.paths import LabPaths
 
 LOCK, EXAM = "shift.lock", "exam"
 

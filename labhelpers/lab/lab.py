@@ -14,17 +14,17 @@ from contextlib import suppress
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
-from labhelpers.cluster.etcd import Etcd
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.cluster.patroni_cluster import PatroniCluster
-from labhelpers.cluster.pgbackrest import PgBackRest
-from labhelpers.cluster.postgres import Postgres
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import Topology, load_topology
-from labhelpers.support.errors import LabAbsent, LabError, UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import SECRET_NAME, LabPaths
+from labhelpers.common.errors import LabAbsent, LabError, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import SECRET_NAME, LabPaths
+from labhelpers.lab.clients.etcd import Etcd
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.clients.patroni_cluster import PatroniCluster
+from labhelpers.lab.clients.pgbackrest import PgBackRest
+from labhelpers.lab.clients.postgres import Postgres
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.lab.nodes.topology import Topology, load_topology
 
 
 class Lab:

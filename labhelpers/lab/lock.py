@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import IO
 
-from labhelpers.nodes.host import as_root
-from labhelpers.support import locks
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
+from labhelpers.common import locks
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.host import as_root
 
 LOOK_AGAIN_SECONDS = 0.05
 

@@ -24,11 +24,11 @@ from typing import Any, cast
 
 import msgspec
 
-from labhelpers.support import locks, state_files
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import plural, tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common import locks, state_files
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import plural, tr
+from labhelpers.common.paths import LabPaths
 
 LARGEST_BYTES = 1 << 20
 """The limit of the file, some 7,000 lines. It is then renamed and replaces the previous older file."""

@@ -15,12 +15,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.nodes.host import RootNeedsPassword, as_root, require_root_without_terminal
-from labhelpers.playbook.files import kernel, preflight
-from labhelpers.support import documents
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import STATE
-from labhelpers.support.selected_lab import MAIN, command, program
+from labhelpers.common import json_output
+from labhelpers.common.command_hints import MAIN, command, program
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import STATE
+from labhelpers.lab.nodes.host import RootNeedsPassword, as_root, require_root_without_terminal
+from labhelpers.lab.playbook.files import kernel, preflight
 
 MEMORY_MB_NEEDED = 2000
 """Enough for seven nodes at the end of the course, JupyterLab and a browser."""
@@ -138,7 +138,7 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
 def tell(lab: str, found: list[MachineFact], *, as_json: bool) -> int:
     """Print the findings, with commands that can be copied. Returns the exit status: 1 if something needs repair."""
     if as_json:
-        documents.print_document(documents.Doctor(lab=lab, machine=found))
+        json_output.print_document(json_output.Doctor(lab=lab, machine=found))
     else:
         _print(found)
     return 1 if any(each.remedy for each in found) else 0
@@ -153,7 +153,8 @@ def _print(found: list[MachineFact]) -> None:
 
 
 def main(argv: list[str]) -> int:
-    """``python -m labhelpers.lab.doctor [--json]``; with ``root``, it only says whether this user can become root."""
+    """``python -m labhelpers.lifecycle.doctor [--json]``; with ``root``, it only says whether this user can become
+    root."""
     if argv != ["root"]:
         return tell(MAIN, list(examine_machine(MAIN, lab_is_up=False)), as_json=argv == ["--json"])
     try:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from labhelpers import incidents
+from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.incidents import auto_undo
 from labhelpers.lab.lab import open_lab
-from labhelpers.lab.lab_lock import is_held, locked
-from labhelpers.lab.ownership import hand_over, is_mine
-from labhelpers.lab.provision import Report, play, silent
-from labhelpers.nodes.host import as_root, bridge_is_ours, bridge_is_unfinished
-from labhelpers.nodes.topology import Topology, load_topology
-from labhelpers.observe.early_end import end_recording
-from labhelpers.support.paths import STATE, LabPaths
+from labhelpers.lab.lock import is_held, locked
+from labhelpers.lab.nodes.host import as_root, bridge_is_ours, bridge_is_unfinished
+from labhelpers.lab.nodes.topology import Topology, load_topology
+from labhelpers.lifecycle.ownership import hand_over, is_mine
+from labhelpers.lifecycle.provision import Report, play, silent
+from labhelpers.recording.recording_lock import end_recording
 
 PURGE = """
 [ ! -s "$1/id-range" ] || sed -i "/^$(cat "$1/id-range")\\$/d" /etc/subuid /etc/subgid

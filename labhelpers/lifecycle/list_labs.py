@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from labhelpers.nodes.container_states import State
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.host import as_root
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import STATE, LabPaths, is_lab_name
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import STATE, LabPaths, is_lab_name
+from labhelpers.lab.nodes.container_states import State
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.topology import load_topology
 
 LabState = Literal["running", "partly running", "stopped", "only saves"]
 SIZE_SECONDS = 120.0

@@ -10,10 +10,10 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from labhelpers.nodes.host import as_root
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.state_files import write_text
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import write_text
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.topology import Topology
 
 ROOTS_OWN = (
     "nodes", "lxc", "saves", "lab.json", "hosts", "resolv.conf", "serial", "mount-node", "seccomp",

@@ -9,11 +9,11 @@ from __future__ import annotations
 import subprocess
 from typing import TYPE_CHECKING
 
-from labhelpers.nodes.remote_command import for_any_shell, new_mark
-from labhelpers.support.child_environment import as_child, for_python
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.state_files import write_text
+from labhelpers.common.child_environment import as_child, for_python
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.state_files import write_text
+from labhelpers.lab.nodes.remote_command import for_any_shell, new_mark
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

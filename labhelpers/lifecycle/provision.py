@@ -17,17 +17,17 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv
-from labhelpers.nodes.local_commands import run_streaming
-from labhelpers.nodes.topology import INVENTORY, PLAYBOOK, Topology
-from labhelpers.support import selected_lab
-from labhelpers.support.child_environment import SPOKEN, as_child
-from labhelpers.support.command_output import Stream
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.i18n import language, tr
-from labhelpers.support.paths import STATE
-from labhelpers.support.waiting import physical_wait
+from labhelpers.common import command_hints
+from labhelpers.common.child_environment import SPOKEN, as_child
+from labhelpers.common.command_output import Stream
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.i18n import language, tr
+from labhelpers.common.paths import STATE
+from labhelpers.common.waiting import physical_wait
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv
+from labhelpers.lab.nodes.local_commands import run_streaming
+from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
 
 T = TypeVar("T")
 REPORT_SECONDS = 0.1
@@ -221,7 +221,7 @@ def _watched(argv: list[str], on_line: Callable[[str], None], tick: Callable[[],
         stdin=subprocess.PIPE, **as_child(),
     )  # fmt: skip
     if exited is None:
-        doctor = selected_lab.command("doctor")
+        doctor = command_hints.command("doctor")
         raise HostProblem(
             tr(
                 "{program} did not finish within {timeout:g} s. Check this machine: {doctor}",

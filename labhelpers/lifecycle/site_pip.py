@@ -1,6 +1,6 @@
 """Installs packages with this site's package index, and without any other setting of the person or the machine.
 
-``python -m labhelpers.support.site_pip install ARGUMENT…`` installs into that Python's environment: with uv, if it is
+``python -m labhelpers.lifecycle.site_pip install ARGUMENT…`` installs into that Python's environment: with uv, if it is
 there, in a fifth of the time. Where uv fails, pip tries: it knows more ways to an index, and ``./workshop`` understands
 what it says.
 

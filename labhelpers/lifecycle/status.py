@@ -6,18 +6,18 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 
-from labhelpers.cluster.etcd import Etcd
-from labhelpers.cluster.model import Cluster
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.diagnosis import Trouble, diagnose
+from labhelpers.common import json_output
+from labhelpers.common.errors import EtcdUnreachable, PatroniRefused, PatroniUnreachable
+from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.journal import Incident, Journal
-from labhelpers.nodes.container_states import State
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import Topology
-from labhelpers.support import documents
-from labhelpers.support.errors import EtcdUnreachable, PatroniRefused, PatroniUnreachable
-from labhelpers.support.paths import LabPaths
+from labhelpers.lab.clients.etcd import Etcd
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.diagnosis import Trouble, diagnose
+from labhelpers.lab.nodes.container_states import State
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.lab.nodes.topology import Topology
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class LabStatus:
     def is_absent(self) -> bool:
         return all(node.state == "absent" for node in self.nodes)
 
-    def to_json(self, unfinished: str | None = None) -> documents.Status:
+    def to_json(self, unfinished: str | None = None) -> json_output.Status:
         """The status as a document."""
         return {
             "lab": self.lab,
@@ -114,7 +114,7 @@ def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[
     return tuple(found)
 
 
-def _document(cluster: Cluster) -> documents.Cluster:
+def _document(cluster: Cluster) -> json_output.Cluster:
     return {
         "leader": cluster.leader.name if cluster.leader else None,
         "members": [

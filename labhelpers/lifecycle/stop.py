@@ -10,13 +10,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents
-from labhelpers.lab.lab_lock import locked, say_waiting
-from labhelpers.lab.provision import Report, report_during, silent
-from labhelpers.observe.early_end import end_recording
-from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.saves import resume
-from labhelpers.snapshots.transition import STOP_SECONDS
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lifecycle.provision import Report, report_during, silent
+from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.operations import resume
+from labhelpers.lifecycle.snapshots.restore import STOP_SECONDS
+from labhelpers.recording.recording_lock import end_recording
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

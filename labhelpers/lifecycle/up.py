@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import report_once, set_aside
 from labhelpers.incidents import auto_undo
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lab.lab_lock import locked
-from labhelpers.lab.ownership import hand_over, is_mine
-from labhelpers.lab.provision import Report, image_is_there, is_up, play, silent, warm_up
-from labhelpers.nodes.host import network_is_up
-from labhelpers.nodes.topology import DescriptionDamaged, Topology, load_topology, read_description
-from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.saves import resume
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.state_files import report_once, set_aside
+from labhelpers.lab.lock import locked
+from labhelpers.lab.nodes.host import network_is_up
+from labhelpers.lab.nodes.topology import DescriptionDamaged, Topology, load_topology, read_description
+from labhelpers.lifecycle.ownership import hand_over, is_mine
+from labhelpers.lifecycle.provision import Report, image_is_there, is_up, play, silent, warm_up
+from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.operations import resume
 
 
 def ensure_up(lab: str, report: Report = silent, waiting: Callable[[], None] = lambda: None) -> bool:

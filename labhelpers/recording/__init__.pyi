@@ -1,9 +1,9 @@
-from .accounting import Account
-from .client_process import Client, ClientSpec
+from .commit_audit import Account
+from .history import Follower, Recording, RecordingWriter
 from .outage import Layer, Outage, measure_outage
-from .recordings import Follower, Recording, RecordingWriter
 from .sampler import Sampler
 from .session import Session, recording, start
+from .workload_process import Client, ClientSpec
 
 __all__ = [
     "Account",

@@ -11,15 +11,15 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from labhelpers.common.i18n import LANGUAGES, Message
 from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE
 from labhelpers.incidents.journal import Incident
-from labhelpers.incidents.situation import Situation
-from labhelpers.observe.manual_freezes import manual_mark
-from labhelpers.observe.outage import last_holder
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Mark
-from labhelpers.prediction import Question, foresee, healthy
-from labhelpers.support.i18n import LANGUAGES, Message
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.prediction import Question, foresee, healthy
+from labhelpers.recording.events import Mark
+from labhelpers.recording.history import Recording
+from labhelpers.recording.manual_freezes import manual_mark
+from labhelpers.recording.outage import last_holder
 
 
 class Marks:

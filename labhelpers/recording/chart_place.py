@@ -1,4 +1,4 @@
-"""Keeps the latest recording of each lab, and the panel's place for its chart.
+"""Keeps the place in which a lab's incident panel shows the charts of recordings.
 
 Recordings must not import panels, which belong to a higher layer. So an open panel offers its place here, and a
 recording's chart takes it.
@@ -7,16 +7,12 @@ recording's chart takes it.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeAlias
-
-if TYPE_CHECKING:
-    from labhelpers.observe.session import Session
+from typing import Any, TypeAlias
 
 Place: TypeAlias = Callable[[Any], None]
 """A function that shows a widget until it gets another one, and that closes the widget in the end."""
 
 _places: dict[str, Place] = {}
-_sessions: dict[str, Session] = {}
 
 
 def offer_chart_place(lab: str, place: Place) -> None:
@@ -33,13 +29,3 @@ def withdraw_chart_place(lab: str, place: Place) -> None:
 def chart_place_of(lab: str) -> Place | None:
     """The place for the chart of the lab's recording; None: the cell."""
     return _places.get(lab)
-
-
-def register(session: Session) -> None:
-    """Register the lab's latest recording, which it remains after its end."""
-    _sessions[session.lab.name] = session
-
-
-def latest_session(lab: str) -> Session | None:
-    """The lab's latest recording of this process, running or ended."""
-    return _sessions.get(lab)

@@ -13,11 +13,11 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import TABLE, Attempt, Reading
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import number, plural, seconds, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import number, plural, seconds, tr
+from labhelpers.recording.events import TABLE, Attempt, Reading
+from labhelpers.recording.history import Recording
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

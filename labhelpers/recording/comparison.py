@@ -14,17 +14,17 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from labhelpers.observe.accounting import lost_commits
-from labhelpers.observe.findings import SWITCHOVER, title_of_fault
-from labhelpers.observe.invariants import dual_acknowledgement
-from labhelpers.observe.outage import Outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Mark
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import seconds, tr
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import seconds, tr
+from labhelpers.recording.commit_audit import lost_commits
+from labhelpers.recording.events import Mark
+from labhelpers.recording.findings import SWITCHOVER, title_of_fault
+from labhelpers.recording.history import Recording
+from labhelpers.recording.invariants import dual_acknowledgement
+from labhelpers.recording.outage import Outage
 
 if TYPE_CHECKING:
-    from labhelpers.observe.session import Session
+    from labhelpers.recording.session import Session
 
 PACE_SECONDS = 0.5
 """Shorter pauses are the client's own pace; a column with nothing else is left out."""

@@ -19,7 +19,7 @@ from typing import Any, ClassVar, Literal, TypeAlias, get_args
 
 import msgspec
 
-from labhelpers.support.i18n import language, tr
+from labhelpers.common.i18n import language, tr
 
 TABLE = "commits"
 """Where clients commit: a row for each, with the client, its number, and the server's time."""

@@ -14,22 +14,23 @@ import textwrap
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from labhelpers import charts, incidents
-from labhelpers.course.comparison import compare, writers
-from labhelpers.observe.client_process import RATE, ClientSpec
-from labhelpers.observe.cost import Cost, await_commit, cost_of
-from labhelpers.observe.lease_settings import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
-from labhelpers.observe.outage import Outage, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Mark
-from labhelpers.observe.session import Session
-from labhelpers.observe.session import start as start_session
-from labhelpers.prediction import foresee
-from labhelpers.prediction.question import parts_of
+from labhelpers import incidents
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.i18n import decimal, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.prediction import foresee
+from labhelpers.incidents.prediction.query import parts_of
+from labhelpers.recording import charts
+from labhelpers.recording.comparison import compare, writers
+from labhelpers.recording.events import Mark
+from labhelpers.recording.history import Recording
+from labhelpers.recording.impact import Cost, await_commit, cost_of
+from labhelpers.recording.lease_settings import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
+from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.session import Session
+from labhelpers.recording.session import start as start_session
+from labhelpers.recording.workload_process import RATE, ClientSpec
 from labhelpers.simulation.model import Fault, Kind
-from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.i18n import decimal, tr
-from labhelpers.support.waiting import wait_until
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -11,7 +11,7 @@ import json
 from typing import Any
 from urllib.parse import urlsplit
 
-from labhelpers.cluster.access import Endpoint, Service
+from labhelpers.lab.clients.access import Endpoint, Service
 
 LARGEST_ANSWER_BYTES = 1 << 20
 

@@ -2,24 +2,41 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
+from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
-from labhelpers.lab import ledger
-from labhelpers.observe.accounting import lost_commits
-from labhelpers.observe.outage import find_fault
-from labhelpers.observe.records import Mark
-from labhelpers.support.i18n import tr
+from labhelpers.lab import progress_log
+from labhelpers.recording.commit_audit import lost_commits
+from labhelpers.recording.events import Mark
+from labhelpers.recording.outage import find_fault
 
 if TYPE_CHECKING:
-    from labhelpers.observe.recordings import Recording
-    from labhelpers.observe.session import Session
+    from labhelpers.lab.lab import Lab
+    from labhelpers.recording.commit_audit import Account
+    from labhelpers.recording.history import Recording
+    from labhelpers.recording.outage import Outage
+    from labhelpers.recording.workload_process import Client
 
 SWITCHOVER = "switchover"
 """The name with which chapters mark a switchover, which is not an incident of the catalogue."""
 
 
-def outage_finding(session: Session) -> dict[str, Any] | None:
+class EndedSession(Protocol):
+    """What this module reads of a :class:`labhelpers.recording.session.Session` that has ended."""
+
+    lab: Lab
+    name: str
+    clients: list[Client]
+    accounts: list[Account]
+
+    @property
+    def recording(self) -> Recording: ...
+
+    def outage(self) -> Outage | None: ...
+
+
+def outage_finding(session: EndedSession) -> dict[str, Any] | None:
     """The outage of a recording that has ended; None if there was no fault.
 
     ``seconds``: how long clients waited; 0 if they noticed nothing, None if they were still waiting or not measured.
@@ -47,14 +64,16 @@ def outage_finding(session: Session) -> dict[str, Any] | None:
     }
 
 
-def note_outage(session: Session) -> None:
+def note_outage(session: EndedSession) -> None:
     """Write the outage of a recording that has ended into the trainee's ledger, if it was measured."""
-    if not ledger.is_kept() or not session.clients:
+    if not progress_log.is_kept() or not session.clients:
         return
     outage, fault = session.outage(), find_fault(session.recording)
     if outage is not None and outage.wrote_before and fault is not None:
         lost = lost_commits(session.accounts)
-        ledger.write(session.lab.paths, ledger.Outage(session.name, fault.what, outage.waited_seconds, lost))
+        progress_log.write(
+            session.lab.paths, progress_log.Outage(session.name, fault.what, outage.waited_seconds, lost)
+        )
 
 
 def without_commit(recording: Recording) -> str | None:

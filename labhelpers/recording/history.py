@@ -15,7 +15,9 @@ import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from labhelpers.observe.records import (
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.recording.events import (
     Attempt,
     Awake,
     ClientEnd,
@@ -32,9 +34,7 @@ from labhelpers.observe.records import (
     from_json,
     to_json,
 )
-from labhelpers.observe.standstills import Standstills
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
+from labhelpers.recording.stalls import Standstills
 
 LARGEST_READ_BYTES = 1 << 22
 

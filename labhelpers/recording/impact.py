@@ -8,16 +8,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
 
-from labhelpers.observe.accounting import lost_commits
-from labhelpers.observe.client_process import RATE
-from labhelpers.observe.outage import least_gap_seconds
-from labhelpers.observe.records import Attempt
-from labhelpers.observe.standstills import Standstill, running_seconds
-from labhelpers.support.i18n import duration, plural, tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.i18n import duration, plural, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.recording.commit_audit import lost_commits
+from labhelpers.recording.events import Attempt
+from labhelpers.recording.outage import least_gap_seconds
+from labhelpers.recording.stalls import Standstill, running_seconds
+from labhelpers.recording.workload_process import RATE
 
 if TYPE_CHECKING:
-    from labhelpers.observe.session import Session
+    from labhelpers.recording.session import Session
 
 LEAST_SECONDS = least_gap_seconds(RATE)
 """A shorter pause between two commits is the client's pace."""

@@ -12,10 +12,10 @@ import itertools
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from labhelpers.observe.accounting import Account, lost_commits
-from labhelpers.observe.outage import Outage
-from labhelpers.observe.records import Attempt, Mark
-from labhelpers.support.i18n import number, seconds, tr
+from labhelpers.common.i18n import number, seconds, tr
+from labhelpers.recording.commit_audit import Account, lost_commits
+from labhelpers.recording.events import Attempt, Mark
+from labhelpers.recording.outage import Outage
 
 PAUSE_SECONDS = 1.0
 """After such a pause between acknowledged commits, a new stretch begins."""

@@ -25,11 +25,11 @@ from typing import Any
 
 import httpx
 
-from labhelpers.cluster.access import Identity, Service
-from labhelpers.cluster.etcd import encode, patroni_key
+from labhelpers.common.i18n import tr
 from labhelpers.incidents.eventlog import say
-from labhelpers.observe.records import KeyEvent
-from labhelpers.support.i18n import tr
+from labhelpers.lab.clients.access import Identity, Service
+from labhelpers.lab.clients.etcd import encode, patroni_key
+from labhelpers.recording.events import KeyEvent
 
 CONNECT_TIMEOUT_SECONDS = 1.0
 REOPEN_SECONDS = 0.25

@@ -9,11 +9,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.cluster.settings import Timing
-from labhelpers.observe.client_process import RATE, ClientSpec
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.recording.workload_process import RATE, ClientSpec
+from labhelpers.simulation.patroni_settings import Timing
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

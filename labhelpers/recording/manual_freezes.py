@@ -9,11 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labhelpers.incidents.catalogue import freezing
-from labhelpers.incidents.situation import Aim
-from labhelpers.observe.outage import BEFORE_SECONDS, last_holder
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Mark
+from labhelpers.incidents.catalogue import Aim, freezing
+from labhelpers.recording.events import Mark
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import BEFORE_SECONDS, last_holder
 
 TOGETHER_SECONDS = 10.0
 """Freezes that begin within this time of each other are one incident, even if the first was already thawed."""

@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.observe.records import Header, NodeEvent
+from labhelpers.recording.events import Header, NodeEvent
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -14,12 +14,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, TypeAlias
 
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
-from labhelpers.observe.standstills import Standstill, notable, running_seconds, within
-from labhelpers.prediction import Prediction
-from labhelpers.support.i18n import seconds as written
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import seconds as written
+from labhelpers.common.i18n import tr
+from labhelpers.incidents.prediction import Prediction
+from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
+from labhelpers.recording.history import Recording
+from labhelpers.recording.stalls import Standstill, notable, running_seconds, within
 
 LEAST_GAP_SECONDS = 0.3
 """A client's pause shorter than this is its pace, not an outage."""

@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Literal, TypeAlias
 
-from labhelpers.support import state_files
-from labhelpers.support.errors import Busy, WaitTimeout
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import is_locked, take
-from labhelpers.support.waiting import wait_until
+from labhelpers.common import state_files
+from labhelpers.common.errors import Busy, WaitTimeout
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import is_locked, take
+from labhelpers.common.waiting import wait_until
 
 LOCK = ".lock"
 ENDS_WITHIN_SECONDS = 20.0

@@ -20,12 +20,8 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
 
-from labhelpers.cluster.access import Service, etcd_service, patroni_service
-from labhelpers.observe.fast_http import NoAnswer, ask
-from labhelpers.observe.leader_key_watch import KeyWatch
-from labhelpers.observe.patroni_sample import read_answer
-from labhelpers.observe.postgres_probe import PostgresProbe
-from labhelpers.observe.records import (
+from labhelpers.lab.clients.access import Service, etcd_service, patroni_service
+from labhelpers.recording.events import (
     EtcdSample,
     KeyEvent,
     MemberSample,
@@ -34,10 +30,14 @@ from labhelpers.observe.records import (
     NodeState,
     Record,
 )
-from labhelpers.observe.standstills import BEAT_SECONDS, SAMPLER, Heartbeat
+from labhelpers.recording.fast_http import NoAnswer, ask
+from labhelpers.recording.leader_key_watch import KeyWatch
+from labhelpers.recording.patroni_sample import read_answer
+from labhelpers.recording.postgres_probe import PostgresProbe
+from labhelpers.recording.stalls import BEAT_SECONDS, SAMPLER, Heartbeat
 
 if TYPE_CHECKING:
-    from labhelpers.nodes.topology import Topology
+    from labhelpers.lab.nodes.topology import Topology
 
 SAMPLE_SECONDS = 0.25
 STATES_SECONDS = 0.05

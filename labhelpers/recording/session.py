@@ -25,29 +25,28 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
-from labhelpers.nodes.container_states import StatesReader
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.observe import latest_recording
-from labhelpers.observe.accounting import Account, account_on
-from labhelpers.observe.client_process import Client, ClientSpec, leave_client_network, make_client
-from labhelpers.observe.early_end import LabChange, LabChangeWatch, take_lock
-from labhelpers.observe.findings import note_outage, outage_finding, without_commit
-from labhelpers.observe.incident_follower import IncidentFollower
-from labhelpers.observe.invariants import Report, report
-from labhelpers.observe.leader_key_watch import KeyLog
-from labhelpers.observe.marks import Marks, question_by_hand
-from labhelpers.observe.node_logs import read_events
-from labhelpers.observe.outage import Outage, find_fault, measure_outage
-from labhelpers.observe.recordings import Follower, Recording, RecordingWriter
-from labhelpers.observe.records import ClientEnd, Header, KeyEvent, Mark, Record
-from labhelpers.observe.sampler import Sampler
-from labhelpers.prediction import Prediction, Question, Settings, foresee
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import seconds, tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import seconds, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.prediction import Prediction, Question, Settings, foresee
+from labhelpers.lab.nodes.container_states import StatesReader
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.recording.annotations import Marks, question_by_hand
+from labhelpers.recording.commit_audit import Account, account_on
+from labhelpers.recording.events import ClientEnd, Header, KeyEvent, Mark, Record
+from labhelpers.recording.findings import note_outage, outage_finding, without_commit
+from labhelpers.recording.history import Follower, Recording, RecordingWriter
+from labhelpers.recording.incident_follower import IncidentFollower
+from labhelpers.recording.invariants import Report, report
+from labhelpers.recording.leader_key_watch import KeyLog
+from labhelpers.recording.node_logs import read_events
+from labhelpers.recording.outage import Outage, find_fault, measure_outage
+from labhelpers.recording.recording_lock import LabChange, LabChangeWatch, take_lock
+from labhelpers.recording.sampler import Sampler
+from labhelpers.recording.workload_process import Client, ClientSpec, leave_client_network, make_client
 
 if TYPE_CHECKING:
-    from labhelpers.cluster.patroni import Patroni
+    from labhelpers.lab.clients.patroni import Patroni
     from labhelpers.lab.lab import Lab
 
 FIRST_LOOK_SECONDS = 3.0
@@ -126,7 +125,7 @@ class Session:
     def start(self) -> Session:
         """Start the recording; returns once the leader key was read, or after 3 s without an answer."""
         atexit.register(self.stop)
-        latest_recording.register(self)
+        register(self)
         try:
             self.sampler.start()
             for client in self.clients:
@@ -314,6 +313,19 @@ class Session:
             event = replace(found, at=recording.standstills.without_sleep(found.at))
             if (event.node, event.what, round(event.at, 2)) not in known:
                 self._writer.write(event)
+
+
+_sessions: dict[str, Session] = {}
+
+
+def register(session: Session) -> None:
+    """Register the lab's latest recording, which it remains after its end."""
+    _sessions[session.lab.name] = session
+
+
+def latest_session(lab: str) -> Session | None:
+    """The lab's latest recording of this process, running or ended."""
+    return _sessions.get(lab)
 
 
 def start(

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from labhelpers.observe.records import Awake
+from labhelpers.recording.events import Awake
 
 SAMPLER = "sampler"
 """The sampler's name in the records; a client has its own."""

@@ -1,5 +1,5 @@
 """A client that writes as an application does, in a process of its own: ``python -m
-labhelpers.observe.client``.
+labhelpers.recording.workload``.
 
 It is a separate process so that a busy notebook does not disturb its pace, so that it can run in its own network
 namespace, and so that it can be killed without harm.
@@ -34,8 +34,8 @@ from typing import Any
 import psycopg
 from psycopg import pq
 
-from labhelpers.observe.records import TABLE, Attempt, Reading, Record, to_json
-from labhelpers.observe.standstills import BEAT_SECONDS, Heartbeat
+from labhelpers.recording.events import TABLE, Attempt, Reading, Record, to_json
+from labhelpers.recording.stalls import BEAT_SECONDS, Heartbeat
 
 CREATE_TABLE = (
     f"create table if not exists {TABLE} (client text not null, sequence bigint not null, "

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 from psycopg.conninfo import make_conninfo
 
+from labhelpers.common.child_environment import PYTHON, as_child, for_python, python_argv
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
 from labhelpers.incidents.client_network import ClientNetwork
-from labhelpers.nodes.host import root_argv
-from labhelpers.observe.client import GRACE_SECONDS, ClientSettings
-from labhelpers.observe.records import ClientInfo
-from labhelpers.support.child_environment import PYTHON, as_child, for_python, python_argv
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
+from labhelpers.lab.nodes.host import root_argv
+from labhelpers.recording.events import ClientInfo
+from labhelpers.recording.workload import GRACE_SECONDS, ClientSettings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -104,7 +104,7 @@ class Client:
 
     def start(self, log: Path) -> None:
         """Start writing, and append each attempt to ``log``. Raises ``HostProblem`` if a namespace needs root."""
-        argv = python_argv("labhelpers.observe.client")
+        argv = python_argv("labhelpers.recording.workload")
         if self.namespace:
             known = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
             argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*known, *argv])])

@@ -15,8 +15,8 @@ Line(at=21.9, member='pg-2', text='promoted self to leader by acquiring session 
 Faults that are already there have a time before now: ``Fault("freeze", ("pg-3",), at=-12)``. One that is undone has an
 end: ``Fault("power-cut", ("pg-1",), until=60)``. :func:`simulate` tells a single run.
 
-It may run in any process, which stays as it is (:mod:`.copy_of_patroni`), and needs neither Linux nor a lab. Nothing of
-Patroni is imported before the first run.
+It may run in any process, which stays as it is (:mod:`.engine.patroni_loader`), and needs neither Linux nor a lab.
+Nothing of Patroni is imported before the first run.
 
 model            a cluster, its state, and what happens to it, as data
 selection        what is taken from a person's configuration
@@ -41,13 +41,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.simulation.copy_of_patroni import make_importable
+from labhelpers.simulation.engine.patroni_loader import make_importable
 from labhelpers.simulation.model import CLIENT, Cluster, Fault, ImpossibleSituation, NotSimulated, Situation
 
 if TYPE_CHECKING:
-    from labhelpers.simulation.forecasts import Forecast, forecast
     from labhelpers.simulation.run import simulate
-    from labhelpers.simulation.story import Outcome, Story
+    from labhelpers.simulation.summary import Forecast, forecast
+    from labhelpers.simulation.trace import Outcome, Story
 
 __all__ = [
     "CLIENT", "Cluster", "Fault", "Forecast", "ImpossibleSituation", "NotSimulated", "Outcome", "Situation", "Story",
@@ -63,8 +63,8 @@ def __getattr__(name: str) -> Any:
 
     for module, names in (
         ("run", {"simulate"}),
-        ("forecasts", {"Forecast", "forecast"}),
-        ("story", {"Outcome", "Story"}),
+        ("summary", {"Forecast", "forecast"}),
+        ("trace", {"Outcome", "Story"}),
     ):
         if name in names:
             return getattr(import_module(f"{__name__}.{module}"), name)

@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from itertools import combinations, product
 from typing import Any, Literal, TypeAlias, get_args
 
-from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.i18n import tr
 
 RUNS = 16
 """So many runs make a forecast."""
@@ -31,7 +31,7 @@ Kind: TypeAlias = Literal[
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
     "switchover", "restart-patroni", "empty-etcd",
 ]  # fmt: skip
-"""What can happen. Most are named as the incidents' acts (:mod:`labhelpers.incidents.acts`).
+"""What can happen. Most are named as the incidents' acts (:mod:`labhelpers.incidents.actions`).
 
 freeze           the machine stops between two instructions, and keeps its connections
 power-cut        the machine loses its power

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Literal
 
-from labhelpers.simulation.faults import Faults
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.engine.faults import Faults
+from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.model import Cluster, Fault, ImpossibleSituation, Situation, refuse_unknown
-from labhelpers.simulation.story import Key, Line, Outcome, State, Story, judge, place_of
-from labhelpers.simulation.world import World
-from labhelpers.support.i18n import tr
+from labhelpers.simulation.trace import Key, Line, Outcome, State, Story, judge, place_of
 
 ATTEMPTS = 20
 """So many runs may come into another state than the situation's."""

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from labhelpers.simulation.model import RUNS, Cluster, Fault, Situation
 from labhelpers.simulation.run import simulate
-from labhelpers.simulation.story import Outcome, OutcomeKind, Story
+from labhelpers.simulation.trace import Outcome, OutcomeKind, Story
 
 LATER_SECONDS = 0.5
 """What a real client may add to the simulated time: its pace, and its login. ``BENCHMARKS.md`` says how often the lab's

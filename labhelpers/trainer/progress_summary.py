@@ -11,8 +11,8 @@ import statistics
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from labhelpers.checks import chapters, checks_of
-from labhelpers.lab.ledger import Answer, Challenge, Check, Hint, Line, Outage, Shift, Solution
+from labhelpers.course.checks import chapters, checks_of
+from labhelpers.lab.progress_log import Answer, Challenge, Check, Hint, Line, Outage, Shift, Solution
 
 SECONDS = "s"
 """The unit of a predicted duration (``%outcome … --unit s``)."""

@@ -11,8 +11,8 @@ from functools import cache
 
 import yaml
 
-from labhelpers.course.chapters import chapter_files
-from labhelpers.support.i18n import Language
+from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.chapter_index import chapter_files
 
 PREDICT = "%%predict "
 

@@ -9,10 +9,10 @@ from jupyterlab_server.workspaces_handler import WorkspacesManager
 from playwright.sync_api import Locator, Page, expect
 
 from labhelpers import incidents
-from labhelpers.course.chapters import chapter_files
-from labhelpers.course.jupyterlab_settings import layout
+from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.jupyter.jupyterlab_settings import layout
+from labhelpers.jupyter.magics.blocks import SMALLEST_PIXELS
 from labhelpers.lab.lab import Lab
-from labhelpers.magics.blocks import SMALLEST_PIXELS
 from tests.support.jupyterlab import JupyterLab, await_kernel, cell_with, opened, ran, run_cell, settled
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
@@ -34,7 +34,7 @@ def panel(page: Page, jupyterlab: JupyterLab, lab: Lab) -> None:
     """The layout that a trainee finds: the chapters at the left, a terminal below."""
     lab.patroni.wait_for_healthy(within=60)
     notebook = jupyterlab.write_notebook(
-        "beside", f"%load_ext labhelpers\n{OPENING}", f"from labhelpers.widgets import panel\n{PANEL}", LIST
+        "beside", f"%load_ext labhelpers\n{OPENING}", f"from labhelpers.jupyter.widgets import panel\n{PANEL}", LIST
     )
     manager = WorkspacesManager(str(lab.paths.root / "jupyter" / "workspaces"))
     manager.save("beside", json.dumps({"data": layout("en", chapter_files()[0]), "metadata": {"id": "beside"}}))

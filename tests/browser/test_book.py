@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from labhelpers.course.book import build_book
+from labhelpers.trainer.book import build_book
 from tests.support import executed_course
 from tests.support.axe import serious_findings
 from tests.support.book_page import PHONE, reading

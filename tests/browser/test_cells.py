@@ -8,9 +8,9 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labhelpers import incidents
-from labhelpers.lab import ledger
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab import progress_log
 from labhelpers.lab.lab import Lab
-from labhelpers.support.waiting import wait_until
 from tests.support.jupyterlab import JupyterLab, cell_with, extent, open_notebook, ran, run_cell, settled
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
@@ -22,7 +22,7 @@ STREAMING = f"%%on pg-2\necho the first line; until test -e {GATE}; do sleep 0.1
 LONG = "%%on pg-2\necho it runs; sleep 4711"
 SHORT = "%%on pg-2\nhostname"
 WATCH = "%watch pg-2 --within 8 -- date +%s.%N"
-QUORUM = "from labhelpers.widgets import quorum\nquorum.explorer()"
+QUORUM = "from labhelpers.jupyter.widgets import quorum\nquorum.explorer()"
 CHECK = "%check 00.nodes"
 TASK, QUESTION = "%task task.arbiters-run", "%task task.debian-name"
 MANY_LINES = "%%on e1\nseq 300"
@@ -85,7 +85,9 @@ def test_live_view_changes_in_place(page: Page) -> None:
 
 def test_what_a_person_checks_here_is_in_the_ledger(page: Page, lab: Lab) -> None:
     ran(run_cell(page, CHECK))
-    assert [line.name for line in ledger.read(lab.paths) if isinstance(line, ledger.Check)][-1:] == ["00.nodes"]
+    assert [line.name for line in progress_log.read(lab.paths) if isinstance(line, progress_log.Check)][-1:] == [
+        "00.nodes"
+    ]
 
 
 def test_long_output_is_folded(page: Page) -> None:

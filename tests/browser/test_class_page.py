@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from labhelpers.classroom.inventory import Classroom
-from labhelpers.classroom.page import LOOK_AGAIN_SECONDS, cards_page, class_page
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.trainer.classroom.inventory import Classroom
+from labhelpers.trainer.classroom.page import LOOK_AGAIN_SECONDS, cards_page, class_page
 from tests.support.axe import serious_findings
 from tests.support.book_page import PHONE, reading
 from tests.support.example_class import NOW, example_class, seat

@@ -9,8 +9,8 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from labhelpers import incidents
+from labhelpers.common.waiting import slowness, wait_until
 from labhelpers.lab.lab import Lab
-from labhelpers.support.waiting import slowness, wait_until
 from tests.support.axe import serious_findings
 from tests.support.cluster_lab import lxc_state
 from tests.support.jupyterlab import (

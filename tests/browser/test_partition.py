@@ -6,15 +6,15 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labhelpers import incidents
+from labhelpers.common.waiting import slowness
 from labhelpers.lab.lab import Lab
-from labhelpers.support.waiting import slowness
 from tests.support.jupyterlab import JupyterLab, open_notebook, run_cell, settled, sideways
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
 
 MAP = """\
 from labhelpers.lab.lab import open_lab
-from labhelpers.widgets import partition
+from labhelpers.jupyter.widgets import partition
 partition.Explorer(open_lab()).show()"""
 CUT_MILLISECONDS = 180_000 * slowness()
 

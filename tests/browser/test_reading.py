@@ -6,10 +6,10 @@ import nbformat
 import pytest
 from playwright.sync_api import Page, expect
 
-from labhelpers.charts.incident import incident_figure
-from labhelpers.charts.static_figure import bundle
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
+from labhelpers.recording.charts.incident import incident_figure
+from labhelpers.recording.charts.static_figure import bundle
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
 from tests.support.jupyterlab import OWN, JupyterLab, opened
 from tests.support.scenes import frozen_primary
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
-from labhelpers.course.book import build_book
-from labhelpers.course.book.simulator import EXPERIMENTS, link_of
-from labhelpers.support.waiting import slowness
+from labhelpers.common.waiting import slowness
+from labhelpers.trainer.book import build_book
+from labhelpers.trainer.book.simulator import EXPERIMENTS, link_of
 from tests.support import executed_course
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from labhelpers.course.chapters import notebooks_directory
-from labhelpers.course.slides import Decks, make_decks
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.chapter_index import notebooks_directory
+from labhelpers.trainer.slides import Decks, make_decks
 from tests.support.axe import serious_findings
 from tests.support.book_page import reading
 from tests.support.slide_outputs import write_runs

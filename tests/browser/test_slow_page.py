@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
-from labhelpers.observe.recordings import RecordingWriter
+from labhelpers.recording.history import RecordingWriter
 from tests.support.jupyterlab import JupyterLab, cell_with, open_notebook, opened, run_cell, save
 from tests.support.scenes import MEMBERS, frozen_primary
 
@@ -33,7 +33,7 @@ def test_live_chart_follows_the_recording_though_its_code_came_late(
     path.touch()
     follow = f"""
 from pathlib import Path
-from labhelpers.charts.live import LiveFigure
+from labhelpers.recording.charts.live import LiveFigure
 live = LiveFigure(Path({str(path)!r}), {MEMBERS!r})
 live.start()
 live.widget"""

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
+from labhelpers.common.waiting import slowness
 from labhelpers.lab.lab import Lab
-from labhelpers.support.waiting import slowness
 from tests.support.jupyterlab import (
     SETTLING_SECONDS,
     JupyterLab,

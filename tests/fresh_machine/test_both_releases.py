@@ -24,7 +24,7 @@ def machine(request: pytest.FixtureRequest) -> Iterator[FreshMachine]:
 
 
 def in_playbook(machine: FreshMachine, command: str) -> str:
-    return typed(machine, f"cd labhelpers/playbook && {command}")
+    return typed(machine, f"cd labhelpers/lab/playbook && {command}")
 
 
 def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.waiting import wait_until
 from tests.fresh_machine.conftest import COURSE, REPOSITORY, typed
 from tests.support.fresh_machine import USER, FreshMachine
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.waiting import wait_until
 from tests.fresh_machine.conftest import COURSE, typed
 from tests.support.fresh_machine import NETWORK, USER, FreshMachine
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.waiting import wait_until
 from tests.fresh_machine.conftest import COURSE, typed
 from tests.support.fresh_machine import FreshMachine
 

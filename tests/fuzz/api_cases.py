@@ -10,25 +10,28 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from labhelpers import checks, incidents, observe, open_lab
-from labhelpers.cluster.pgbackrest import parse_info
-from labhelpers.course import chapter_states, chapters, experiment
+from labhelpers import incidents, open_lab, recording
+from labhelpers.common import waiting
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.paths import validate_lab_name
+from labhelpers.course import checks
+from labhelpers.course.authoring import chapter_index
+from labhelpers.course.execution import start_states
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.lab import lab_lock
+from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, split, split_command
+from labhelpers.jupyter.magics.conditions import condition
+from labhelpers.jupyter.magics.files import fields_of, render
+from labhelpers.jupyter.widgets import panel, quorum
+from labhelpers.jupyter.widgets.question import parse_question
+from labhelpers.lab import lock
+from labhelpers.lab.clients.pgbackrest import parse_info
 from labhelpers.lab.lab import Lab
-from labhelpers.magics.arguments import interpolate, nodes_of, split, split_command
-from labhelpers.magics.conditions import condition
-from labhelpers.magics.files import fields_of, render
-from labhelpers.nodes.topology import load_topology, scratch_lab_name
-from labhelpers.observe.recordings import Recording
-from labhelpers.operations import down, up
-from labhelpers.operations.status import lab_status
-from labhelpers.snapshots import archive, saves
-from labhelpers.support import waiting
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.paths import validate_lab_name
-from labhelpers.widgets import panel, quorum
-from labhelpers.widgets.question import parse_question
+from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
+from labhelpers.lifecycle import down, up
+from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.status import lab_status
+from labhelpers.recording import experiment
+from labhelpers.recording.history import Recording
 from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_save_name, numbers, raw_words
 from tests.support.fuzz_verdict import Broken, check_sentence
 
@@ -39,7 +42,7 @@ NODES = ("e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup")
 node = st.one_of(raw_words, st.sampled_from(NODES))
 no_node = raw_words.filter(lambda word: word not in (*NODES, "all", "etcd", "postgres"))
 some_nodes = st.lists(node, max_size=3)
-absent_save = raw_words.filter(lambda word: word != "fresh" and chapter_states.chapter_number(word) is None)
+absent_save = raw_words.filter(lambda word: word != "fresh" and start_states.chapter_number(word) is None)
 no_size = st.integers().filter(lambda number: number not in quorum.SIZES)
 less_than_none = st.integers(max_value=-1)
 no_seconds = st.one_of(raw_words, numbers, st.integers(max_value=19))
@@ -59,8 +62,8 @@ def _names(lab: Lab) -> dict[str, Any]:
         "load_topology": (load_topology, (raw_words,)),
         "validate_lab_name": (validate_lab_name, (broken_lab_names,)),
         "scratch_lab_name": (scratch_lab_name, (raw_words,)),
-        "lab_lock.locked": (lambda name: lab_lock.locked(name).__enter__(), (broken_lab_names,)),
-        "lab_lock.is_held": (lab_lock.is_held, (broken_lab_names,)),
+        "lab_lock.locked": (lambda name: lock.locked(name).__enter__(), (broken_lab_names,)),
+        "lab_lock.is_held": (lock.is_held, (broken_lab_names,)),
         "up.ensure_up": (up.ensure_up, (broken_lab_names,)),
         "down.destroy": (
             lambda name, purge: down.destroy(name, purge=purge),
@@ -150,9 +153,9 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         "incidents.kind_of": (incidents.kind_of, (kind,)),
         "incidents.extend": (lambda name, bound: incidents.extend(lab, name, bound), (raw_words, numbers)),
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),
-        "observe.Client": (lambda name, rate: observe.Client(lab, name, rate=rate), (node, numbers)),
-        "observe.ClientSpec": (lambda name: observe.ClientSpec(pinned_to=name), (node,)),
-        "observe.start": (lambda name, to: observe.start(lab, name, [observe.ClientSpec(to)]),
+        "recording.Client": (lambda name, rate: recording.Client(lab, name, rate=rate), (node, numbers)),
+        "recording.ClientSpec": (lambda name: recording.ClientSpec(pinned_to=name), (node,)),
+        "recording.start": (lambda name, to: recording.start(lab, name, [recording.ClientSpec(to)]),
                           (raw_words, no_node.filter(bool))),
         "experiment.start": (lambda name, to: experiment.start(lab, name, pinned_to=to),
                              (raw_words, no_node.filter(bool))),
@@ -171,13 +174,16 @@ def _course(lab: Lab) -> dict[str, Any]:
         "checks.run_check": (lambda name: checks.run_check(lab, name), (raw_words,)),
         "checks.check_patiently": (lambda name: checks.check_patiently(lab, name), (raw_words,)),
         "checks.check_in_order": (lambda name: list(checks.check_in_order(lab, [name])), (raw_words,)),
-        "chapter_states.goto": (lambda name: chapter_states.goto(lab, name), (absent_save,)),
-        "saves.save": (lambda name: saves.save(lab, name), (raw_words.filter(lambda word: not is_save_name(word)),)),
-        "saves.delete": (lambda name: saves.delete(LAB, name), (absent_save,)),
-        "saves.find": (lambda name: saves.find(lab, name), (absent_save,)),
+        "chapter_states.goto": (lambda name: start_states.goto(lab, name), (absent_save,)),
+        "saves.save": (
+            lambda name: operations.save(lab, name),
+            (raw_words.filter(lambda word: not is_save_name(word)),),
+        ),
+        "saves.delete": (lambda name: operations.delete(LAB, name), (absent_save,)),
+        "saves.find": (lambda name: operations.find(lab, name), (absent_save,)),
         "archive.take": (lambda name: archive.take(lab, Path(A_FILE, "none", name.lstrip("/"))), (raw_words,)),
-        "chapters.choose": (lambda name: chapters.choose([name], chapters.chapter_files()), (raw_words,)),
-        "states.is_at_start": (lambda name: chapter_states.is_at_start(lab, name), (absent_save,)),
+        "chapters.choose": (lambda name: chapter_index.choose([name], chapter_index.chapter_files()), (raw_words,)),
+        "states.is_at_start": (lambda name: start_states.is_at_start(lab, name), (absent_save,)),
     }
 
 

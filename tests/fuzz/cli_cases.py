@@ -17,9 +17,10 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from labhelpers.cli import COMMANDS, main, wants_document
-from labhelpers.course.chapter_states import chapter_number
-from labhelpers.support.i18n import LANGUAGES
+from labhelpers.cli.help_texts import COMMANDS
+from labhelpers.cli.main import main, wants_document
+from labhelpers.common.i18n import LANGUAGES
+from labhelpers.course.execution.start_states import chapter_number
 from tests.support.documents import WITH_JSON
 from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_save_name, unknown_options, words
 from tests.support.fuzz_verdict import Broken, check_sentence

@@ -10,9 +10,9 @@ from typing import Any
 from hypothesis import strategies as st
 from IPython.core.interactiveshell import InteractiveShell
 
-from labhelpers.course.chapter_states import chapter_number
-from labhelpers.magics import load
-from labhelpers.support.errors import LabError
+from labhelpers.common.errors import LabError
+from labhelpers.course.execution.start_states import chapter_number
+from labhelpers.jupyter.magics import load
 from tests.support.fuzz_values import raw_words
 from tests.support.fuzz_verdict import Broken, check_sentence
 

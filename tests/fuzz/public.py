@@ -8,25 +8,26 @@ from collections.abc import Iterator
 from typing import Any
 
 import labhelpers
-from labhelpers import checks, incidents, observe
-from labhelpers.cluster.etcd import Etcd
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.cluster.pgbackrest import PgBackRest
-from labhelpers.cluster.postgres import Postgres
-from labhelpers.course import experiment
-from labhelpers.lab import lab_lock, provision
+from labhelpers import incidents, recording
+from labhelpers.common import waiting
+from labhelpers.course import checks
+from labhelpers.jupyter.widgets import panel, quorum
+from labhelpers.lab import lock
+from labhelpers.lab.clients.etcd import Etcd
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.clients.pgbackrest import PgBackRest
+from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.lab.lab import Lab
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.ssh import Node, Nodes
-from labhelpers.nodes.topology import Topology
-from labhelpers.operations import down, up
-from labhelpers.support import waiting
-from labhelpers.widgets import panel, quorum
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.ssh import Node, Nodes
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.lifecycle import down, provision, up
+from labhelpers.recording import experiment
 
 OWNERS: dict[str, Any] = {
-    "": labhelpers, "observe": observe, "incidents": incidents, "checks": checks,
+    "": labhelpers, "recording": recording, "incidents": incidents, "checks": checks,
     "experiment": experiment, "panel": panel,
-    "quorum": quorum, "waiting": waiting, "lab": Lab, "lab_lock": lab_lock, "provision": provision,
+    "quorum": quorum, "waiting": waiting, "lab": Lab, "lab_lock": lock, "provision": provision,
     "up": up, "down": down, "node": Node, "nodes": Nodes, "containers": Containers, "topology": Topology,
     "patroni": Patroni, "etcd": Etcd, "postgres": Postgres, "pgbackrest": PgBackRest,
 }  # fmt: skip
@@ -50,8 +51,8 @@ EXCUSED = {
     "provision.ssh_answers": "takes an address of the inventory",
     "provision.warm_up": "takes nothing but whom it reports to",
     "up.ensure_up_after_reboot": "takes nothing but whom it reports to",
-    "observe.recording": "observe.start, as a context",
-    "observe.measure_outage": "takes a recording",
+    "recording.recording": "recording.start, as a context",
+    "recording.measure_outage": "takes a recording",
     "experiment.mark_by_hand": "takes a recording that runs",
     "experiment.wait_for_writes": "takes a recording that runs",
     "experiment.finish": "takes a recording",

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from hypothesis import strategies as st
 
-from labhelpers.cli import COMMANDS
+from labhelpers.cli.help_texts import COMMANDS
 from tests.fuzz import magic_cases
 from tests.fuzz.__main__ import run
 from tests.fuzz.public import EXCUSED, public_functions

@@ -17,12 +17,12 @@ from collections.abc import Iterator
 
 import click
 
+from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.operations.up import ensure_up
-from labhelpers.snapshots import saves
-from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.records import read_saves
-from labhelpers.support.waiting import wait_until
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.records import read_saves
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.this_machine import WORKSHOP
 
 BASE = "before-the-kills"
@@ -82,9 +82,9 @@ def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
         for save in made:
             layer = lab.paths.saves / "layers" / save.layers[0]
             assert {(layer / node / "root/mark").read_text().strip() for node in save.nodes} == {old}
-            saves.delete(lab.name, save.name)
+            operations.delete(lab.name, save.name)
         yield f"{verb} " + ("after the switch" if switched else "while stopping" if was_stopping else "before the stop")
-    saves.delete(lab.name, BASE)
+    operations.delete(lab.name, BASE)
 
 
 @click.command(help=__doc__)

@@ -17,15 +17,15 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.paths import STATE, LabPaths
+from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lab.ownership import hand_over
-from labhelpers.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
-from labhelpers.playbook.files import kernel
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.paths import STATE, LabPaths
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
+from labhelpers.lab.playbook.files import kernel
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.ownership import hand_over
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.this_machine import leaving_nothing, output_of, residues, workshop
 
 LAB = "test-isol"

@@ -16,15 +16,15 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.common import json_output
+from labhelpers.common.paths import STATE, LabPaths
+from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lab.lab_lock import is_held
-from labhelpers.lab.provision import is_up
-from labhelpers.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
-from labhelpers.support import documents
-from labhelpers.support.paths import STATE, LabPaths
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab.lock import is_held
+from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.provision import is_up
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.documents import read_document
 from tests.support.this_machine import (
     WORKSHOP,
@@ -98,7 +98,7 @@ def test_second_up_changes_nothing_and_starts_no_ansible(lab: Lab) -> None:
     pids = {name: lab.containers.pid(name) for name in lab.topology.names}
     done = workshop("up", "--lab", LAB, "--json")
     assert done.returncode == 0
-    assert not read_document(done.stdout, documents.Up)["changed"]
+    assert not read_document(done.stdout, json_output.Up)["changed"]
     assert done.stderr == "", "a step was at work"
     assert {name: lab.containers.pid(name) for name in lab.topology.names} == pids
 

@@ -12,12 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course import batch, chapter_states
-from labhelpers.course.chapters import ChapterFile, chapter_files, choose, foundations, read_course
-from labhelpers.course.checkpoints import LabCheckpoints
-from labhelpers.course.progress import Lines
+from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files, choose, foundations, read_course
+from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
-from labhelpers.operations.up import ensure_up
+from labhelpers.lifecycle.up import ensure_up
+from labhelpers.trainer.batch import runner
+from labhelpers.trainer.batch.checkpoints import LabCheckpoints
+from labhelpers.trainer.batch.progress import Lines
 from tests.support.small_notebooks import write_notebook
 from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop
 
@@ -123,16 +124,16 @@ def test_after_a_failure_the_next_chapter_starts_from_its_checkpoint(tmp_path: P
     """Chapter 04 builds upon 03. An earlier run kept what 03 leaves (here a file on each node); now 03 fails."""
     ensure_up(LAB)
     with closing(open_lab(LAB)) as lab:
-        chapter_states.prepare(lab, "03")
+        start_states.prepare(lab, "03")
         lab.nodes.run(["all"], "echo left by 03 >/root/mark")
-        assert chapter_states.remember(lab, "03") is not None
+        assert start_states.remember(lab, "03") is not None
     course = {chapter.number: chapter for chapter in read_course()}
     chosen = [
         (instead(tmp_path, "03", "%%on e1\nsystemctl start nothing-of-that-name"), course["03"]),
         (instead(tmp_path, "05", "%%on all\ntrue"), course["05"]),
         (instead(tmp_path, "04", "%%on all\ngrep 'left by 03' /root/mark"), course["04"]),
     ]
-    done = batch.run_batch(
+    done = runner.run_batch(
         chosen,
         foundations=foundations(read_course()),
         lab=LAB,

@@ -17,17 +17,20 @@ from typing import Any
 import pytest
 
 from labhelpers import incidents
-from labhelpers.course import chapter_states
+from labhelpers.common import json_output
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.nodes.topology import load_topology
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
-from labhelpers.snapshots import archive, saves
-from labhelpers.snapshots.compatibility import present_layers
-from labhelpers.snapshots.disks import idshift
-from labhelpers.snapshots.errors import BadArchive, UnknownSave
-from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.records import (
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.snapshots.compatibility import present_layers
+from labhelpers.lifecycle.snapshots.disks import idshift
+from labhelpers.lifecycle.snapshots.errors import BadArchive, UnknownSave
+from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.records import (
     AUTOMATIC_KEPT,
     FRESH,
     Save,
@@ -36,10 +39,7 @@ from labhelpers.snapshots.records import (
     record_path,
     write_position,
 )
-from labhelpers.support import documents
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.waiting import wait_until
+from labhelpers.lifecycle.up import ensure_up
 from tests.lab import kills
 from tests.support.documents import read_document
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
@@ -55,13 +55,13 @@ def lab() -> Iterator[Lab]:
     """Seven bare nodes: what is tested here is the disks."""
     destroy(LAB, purge=False)
     for save in read_saves(LabPaths(LAB)):  # named ones outlive the lab of a run that was cut off
-        saves.delete(LAB, save.name)
+        operations.delete(LAB, save.name)
     ensure_up(LAB)
     opened = open_lab(LAB)
     yield opened
     opened.close()
     for save in read_saves(opened.paths):
-        saves.delete(LAB, save.name)
+        operations.delete(LAB, save.name)
     destroy(LAB)
 
 
@@ -79,7 +79,7 @@ def names(lab: Lab, kind: str) -> list[str]:
 
 def forget_all(lab: Lab) -> None:
     for save in read_saves(lab.paths):
-        saves.delete(LAB, save.name)
+        operations.delete(LAB, save.name)
 
 
 @pytest.fixture
@@ -87,26 +87,26 @@ def two(lab: Lab) -> tuple[str, str]:
     """Two saves; the nodes of one say `a`, those of the other `b`. The lab is at the second; no others."""
     if not {"a", "b"} <= {save.name for save in read_saves(lab.paths)}:
         forget_all(lab)
-        saves.goto(lab, FRESH, keep=False)
+        operations.goto(lab, FRESH, keep=False)
         for name in ("a", "b"):
             mark(lab, name)
-            saves.save(lab, name)
+            operations.save(lab, name)
         return "a", "b"
     for save in read_saves(lab.paths):
         if save.name not in ("a", "b"):
-            saves.delete(LAB, save.name)
-    saves.goto(lab, "b", keep=False)
+            operations.delete(LAB, save.name)
+    operations.goto(lab, "b", keep=False)
     return "a", "b"
 
 
 def test_what_was_saved_comes_back(lab: Lab, two: tuple[str, str]) -> None:
     lab.nodes.run(["all"], "mv /etc/issue /etc/issue.moved; rm -rf /usr/share/bash-completion; mkdir /new")
     lab.nodes.run(["all"], "rm -rf /etc/skel; mkdir /etc/skel; touch /etc/skel/only")
-    saves.save(lab, "changed")
-    saves.goto(lab, "a")
+    operations.save(lab, "changed")
+    operations.goto(lab, "a")
     assert marks(lab) == {"a"}
     lab.nodes.run(["all"], "test -e /etc/issue -a -d /usr/share/bash-completion -a ! -e /new -a -e /etc/skel/.bashrc")
-    saves.goto(lab, "changed")
+    operations.goto(lab, "changed")
     assert marks(lab) == {"b"}
     lab.nodes.run(["all"], "test ! -e /etc/issue -a ! -e /usr/share/bash-completion -a -d /new")
     assert lab.nodes["e1"].run("ls -A /etc/skel").stdout == "only\n"
@@ -145,13 +145,13 @@ def test_what_is_done_to_files_of_every_layer_works_as_on_any_disk(
         wanted = subprocess.run(here, capture_output=True, text=True, check=True).stdout
         for user, place in ((None, "/srv/root"), ("person", "/home/person/own")):
             assert node.run(f"python3 - {place} {written}", user=user).stdout == wanted
-        saves.save(lab, turn)
+        operations.save(lab, turn)
         if turn == "second":
-            file = archive.export(saves.find(lab, turn), lab.paths, tmp_path)
-            saves.goto(lab, FRESH, keep=False)
+            file = archive.export(operations.find(lab, turn), lab.paths, tmp_path)
+            operations.goto(lab, FRESH, keep=False)
             forget_all(lab)
             archive.take(lab, file)
-            saves.goto(lab, turn)
+            operations.goto(lab, turn)
 
 
 def test_the_present_state_is_kept_and_named(lab: Lab, two: tuple[str, str]) -> None:
@@ -160,14 +160,14 @@ def test_the_present_state_is_kept_and_named(lab: Lab, two: tuple[str, str]) -> 
     assert done.returncode == 0, done.stderr
     kept = names(lab, "automatic")[-1]
     assert f"workshop goto {kept} --lab {LAB}" in done.stdout
-    saves.goto(lab, kept)
+    operations.goto(lab, kept)
     assert marks(lab) == {"precious"}
 
 
 def test_an_unchanged_state_is_not_kept_again(lab: Lab, two: tuple[str, str]) -> None:
     before = names(lab, "automatic")
-    assert saves.goto(lab, "a").automatic is None
-    assert saves.goto(lab, "b").automatic is None
+    assert operations.goto(lab, "a").automatic is None
+    assert operations.goto(lab, "b").automatic is None
     assert names(lab, "automatic") == before
 
 
@@ -175,26 +175,26 @@ def test_an_unchanged_state_is_not_kept_again(lab: Lab, two: tuple[str, str]) ->
 def test_last_five_automatic_saves_stay(lab: Lab, two: tuple[str, str]) -> None:
     for number in range(AUTOMATIC_KEPT + 2):
         mark(lab, f"round-{number}")
-        saves.goto(lab, "a")
+        operations.goto(lab, "a")
     kept = names(lab, "automatic")
     assert len(kept) == AUTOMATIC_KEPT
     mark(lab, "one more")
     for elsewhere in ("a", "b"):  # gone to, it is not the one that goes; left, neither
-        saves.goto(lab, kept[0])
+        operations.goto(lab, kept[0])
         assert marks(lab) == {"round-2"}
-        saves.goto(lab, elsewhere)
+        operations.goto(lab, elsewhere)
     assert kept[0] in names(lab, "automatic")
     needed = {layer for save in read_saves(lab.paths) for layer in save.layers}
-    assert set(saves.sizes(lab.paths)) == needed | set(present_layers(lab))
+    assert set(operations.sizes(lab.paths)) == needed | set(present_layers(lab))
 
 
 def test_a_state_whose_save_was_deleted_is_kept_again(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "deleted")
-    saves.save(lab, "c")
-    saves.delete(LAB, "c")
-    arrival = saves.goto(lab, "a")
+    operations.save(lab, "c")
+    operations.delete(LAB, "c")
+    arrival = operations.goto(lab, "a")
     assert arrival.automatic is not None
-    saves.goto(lab, arrival.automatic.name)
+    operations.goto(lab, arrival.automatic.name)
     assert marks(lab) == {"deleted"}
 
 
@@ -202,7 +202,7 @@ def test_a_chapter_that_starts_anywhere_leaves_the_lab_as_it_is(lab: Lab, two: t
     pids = {node: lab.containers.pid(node) for node in lab.topology.names}
     done = workshop("goto", "--lab", LAB, "99", "--json")
     assert done.returncode == 0, done.stderr
-    arrival = read_document(done.stdout, documents.Goto)
+    arrival = read_document(done.stdout, json_output.Goto)
     assert (arrival["save"], arrival["kept"]) == (None, None)
     assert {node: lab.containers.pid(node) for node in lab.topology.names} == pids
 
@@ -219,7 +219,7 @@ def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
     assert process.returncode != 0
     [kept] = names(lab, "automatic")
     assert f"workshop goto {kept} --lab {LAB}" in told
-    saves.goto(lab, kept)
+    operations.goto(lab, kept)
     assert marks(lab) == {"precious"}
 
 
@@ -283,8 +283,8 @@ def test_full_disk_is_refused_before_anything_changes(lab: Lab, two: tuple[str, 
     pids = {node: lab.containers.pid(node) for node in lab.topology.names}
     before = record_names(lab)
     for refused in (
-        lambda: saves.goto(lab, "a", free=lambda directory: 100 << 20),
-        lambda: saves.save(lab, "more", free=lambda directory: 100 << 20),
+        lambda: operations.goto(lab, "a", free=lambda directory: 100 << 20),
+        lambda: operations.save(lab, "more", free=lambda directory: 100 << 20),
     ):
         with pytest.raises(LabError, match="MB are free in"):
             refused()
@@ -299,11 +299,11 @@ def record_names(lab: Lab) -> list[str]:
 
 def test_long_chain_is_merged_by_links(lab: Lab, two: tuple[str, str]) -> None:
     lab.nodes.run(["all"], "rm -rf /etc/skel; mkdir /etc/skel; touch /etc/skel/only; rm /etc/issue; touch /gone")
-    saves.save(lab, "c")
+    operations.save(lab, "c")
     lab.nodes.run(["all"], "rm /gone; mkdir -p /etc/skel/deep; echo x >/etc/skel/deep/x; echo longer >/etc/motd")
     listing = "find / -xdev -path /var -prune -o -path /run -prune -o -printf '%p %M %U %G %s\\n' | sort"
     before = lab.nodes["pg-1"].run(listing).stdout
-    saves.save(lab, "merged", longest_chain=2)
+    operations.save(lab, "merged", longest_chain=2)
     assert len(present_layers(lab)) == 1
     after = lab.nodes["pg-1"].run(listing).stdout
     difference = set(before.splitlines()) ^ set(after.splitlines())
@@ -314,41 +314,41 @@ def test_long_chain_is_merged_by_links(lab: Lab, two: tuple[str, str]) -> None:
 def test_incident_is_over_and_kept_with_its_frozen_node(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "during")
     lab.containers.freeze("e1")
-    arrival = saves.goto(lab, "a")
+    arrival = operations.goto(lab, "a")
     assert incidents.active(lab) == []
     assert arrival.automatic is not None
-    saves.goto(lab, arrival.automatic.name)
+    operations.goto(lab, arrival.automatic.name)
     assert marks(lab) == {"during"}
 
 
 def test_unknown_target_is_told_what_there_is(lab: Lab, two: tuple[str, str]) -> None:
     with pytest.raises(UnknownSave, match=r"Saves: a, b"):
-        saves.goto(lab, "nothing")
+        operations.goto(lab, "nothing")
     done = workshop("goto", "--lab", LAB, "77")
     assert done.returncode == 2
     assert "03" in done.stderr
 
 
 def test_save_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, str]) -> None:
-    path = record_path(lab.paths, saves.find(lab, "a"))
+    path = record_path(lab.paths, operations.find(lab, "a"))
     right = json.loads(path.read_text())
     for key, value in (("packages", "?"), ("network", "10.9.9"), ("format", 99), ("id_base", 1)):
         path.write_text(json.dumps({**right, key: value}))
         with pytest.raises(LabError, match="can't be used here"):
-            saves.goto(lab, "a")
+            operations.goto(lab, "a")
     path.write_text(json.dumps(right))
     assert marks(lab) == {"b"}
 
 
 def test_name_is_taken_once(lab: Lab, two: tuple[str, str]) -> None:
     with pytest.raises(UsageProblem, match="There is a save"):
-        saves.save(lab, "a")
+        operations.save(lab, "a")
 
 
 @pytest.mark.long
 def test_deleting_keeps_what_others_need(lab: Lab, two: tuple[str, str]) -> None:
-    saves.delete(LAB, "a")
-    saves.goto(lab, "b")
+    operations.delete(LAB, "a")
+    operations.goto(lab, "b")
     assert marks(lab) == {"b"}
 
 
@@ -363,7 +363,7 @@ def test_nobody_reads_a_save_while_it_is_packed(
         return as_root(argv, **options)
 
     monkeypatch.setattr(archive, "as_root", looking)
-    file = archive.export(saves.find(lab, "b"), lab.paths, tmp_path)
+    file = archive.export(operations.find(lab, "b"), lab.paths, tmp_path)
     assert modes == ["-rw-------"]
     assert file == tmp_path / "b.tar.gz"
     assert stat.filemode(file.stat().st_mode) == "-rw-------"
@@ -374,7 +374,7 @@ def test_save_of_another_machine_is_taken_and_its_files_are_the_nodes(
 ) -> None:
     """Its image was built from another mirror, and its nodes' users have other ids. It was an automatic save there."""
     file = tmp_path / "theirs.save"
-    mine = saves.find(lab, "b")
+    mine = operations.find(lab, "b")
     with pytest.raises(LabError, match="The save may need"):
         archive.export(mine, lab.paths, file, free=lambda directory: 0)
     with pytest.raises(LabError, match="mkdir -p"):
@@ -382,27 +382,27 @@ def test_save_of_another_machine_is_taken_and_its_files_are_the_nodes(
     assert not list(tmp_path.iterdir())
     archive.export(replace(mine, kind="automatic", name="auto-0102-030405"), lab.paths, file)
     as_from_another_machine(file, tmp_path)
-    saves.goto(lab, FRESH, keep=False)
+    operations.goto(lab, FRESH, keep=False)
     forget_all(lab)
     taken = archive.take(lab, file)
     assert taken.kind == "named"
-    saves.goto(lab, taken.name)
+    operations.goto(lab, taken.name)
     assert marks(lab) == {"b"}
     assert lab.nodes["e1"].run(f"stat -c %U {MARK}").stdout == "root\n"
 
 
 def test_who_has_a_part_is_sent_the_rest(lab: Lab, two: tuple[str, str], tmp_path: Path) -> None:
     """As ``class return`` does. Nobody else can use the file."""
-    older, newer = saves.find(lab, "a"), saves.find(lab, "b")
+    older, newer = operations.find(lab, "a"), operations.find(lab, "b")
     whole = archive.export(newer, lab.paths, tmp_path / "whole").stat().st_size
     rest = archive.export(newer, lab.paths, tmp_path / "rest", without=older.layers)
     assert rest.stat().st_size < whole
-    saves.goto(lab, "a")
-    saves.delete(LAB, "b")
+    operations.goto(lab, "a")
+    operations.delete(LAB, "b")
     archive.take(lab, rest)
-    saves.goto(lab, "b")
+    operations.goto(lab, "b")
     assert marks(lab) == {"b"}
-    saves.goto(lab, FRESH, keep=False)
+    operations.goto(lab, FRESH, keep=False)
     forget_all(lab)
     with pytest.raises(BadArchive, match="builds on another save"):
         archive.take(lab, rest)
@@ -425,7 +425,7 @@ def as_from_another_machine(file: Path, directory: Path) -> None:
 def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, str], tmp_path: Path) -> None:
     """The lab is built anew, with other keys; the save brings its own hosts' keys and the lab's key opens it."""
     file = tmp_path / "b.save"
-    archive.export(saves.find(lab, "b"), lab.paths, file)
+    archive.export(operations.find(lab, "b"), lab.paths, file)
     assert file.stat().st_mode & 0o077 == 0
     forget_all(lab)
     secret = lab.secret("app")
@@ -434,7 +434,7 @@ def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, s
     ensure_up(LAB)
     taken = archive.take(lab, file)
     assert taken.name == "b"
-    arrival = saves.goto(lab, "b")
+    arrival = operations.goto(lab, "b")
     assert arrival.automatic is None  # it was fresh
     assert marks(lab) == {"b"}
     assert secret != ""
@@ -456,7 +456,7 @@ def test_two_gotos_at_once_wait_for_each_other(lab: Lab, two: tuple[str, str]) -
 
     def go(target: str) -> None:
         own = open_lab(LAB)
-        saves.goto(own, target)
+        operations.goto(own, target)
         arrived.append(target)
         own.close()
 
@@ -471,10 +471,10 @@ def test_two_gotos_at_once_wait_for_each_other(lab: Lab, two: tuple[str, str]) -
 
 @pytest.mark.long
 def test_fresh_lab_is_where_the_first_chapters_start(lab: Lab) -> None:
-    chapter_states.goto(lab, "03")
-    assert chapter_states.prepare(lab, "03") is None
+    start_states.goto(lab, "03")
+    assert start_states.prepare(lab, "03") is None
     mark(lab, "touched")
-    arrival = chapter_states.prepare(lab, "03")
+    arrival = start_states.prepare(lab, "03")
     assert arrival is not None
     assert isinstance(arrival.automatic, Save)
     assert marks(lab) == {""}

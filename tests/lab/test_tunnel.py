@@ -15,8 +15,8 @@ from pathlib import Path
 import httpx
 import pytest
 
-from labhelpers.operations.up import ensure_up
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.waiting import wait_until
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.this_machine import WORKSHOP, leaving_nothing, output_of
 
 LAB = "test-tunnel"

@@ -12,7 +12,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from labhelpers.nodes.topology import PLAYBOOK
+from labhelpers.lab.nodes.topology import PLAYBOOK
 from tests.support.fresh_machine import own_mirror
 
 WARMUP = str(PLAYBOOK / "warmup.sh")

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from labhelpers import incidents
+from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab
-from labhelpers.operations.status import lab_status
-from labhelpers.support.waiting import wait_until
+from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 from tests.support.certificates import self_signed
 

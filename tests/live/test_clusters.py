@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from labhelpers import incidents, observe
+from labhelpers import incidents, recording
+from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.heal import survey
+from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.lab.lab import Lab
-from labhelpers.operations.status import lab_status
-from labhelpers.support.waiting import wait_until
-from labhelpers.widgets.panel_model import panel_state
+from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 
 pytestmark = pytest.mark.live
@@ -102,7 +102,7 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert key is not None and key.holder == last
     assert standby.health().ok and standby.health(first).ailing == (first,)
 
-    with observe.recording(lab, "standby", clients=(), cluster=STANDBY) as recorded:
+    with recording.recording(lab, "standby", clients=(), cluster=STANDBY) as recorded:
         assert recorded.header.scope == STANDBY
         assert recorded.recording.keys[-1].holder == last
 

@@ -8,11 +8,11 @@ from functools import partial
 import pytest
 
 from labhelpers import incidents
-from labhelpers.checks import run_check
-from labhelpers.diagnosis import Trouble
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import run_check
+from labhelpers.lab.diagnosis import Trouble
 from labhelpers.lab.lab import Lab
-from labhelpers.operations.status import lab_status
-from labhelpers.support.waiting import wait_until
+from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 
 pytestmark = [pytest.mark.live, pytest.mark.by_turns]

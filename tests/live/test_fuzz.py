@@ -9,11 +9,12 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from labhelpers import checks, incidents
+from labhelpers import incidents
+from labhelpers.common.errors import LabError
+from labhelpers.course import checks
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab
-from labhelpers.operations.status import lab_status
-from labhelpers.support.errors import LabError
+from labhelpers.lifecycle.status import lab_status
 from tests.support.cluster_lab import cluster_lab, inside
 from tests.support.fuzz_values import numbers, raw_words, words
 from tests.support.fuzz_verdict import check_sentence

@@ -17,13 +17,13 @@ from pathlib import Path
 import pytest
 
 from labhelpers import incidents
+from labhelpers.common import json_output
+from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.incidents.network import FAMILY, HostNetwork
 from labhelpers.lab.lab import Lab
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.support import documents
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab.nodes.ssh import Nodes
 from tests.support import cluster_lab as eyes
 from tests.support.documents import read_document
 from tests.support.this_machine import take_down_like_a_reboot
@@ -472,7 +472,7 @@ def test_command_line_breaks_and_heals(lab: Lab) -> None:
     code, said = ended(workshop("break", "--lab", lab.name, "replica-frosen"))
     assert code == 2 and "replica-frozen" in said
     healing = workshop("heal", "--lab", lab.name, "--json")
-    healed = read_document(healing.communicate(timeout=180)[0], documents.Heal)
+    healed = read_document(healing.communicate(timeout=180)[0], json_output.Heal)
     assert healing.returncode == 0 and healed["healthy"] and len(healed["undone"]) == 1
     code, said = ended(workshop("heal", "--lab", lab.name))
     assert code == 0 and "Nothing to undo" in said

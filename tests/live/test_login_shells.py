@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from labhelpers.jupyter.magics.files import write_on_nodes
 from labhelpers.lab.lab import Lab
-from labhelpers.magics.files import write_on_nodes
 from tests.support.cluster_lab import cluster_lab, inside
 
 pytestmark = pytest.mark.live

@@ -15,11 +15,11 @@ from jupyter_client.blocking.client import BlockingKernelClient
 from jupyter_client.manager import KernelManager, start_new_kernel
 
 from labhelpers import incidents
-from labhelpers.checks import run_check
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
-from labhelpers.nodes.topology import scratch_lab_name
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab.nodes.topology import scratch_lab_name
 from tests.support import cluster_lab
 
 pytestmark = pytest.mark.live

@@ -13,18 +13,18 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers import incidents, observe
-from labhelpers.charts.incident import incident_figure
-from labhelpers.charts.static_figure import LARGEST_BYTES, bundle
-from labhelpers.cluster.settings import PROMOTION_SECONDS
-from labhelpers.course import experiment
+from labhelpers import incidents, recording
+from labhelpers.common.errors import Busy, LabError, UnknownNode
+from labhelpers.common.waiting import slowness, wait_until
 from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.lab.lab import Lab
-from labhelpers.observe.accounting import account_on, read_rows
-from labhelpers.observe.early_end import end_recording
-from labhelpers.observe.records import TABLE, Attempt
-from labhelpers.support.errors import Busy, LabError, UnknownNode
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.recording import experiment
+from labhelpers.recording.charts.incident import incident_figure
+from labhelpers.recording.charts.static_figure import LARGEST_BYTES, bundle
+from labhelpers.recording.commit_audit import account_on, read_rows
+from labhelpers.recording.events import TABLE, Attempt
+from labhelpers.recording.recording_lock import end_recording
+from labhelpers.simulation.patroni_settings import PROMOTION_SECONDS
 from tests.live.recount import lost_and_acknowledged
 from tests.support.cluster_lab import LAB, cluster_lab, command, ensure_app
 
@@ -57,7 +57,7 @@ def others(lab: Lab, *names: str) -> list[str]:
     return [member for member in lab.topology.postgres if member not in names]
 
 
-def acknowledged(session: observe.Session, client: str, since: float = 0.0) -> list[Attempt]:
+def acknowledged(session: recording.Session, client: str, since: float = 0.0) -> list[Attempt]:
     return [
         attempt
         for attempt in session.recording.attempts
@@ -65,7 +65,7 @@ def acknowledged(session: observe.Session, client: str, since: float = 0.0) -> l
     ]
 
 
-def wait_for_commits(session: observe.Session, count: int = 20, since: float = 0.0, within: float = 30) -> None:
+def wait_for_commits(session: recording.Session, count: int = 20, since: float = 0.0, within: float = 30) -> None:
     name = session.clients[0].name
     wait_until(
         lambda: len(acknowledged(session, name, since)) >= count,
@@ -74,7 +74,7 @@ def wait_for_commits(session: observe.Session, count: int = 20, since: float = 0
 
 
 def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
-    with observe.recording(lab, "steady") as session:
+    with recording.recording(lab, "steady") as session:
         wait_for_commits(session, 60)
     seen = session.recording
     leader = lab.patroni.leader()
@@ -94,7 +94,7 @@ def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
 
 def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(within=30)
-    with observe.recording(lab, "frozen", [observe.ClientSpec(), observe.ClientSpec(leader)]) as session:
+    with recording.recording(lab, "frozen", [recording.ClientSpec(), recording.ClientSpec(leader)]) as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, "primary-frozen", leader)
@@ -134,7 +134,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
 
 
 def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab) -> None:
-    with observe.recording(lab, "watch") as session:
+    with recording.recording(lab, "watch") as session:
         wait_for_commits(session)
         through = session.sampler.watch.known
         assert through is not None
@@ -155,7 +155,7 @@ def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab
 def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(within=30)
     silent, other = others(lab, leader)
-    with observe.recording(lab, "silent") as session:
+    with recording.recording(lab, "silent") as session:
         wait_for_commits(session)
         incidents.inject(lab, "replica-frozen", silent)
         begin = time.monotonic()
@@ -171,7 +171,7 @@ def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
 
 def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(within=30)
-    with observe.recording(lab, "no-patroni") as session:
+    with recording.recording(lab, "no-patroni") as session:
         wait_for_commits(session)
         incidents.inject(lab, "patroni-crash", leader)
         seen = wait_until(
@@ -185,7 +185,7 @@ def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
 @pytest.mark.parametrize("kind", ["primary-shutdown", pytest.param("primary-power-cut", marks=pytest.mark.long)])
 def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) -> None:
     leader = lab.patroni.wait_for_leader(within=30)
-    with observe.recording(lab, kind) as session:
+    with recording.recording(lab, kind) as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, kind, leader)
@@ -208,20 +208,20 @@ def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) 
 
 def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
     with pytest.raises(UnknownNode):
-        observe.start(lab, "failed", [observe.ClientSpec(own_network=True), observe.ClientSpec("pg-99")])
+        recording.start(lab, "failed", [recording.ClientSpec(own_network=True), recording.ClientSpec("pg-99")])
     assert not ClientNetwork(lab.topology).exists
-    observe.start(lab, "after", []).stop()
+    recording.start(lab, "after", []).stop()
 
 
 def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
-    with observe.recording(lab, "first", []), pytest.raises(Busy, match=LAB):
-        observe.start(lab, "second", [])
-    observe.start(lab, "third", []).stop()
+    with recording.recording(lab, "first", []), pytest.raises(Busy, match=LAB):
+        recording.start(lab, "second", [])
+    recording.start(lab, "third", []).stop()
 
 
 def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(within=30)
-    with observe.recording(lab, "own-network", [observe.ClientSpec(own_network=True)]) as session:
+    with recording.recording(lab, "own-network", [recording.ClientSpec(own_network=True)]) as session:
         wait_for_commits(session)
         with incidents.incident(lab, "primary-cut-from-client", leader):
             begin = time.monotonic()
@@ -239,8 +239,8 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     script = tmp_path / "starter.py"
     script.write_text(
         "import sys, time\n"
-        "from labhelpers import observe\nfrom labhelpers.lab.lab import open_lab\n"
-        f"rec = observe.start(open_lab({LAB!r}), 'killed')\n"
+        "from labhelpers import recording\nfrom labhelpers.lab.lab import open_lab\n"
+        f"rec = recording.start(open_lab({LAB!r}), 'killed')\n"
         "print(rec.path, rec.clients[0]._process.pid, flush=True)\ntime.sleep(60)\n"
     )
     starter = subprocess.Popen(
@@ -251,12 +251,12 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     )
     assert starter.stdout is not None
     path, pid = starter.stdout.readline().split()
-    wait_until(lambda: observe.Recording.load(path).attempts, what="a first attempt", within=20)
+    wait_until(lambda: recording.Recording.load(path).attempts, what="a first attempt", within=20)
     starter.send_signal(signal.SIGKILL)
     starter.wait()
     wait_until(lambda: not Path(f"/proc/{pid}").exists(), what="the client to end", within=15)
-    assert observe.Recording.load(path).samples, "nothing that was seen is lost"
-    observe.start(lab, "after", []).stop()
+    assert recording.Recording.load(path).samples, "nothing that was seen is lost"
+    recording.start(lab, "after", []).stop()
     assert command("true").returncode == 0
 
 
@@ -264,7 +264,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
     leader = lab.patroni.wait_for_leader(within=60)
     compared = 0
     for path in sorted(lab.paths.recordings.glob("*.jsonl"))[-10:]:
-        seen = observe.Recording.load(path)
+        seen = recording.Recording.load(path)
         clients = sorted({attempt.client for attempt in seen.attempts if attempt.outcome == "acknowledged"})
         if clients:
             ours = account_on(lab, seen, clients, nodes=[], leader=leader)
@@ -275,7 +275,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
 
 
 def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost(lab: Lab) -> None:
-    session = observe.start(lab, "moved")
+    session = recording.start(lab, "moved")
     client = session.clients[0].name
     wait_until(lambda: len(acknowledged(session, client)) > 5, what="some commits", within=30)
 

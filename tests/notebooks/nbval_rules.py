@@ -6,7 +6,7 @@
 * If the chapters that a notebook builds on were not executed just before, its lab is prepared as by ``workshop run``.
 * A misspelt magic fails: IPython only prints its ``UsageError``, and nbval sees nothing wrong in that.
 * A task that passes before it is done fails.
-* Kernels talk over private sockets (:mod:`labhelpers.course.kernels`): no race for a port.
+* Kernels talk over private sockets (:mod:`labhelpers.course.execution.kernels`): no race for a port.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course import chapter_states
-from labhelpers.course.chapters import notebooks_directory
-from labhelpers.course.execute import OUTPUT_SECONDS
-from labhelpers.course.kernels import ensure_kernels
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.chapter_index import notebooks_directory
+from labhelpers.course.execution import start_states
+from labhelpers.course.execution.execute import OUTPUT_SECONDS
+from labhelpers.course.execution.kernels import ensure_kernels
 from labhelpers.lab.lab import open_lab
-from labhelpers.support.i18n import LANGUAGES, Language
 from tests.support import course_labs, turns
 from tests.support.chapter_order import course_foundations, follows
 from tests.support.tasks import complaint
@@ -56,7 +56,7 @@ def pytest_configure(config: pytest.Config) -> None:
         import nbval.kernel
         from jupyter_client.manager import KernelManager
 
-        from labhelpers.course.kernels import with_private_sockets
+        from labhelpers.course.execution.kernels import with_private_sockets
 
         # nbval has no option for it, and calls its manager without awaiting.
         nbval.kernel.KernelManager = with_private_sockets(KernelManager)
@@ -134,7 +134,7 @@ def _put_at_start(item: pytest.Item, lab: str, chapter: str) -> None:
     said = [""]
     opened = open_lab(lab)
     try:
-        chapter_states.prepare(opened, chapter, progress=say, keep=False)
+        start_states.prepare(opened, chapter, progress=say, keep=False)
     finally:
         opened.close()
 

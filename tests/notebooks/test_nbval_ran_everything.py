@@ -7,7 +7,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labhelpers.course.chapters import notebooks_directory
+from labhelpers.course.authoring.chapter_index import notebooks_directory
 from tests.notebooks.nbval_rules import PROGRESS, course_language
 from tests.support import turns
 

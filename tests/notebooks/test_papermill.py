@@ -16,17 +16,18 @@ import nbformat
 import pytest
 from playwright.sync_api import sync_playwright
 
-from labhelpers.course import batch, chapter_states
-from labhelpers.course.book import build_book
-from labhelpers.course.chapters import ChapterFile, chapter_files, clone_root
-from labhelpers.course.execute import execute_notebook
-from labhelpers.course.records import ChapterRecord, RunRecord
-from labhelpers.course.report import write_report
-from labhelpers.course.versions import versions
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files, clone_root
+from labhelpers.course.execution import start_states
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.results import ChapterRecord, RunRecord
+from labhelpers.jupyter.magics.blocks import FOLD_ABOVE
 from labhelpers.lab.lab import open_lab
-from labhelpers.magics.blocks import FOLD_ABOVE
-from labhelpers.snapshots import saves
-from labhelpers.support.paths import LabPaths
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.trainer.batch import runner
+from labhelpers.trainer.batch.report import write_report
+from labhelpers.trainer.batch.versions import versions
+from labhelpers.trainer.book import build_book
 from tests.support import course_labs, turns
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken
@@ -96,7 +97,7 @@ def test_chapter(course: Course, file: ChapterFile) -> None:
         pytest.skip(f"it builds on {', '.join(sorted(broken))}, which did not pass")
     log = course.output / f"{file.name}.log"
     log.unlink(missing_ok=True)
-    batch.ensure_kernels()
+    runner.ensure_kernels()
     before = portrait_of(course.lab) if file.number in BUILT_FROM else {}
     record = execute_notebook(
         file.notebook(LANGUAGE),
@@ -119,12 +120,12 @@ def test_chapter(course: Course, file: ChapterFile) -> None:
 def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) -> None:
     """``goto`` executes them alone."""
     with closing(open_lab(course.lab)) as lab:
-        here = saves.keep_to_return(lab)
+        here = operations.keep_to_return(lab)
         alone = {}
         for start in dict.fromkeys(start for pair in BUILT_FROM.values() for start in pair):
-            chapter_states.goto(lab, start, keep=False)
+            start_states.goto(lab, start, keep=False)
             alone[start] = portrait(lab)
-        saves.goto(lab, here.id)
+        operations.goto(lab, here.id)
     for number, (before, after) in BUILT_FROM.items():
         differences = sorted(course.built[number].items() ^ changes(alone[before], alone[after]).items())
         assert not differences, f"{number}: {differences}"

@@ -22,9 +22,9 @@ from pathlib import Path
 import pytest
 from pexpect.fdpexpect import fdspawn
 
-from labhelpers.course.chapters import clone_root
-from labhelpers.support import documents
-from labhelpers.support.site_pip import PASSES
+from labhelpers.common import json_output
+from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.lifecycle.site_pip import PASSES
 from tests.support.documents import read_document
 
 ROOT = clone_root()
@@ -111,7 +111,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     assert typed(link).stdout == typed(link, "--help").stdout
     assert typed(link, _WORKSHOP_COMPLETE="bash_source").stdout == ""
     assert re.search(r"^[✓→] root ", typed(link, "doctor").stdout, re.MULTILINE)
-    assert read_document(typed(link, "doctor", "--json").stdout, documents.Doctor)["machine"]
+    assert read_document(typed(link, "doctor", "--json").stdout, json_output.Doctor)["machine"]
     assert set(clone.rglob("*")) == before
 
 
@@ -176,7 +176,7 @@ def test_pip_keeps_the_sites_way_and_nothing_else_that_was_set(
     )
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "XDG_"))}
     passed = subprocess.run(
-        [sys.executable, "-m", "labhelpers.support.site_pip", "config", "list"], cwd=ROOT, text=True, check=True,
+        [sys.executable, "-m", "labhelpers.lifecycle.site_pip", "config", "list"], cwd=ROOT, text=True, check=True,
         env={**environ, "HOME": str(tmp_path), "PIP_TRUSTED_HOST": "a.example b.example", **variables},
         capture_output=True,
     ).stdout  # fmt: skip
@@ -241,7 +241,7 @@ def site_install(package: str, home: Path, **variables: str) -> subprocess.Compl
     install = [
         sys.executable,
         "-m",
-        "labhelpers.support.site_pip",
+        "labhelpers.lifecycle.site_pip",
         "install",
         "--no-deps",
         "--target",

@@ -8,16 +8,16 @@ from typing import Any
 import nbformat
 import pytest
 
-from labhelpers.charts.static_figure import PLOTLY_MIME
-from labhelpers.course.execute import execute_notebook
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.recording.charts.static_figure import PLOTLY_MIME
 
 BEGIN = f"""
 import sys
 sys.path.insert(0, {str(Path(__file__).parents[2])!r})
 from types import SimpleNamespace
 from tests.support import scenes
-from labhelpers.charts.live import LiveDisplay
-from labhelpers.observe.recordings import Recording
+from labhelpers.recording.charts.live import LiveDisplay
+from labhelpers.recording.history import Recording
 
 seen = Recording(scenes.frozen_primary())
 session = SimpleNamespace(

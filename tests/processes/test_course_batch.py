@@ -16,19 +16,19 @@ from typing import Any
 import nbformat
 import pytest
 
-from labhelpers.course import batch
-from labhelpers.course.chapters import chapter_files, clone_root, foundations, read_course
-from labhelpers.course.errors import NotebooksMissing
-from labhelpers.course.execute import CellStarted, first_line
-from labhelpers.course.generate import generate
-from labhelpers.course.kernels import batch_kernel_manager, sweep_sockets
-from labhelpers.course.overhead import HIGHEST_OVERHEAD
-from labhelpers.course.records import ChapterRecord, RunRecord
-from labhelpers.course.report import report_html, write_report
-from labhelpers.course.source import Chapter
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import Language
-from labhelpers.support.state_files import decode
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import Language
+from labhelpers.common.state_files import decode
+from labhelpers.course.authoring.chapter_index import chapter_files, clone_root, foundations, read_course
+from labhelpers.course.authoring.errors import NotebooksMissing
+from labhelpers.course.authoring.generate import generate
+from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.execution.execute import CellStarted, first_line
+from labhelpers.course.execution.kernels import batch_kernel_manager, sweep_sockets
+from labhelpers.course.execution.results import ChapterRecord, RunRecord
+from labhelpers.trainer.batch import runner
+from labhelpers.trainer.batch.overhead import HIGHEST_OVERHEAD
+from labhelpers.trainer.batch.report import report_html, write_report
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -73,7 +73,7 @@ def run(directory: Path, output: Path, language: Language = "en", **options: Any
     course = read_course(directory)
     generate(course, directory)
     options = {"watcher": Silent(), "checkpoints": NoCheckpoints(), **options}
-    return batch.run_batch(
+    return runner.run_batch(
         list(zip(chapter_files(directory), course, strict=True)),
         foundations=foundations(course),
         lab="test-none",
@@ -96,7 +96,7 @@ def test_chapters_pass_in_the_language_and_lab_that_were_asked_for(tmp_path: Pat
 
 
 def test_a_notebook_is_not_written_for_each_cell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labhelpers.course.papermill_engine.SAVE_EVERY_SECONDS", 3600)
+    monkeypatch.setattr("labhelpers.course.execution.papermill_engine.SAVE_EVERY_SECONDS", 3600)
     output = tmp_path / "out" / "00_first.ipynb"
     add_chapter(tmp_path, "00_first", "print(6 * 7 * 10**9)", f"assert str(42 * 10**9) not in open('{output}').read()")
     assert run(tmp_path, output.parent).passed
@@ -161,7 +161,7 @@ def test_parameters_reach_the_chapters_that_have_them(tmp_path: Path) -> None:
 def test_a_chapter_that_was_not_generated_is_named_before_anything_runs(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", "1")
     with pytest.raises(NotebooksMissing, match=r"en/00_first\.ipynb"):
-        batch.run_batch(
+        runner.run_batch(
             list(zip(chapter_files(tmp_path), read_course(tmp_path), strict=True)),
             foundations={},
             lab="test-none",
@@ -207,7 +207,7 @@ def test_interrupt_leaves_a_whole_report_and_no_kernel(tmp_path: Path) -> None:
         from pathlib import Path
         sys.path.insert(0, {str(Path(__file__).parents[2])!r})
         import tests.processes.test_course_batch as here
-        from labhelpers.course.report import write_report
+        from labhelpers.trainer.batch.report import write_report
         record = here.run(Path({str(tmp_path)!r}), Path({str(tmp_path / "out")!r}), watcher=here.Announcing())
         write_report(record, Path({str(tmp_path / "out")!r}))
         """)
@@ -244,7 +244,10 @@ def test_batch_kernels_listen_on_no_port_and_leave_no_socket(tmp_path: Path) -> 
 
 
 def test_sockets_of_a_killed_batch_are_swept_and_a_living_ones_are_not() -> None:
-    made = "from labhelpers.course.kernels import batch_kernel_manager as m; k = m()(); print(k._sockets, flush=True)"
+    made = (
+        "from labhelpers.course.execution.kernels import batch_kernel_manager as m; "
+        "k = m()(); print(k._sockets, flush=True)"
+    )
     ended = subprocess.run(
         [sys.executable, "-c", f"{made}; import os; os._exit(0)"], stdout=subprocess.PIPE, text=True, check=True
     )
@@ -349,7 +352,7 @@ def test_what_passed_before_it_was_cut_off_is_not_run_again(tmp_path: Path) -> N
 def test_the_time_waited_is_told_apart_from_the_rest(tmp_path: Path) -> None:
     wait = """
     import time
-    from labhelpers.support.waiting import wait_until
+    from labhelpers.common.waiting import wait_until
     until = time.monotonic() + 1
     wait_until(lambda: time.monotonic() > until, what="it", within=5);
     """
@@ -361,7 +364,7 @@ def test_the_time_waited_is_told_apart_from_the_rest(tmp_path: Path) -> None:
     assert 1.0 <= waits.waited_seconds < waits.seconds
     assert works.waited_seconds == 0.0
     assert record.overhead == pytest.approx(record.seconds / record.waited_seconds)
-    assert not (tmp_path / "out" / batch.WAITS_FILE).exists()
+    assert not (tmp_path / "out" / runner.WAITS_FILE).exists()
     assert f"{record.overhead:.2f} × ✗" in report_html(record, tmp_path / "out")
     less = dataclasses.replace(record, waited_seconds=record.seconds / HIGHEST_OVERHEAD)
     assert f"{HIGHEST_OVERHEAD:.2f} × ✓" in report_html(less, tmp_path / "out")
@@ -372,8 +375,8 @@ def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) 
     import sys
     sys.path.insert(0, {str(Path(__file__).parents[2])!r})
     from tests.support.scenes import frozen_primary
-    from labhelpers import charts
-    from labhelpers.observe.recordings import Recording
+    from labhelpers.recording import charts
+    from labhelpers.recording.history import Recording
     recording = Recording(frozen_primary())
     found = dict(kind="outage", name="x", seconds=31.84, sentence="pg-2 took over", lost=3)
     charts.show_frozen(charts.incident_figure(recording, title="</script>"), "pg-2 took over", report=found)

@@ -9,7 +9,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labhelpers.course.chapters import clone_root
+from labhelpers.course.authoring.chapter_index import clone_root
 from tests.support import course_labs
 from tests.support.chapter_order import follows
 

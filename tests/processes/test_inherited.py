@@ -14,17 +14,17 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course import kernels
-from labhelpers.course.execute import execute_notebook
-from labhelpers.course.jupyterlab_settings import terminal_files
-from labhelpers.lab import ownership
-from labhelpers.magics.local_shell import host_environment, run_on_host
-from labhelpers.nodes.topology import INVENTORY, PLAYBOOK, load_topology
-from labhelpers.observe.findings import without_commit
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, AttemptOutcome, ClientInfo
-from labhelpers.support import child_environment
-from labhelpers.support.paths import LabPaths
+from labhelpers.common import child_environment
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.execution import kernels
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.jupyter.jupyterlab_settings import terminal_files
+from labhelpers.jupyter.magics.local_shell import host_environment, run_on_host
+from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, load_topology
+from labhelpers.lifecycle import ownership
+from labhelpers.recording.events import Attempt, AttemptOutcome, ClientInfo
+from labhelpers.recording.findings import without_commit
+from labhelpers.recording.history import Recording
 from tests.support.hostile import SETTINGS, together
 
 ROOT = Path(__file__).parents[2]
@@ -75,7 +75,7 @@ def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatc
 
 def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_is_gone(tmp_path: Path) -> None:
     script = (
-        "import os, sys\nfrom labhelpers.nodes.host import as_root\n"
+        "import os, sys\nfrom labhelpers.lab.nodes.host import as_root\n"
         "os.umask(0o077)\nos.mkdir(sys.argv[1])\nos.chdir(sys.argv[1])\nos.rmdir(sys.argv[1])\n"
         "print(as_root(['sh', '-c', 'pwd; umask']).stdout)\n"
     )
@@ -121,7 +121,7 @@ def test_libpq_gets_the_labs_settings_whatever_is_set(monkeypatch: pytest.Monkey
     """Judged by libpq itself: what it would use for each parameter."""
     from psycopg import pq
 
-    from labhelpers.cluster.postgres import Postgres
+    from labhelpers.lab.clients.postgres import Postgres
 
     for name in [name for name in HOSTILE if name.startswith("PG")]:
         monkeypatch.setenv(name, HOSTILE[name])
@@ -140,7 +140,8 @@ def test_root_imports_nothing_from_the_directory_where_a_person_stands(tmp_path:
         (theirs / file).write_text(f"open({str(tmp_path / 'imported')!r}, 'w')\n")
     script = (
         "import os\nfrom pathlib import Path\n"
-        "from labhelpers.snapshots.disks import DiskProblem, call\nfrom labhelpers.support.paths import LabPaths\n"
+        "from labhelpers.lifecycle.snapshots.disks import DiskProblem, call\n"
+        "from labhelpers.common.paths import LabPaths\n"
         f"os.chdir({str(theirs)!r})\nos.environ['PYTHONPATH'] = {str(theirs)!r}\n"
         "try:\n    call(LabPaths('test-x'), 'no-such-verb', {})\nexcept DiskProblem: print('answered')\n"
     )
@@ -281,7 +282,7 @@ def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
 
 
 def test_a_stream_that_knows_few_letters_gets_question_marks_and_no_error() -> None:
-    script = "from labhelpers.cli import speak_in_any_locale as f; f(); print('état → ✓')"
+    script = "from labhelpers.cli.main import speak_in_any_locale as f; f(); print('état → ✓')"
     environ = {**os.environ, "PYTHONIOENCODING": "latin-1"}
     done = subprocess.run([sys.executable, "-c", script], env=environ, capture_output=True, timeout=60, check=True)
     assert done.stdout == "état ? ?\n".encode("latin-1")
@@ -333,7 +334,7 @@ HAS_TO_SAY = {
 }  # fmt: skip
 """What each such call is given, or by ``**as_child(…)``: otherwise it would go by what a person has set."""
 
-CLEAN_ALREADY = ("snapshots/disks", "playbook")
+CLEAN_ALREADY = ("lifecycle/snapshots/disks", "lab/playbook")
 """What root runs: it was started with a clean environment."""
 
 

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from labhelpers.snapshots import generations
-from labhelpers.snapshots.disks import nofollow
-from labhelpers.snapshots.disks.build import HOST_KEY, public_key
-from labhelpers.snapshots.disks.overlay import OPAQUE, shown
-from labhelpers.snapshots.disks.survey import scan
+from labhelpers.lifecycle.snapshots import generations
+from labhelpers.lifecycle.snapshots.disks import nofollow
+from labhelpers.lifecycle.snapshots.disks.build import HOST_KEY, public_key
+from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, shown
+from labhelpers.lifecycle.snapshots.disks.survey import scan
 from tests.support.disk_lab import NEW, NODES, OLD, disk, go, make_lab, run
 
 NODE = NODES[3]

@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from labhelpers.prediction import Prediction, Settings, healthy
-from labhelpers.prediction.runs import answer
-from labhelpers.prediction.state import DEBIANS
+from labhelpers.incidents.prediction import Prediction, Settings, healthy
+from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.prediction.worker import answer
 from labhelpers.simulation import CLIENT, Fault
 from labhelpers.simulation.model import RUNS
 
@@ -29,7 +29,7 @@ ARBITERS = ("e1", "e2", "e3")
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One live run. ``kind``: the outcome, as :data:`labhelpers.simulation.story.OutcomeKind` names it.
+    """One live run. ``kind``: the outcome, as :data:`labhelpers.simulation.trace.OutcomeKind` names it.
 
     ``seconds``: from the fault to the change. ``outage_seconds``: how long the ordinary client could not write; empty:
     not measured, or until the end. ``etcd_leader``: which arbiter led; None: that was not noted.

@@ -8,30 +8,30 @@ from pathlib import Path
 import pytest
 from patroni.version import __version__
 
-from labhelpers.incidents import usual
+from labhelpers.common.state_files import decode
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents import precompute
 from labhelpers.incidents.engine import Engine
-from labhelpers.prediction import Foresight, Prediction, Question, Settings, foresee, healthy, known
-from labhelpers.prediction.answers import TABLE, simulated
-from labhelpers.prediction.runs import answer
-from labhelpers.prediction.state import DEBIANS
-from labhelpers.rehearsal.description import Wishes, describe
-from labhelpers.rehearsal.faults import trouble_named
-from labhelpers.rehearsal.pool import Rehearsal
-from labhelpers.rehearsal.words import span_text
+from labhelpers.incidents.prediction import Foresight, Prediction, Question, Settings, foresee, healthy, known
+from labhelpers.incidents.prediction.cache import TABLE, simulated
+from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.prediction.worker import answer
+from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
-from labhelpers.support.state_files import decode
-from labhelpers.support.waiting import wait_until
-from labhelpers.widgets.panel_model import panel_state
+from labhelpers.simulation.report.cluster_spec import Wishes, describe
+from labhelpers.simulation.report.formatting import span_text
+from labhelpers.simulation.report.pool import Rehearsal
+from labhelpers.simulation.report.scenarios import trouble_named
 
 MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 FROZEN = Fault("freeze", ("pg-1",))
-AGAIN = "make the table again: python -m labhelpers.incidents.usual"
+AGAIN = "make the table again: python -m labhelpers.incidents.precompute"
 
 
 @pytest.mark.parametrize("every", [40, pytest.param(1, marks=pytest.mark.long)])
 def test_the_table_says_what_the_simulation_says(every: int) -> None:
-    table, asked = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), usual.questions()
+    table, asked = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
     if table is None:
         pytest.skip("the table is that of the lock's Patroni, and no other uses it")
     assert table.keys() == asked.keys(), AGAIN

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cluster.model import Cluster
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
-from labhelpers.prediction import Prediction, Settings, foresee
+from labhelpers.incidents.prediction import Prediction, Settings, foresee
+from labhelpers.lab.cluster_state import Cluster
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common.errors import UnknownNode, UsageProblem
 from labhelpers.simulation import (
     CLIENT,
     Cluster,
@@ -17,7 +18,6 @@ from labhelpers.simulation import (
     forecast,
     simulate,
 )
-from labhelpers.support.errors import UnknownNode, UsageProblem
 
 MEMBERS: dict[str, dict[str, Any]] = {"pg-1": {}, "pg-2": {}, "pg-3": {}}
 LEADER, ONE, OTHER = MEMBERS

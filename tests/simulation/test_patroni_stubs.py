@@ -9,8 +9,9 @@ from importlib import import_module
 import pytest
 
 import labhelpers.simulation  # noqa: F401 (lets the next imports find Patroni's copy)
-from labhelpers.simulation import Cluster, Fault, Situation, simulate, stand_ins
-from labhelpers.simulation.world import SimulationFault
+from labhelpers.simulation import Cluster, Fault, Situation, simulate
+from labhelpers.simulation.engine import patroni_stubs
+from labhelpers.simulation.engine.world import SimulationFault
 
 
 def of_patroni(module: str, name: str) -> type:
@@ -19,7 +20,13 @@ def of_patroni(module: str, name: str) -> type:
     return found
 
 
-DERIVED = [stand_ins._Postmaster, stand_ins._Api, stand_ins.ApiRequest, stand_ins._Watchdog, stand_ins._NoWatchdog]
+DERIVED = [
+    patroni_stubs._Postmaster,
+    patroni_stubs._Api,
+    patroni_stubs.ApiRequest,
+    patroni_stubs._Watchdog,
+    patroni_stubs._NoWatchdog,
+]
 
 
 @pytest.mark.parametrize("stand_in", DERIVED, ids=lambda each: each.__name__)
@@ -33,21 +40,22 @@ def test_what_a_stand_in_overrides_is_there(stand_in: type) -> None:
 @pytest.mark.parametrize(
     ("stand_in", "place"),
     [
-        (stand_ins._Settings, "postgresql.config.ConfigHandler"), (stand_ins._Slots, "postgresql.slots.SlotsHandler"),
-        (stand_ins._Logger, "log.PatroniLogger"),
+        (patroni_stubs._Settings, "postgresql.config.ConfigHandler"),
+        (patroni_stubs._Slots, "postgresql.slots.SlotsHandler"),
+        (patroni_stubs._Logger, "log.PatroniLogger"),
     ],
 )  # fmt: skip
-def test_what_a_stand_in_ignores_is_there(stand_in: type[stand_ins._Quiet], place: str) -> None:
+def test_what_a_stand_in_ignores_is_there(stand_in: type[patroni_stubs._Quiet], place: str) -> None:
     module, _, name = place.rpartition(".")
     real = of_patroni(module, name)
-    assert {part for part in stand_in.parts if not hasattr(real, part)} <= stand_ins.PARTS_SINCE_4_1
+    assert {part for part in stand_in.parts if not hasattr(real, part)} <= patroni_stubs.PARTS_SINCE_4_1
 
 
 def test_a_part_that_is_gone_is_named() -> None:
     script = (
         "import labhelpers.simulation, simulated_patroni.request as module\n"
         "del module.PatroniRequest\n"
-        "import labhelpers.simulation.member"
+        "import labhelpers.simulation.engine.member"
     )
     ended = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
     assert ended.stderr.strip().endswith("StandInBroken: this Patroni has no request.PatroniRequest")
@@ -55,7 +63,7 @@ def test_a_part_that_is_gone_is_named() -> None:
 
 def test_an_exception_that_patroni_survives_is_not_an_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
     """Patroni logs it, and its next round goes on."""
-    monkeypatch.delattr(stand_ins._Settings, "check_recovery_conf")
+    monkeypatch.delattr(patroni_stubs._Settings, "check_recovery_conf")
     with pytest.raises(SimulationFault, match="_Settings has no check_recovery_conf"):
         simulate(Cluster({"pg-1": {}, "pg-2": {}}, ("e1",)), [Fault("freeze", ("pg-1",))], Situation("pg-1"))
 

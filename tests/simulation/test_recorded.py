@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from labhelpers.prediction import Prediction
+from labhelpers.incidents.prediction import Prediction
 from tests.simulation.records import Record, predicted, read
 
 INSIDE_SHARE = 0.95

@@ -3,9 +3,9 @@ what the chapter says."""
 
 from __future__ import annotations
 
-from labhelpers.cluster.model import Cluster, Member
 from labhelpers.incidents.engine import Engine
-from labhelpers.prediction import Prediction, Settings
+from labhelpers.incidents.prediction import Prediction, Settings
+from labhelpers.lab.cluster_state import Cluster, Member
 from tests.support.scripted_driver import ScriptedDriver
 
 LEADER = Member("pg-1", "leader", "running", 3)

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from labhelpers.course import experiment
-from labhelpers.prediction import Timing, healthy
-from labhelpers.prediction.state import DEBIANS
+from labhelpers.incidents.prediction import Timing, healthy
+from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.recording import experiment
 from labhelpers.simulation import Fault
 
 MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")

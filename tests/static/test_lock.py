@@ -14,7 +14,7 @@ from packaging.requirements import Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.utils import NormalizedName, canonicalize_name
 
-from labhelpers.course.chapters import clone_root
+from labhelpers.course.authoring.chapter_index import clone_root
 from tests.static.test_packaging import named_in_pyproject
 
 ROOT = clone_root()
@@ -119,7 +119,7 @@ def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_pa
     packages = locked_for(f"{sys.version_info.major}.{sys.version_info.minor}")
     entries.write_text("\n".join(packages[canonicalize_name(name)] for name in (*SOURCES, "setuptools")) + "\n")
     download = ["-m", "pip", "download", "--quiet", "--no-deps", "--dest", str(tmp_path / "disk")]
-    install = ["-m", "labhelpers.support.site_pip", "install", "--no-deps", "--target", str(tmp_path / "site")]
+    install = ["-m", "labhelpers.lifecycle.site_pip", "install", "--no-deps", "--target", str(tmp_path / "site")]
     there = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path / "disk"), "PIP_CONFIG_FILE": os.devnull}
     for argv, settings in ((download, {}), (install, {**there, "HOME": str(tmp_path)})):
         done = subprocess.run(

@@ -1,4 +1,4 @@
-"""A package's docstring has a line for each of its modules, and that of ``support/errors.py`` names each error."""
+"""A package's docstring has a line for each of its modules, and that of ``common/errors.py`` names each error."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def errors_in_the_code() -> set[tuple[str, str, str]]:
 def test_the_map_of_the_errors_names_each() -> None:
     drawn, base, folder = set(), "", ""
     for line in (
-        ast.get_docstring(ast.parse((PACKAGE / "support/errors.py").read_text(encoding="utf-8"))) or ""
+        ast.get_docstring(ast.parse((PACKAGE / "common/errors.py").read_text(encoding="utf-8"))) or ""
     ).splitlines():
         if heading := re.match(r"[A-Z]\w+(?=$|: )", line):
             base = heading[0]

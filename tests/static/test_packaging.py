@@ -15,7 +15,7 @@ import yaml
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from labhelpers.course.chapters import clone_root
+from labhelpers.course.authoring.chapter_index import clone_root
 
 ROOT = clone_root()
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
@@ -67,21 +67,23 @@ def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
     )  # fmt: skip
     [wheel] = tmp_path.glob("*.whl")
     names = set(zipfile.ZipFile(wheel).namelist())
-    playbook = {str(path.relative_to(ROOT)) for path in (ROOT / "labhelpers" / "playbook").rglob("*") if path.is_file()}
+    playbook = {
+        str(path.relative_to(ROOT)) for path in (ROOT / "labhelpers" / "lab" / "playbook").rglob("*") if path.is_file()
+    }
     playbook = {name for name in playbook if "__pycache__" not in name}
     assert playbook
     assert names >= playbook
     assert {
         "labhelpers/py.typed",
-        "labhelpers/course/templates/report.html.j2",
+        "labhelpers/trainer/batch/templates/report.html.j2",
         "labhelpers/requirements.lock",
     } <= names
     assert any(name.endswith("entry_points.txt") for name in names)
 
 
 def test_generated_notebooks_agree_with_their_sources() -> None:
-    from labhelpers.course.chapters import notebooks_directory, read_course
-    from labhelpers.course.generate import differences
+    from labhelpers.course.authoring.chapter_index import notebooks_directory, read_course
+    from labhelpers.course.authoring.generate import differences
 
     directory = notebooks_directory()
     differing = [str(Path(path).relative_to(ROOT)) for path in differences(read_course(directory), directory)]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.checks import chapters, checks_of
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.checks import chapters, checks_of
 from tests.wrong_states import challenge_cases
 from tests.wrong_states.catalogue import CASES, WITHOUT_A_CASE
 

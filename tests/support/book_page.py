@@ -8,7 +8,7 @@ from typing import Any
 
 from playwright.sync_api import Browser, Page
 
-from labhelpers.support.waiting import slowness
+from labhelpers.common.waiting import slowness
 
 PATIENCE_MILLISECONDS = 30_000
 PHONE = {"width": 390, "height": 800}

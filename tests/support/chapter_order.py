@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 from collections.abc import Collection, Sequence
 
-from labhelpers.course.chapters import foundations, read_course
+from labhelpers.course.authoring.chapter_index import foundations, read_course
 
 
 @functools.cache

@@ -7,11 +7,11 @@ import subprocess
 from functools import partial
 
 from labhelpers import incidents
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import slowness, wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.operations.up import ensure_up
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.lifecycle.up import ensure_up
 
 LAB = os.environ.get("WORKSHOP_TEST_LAB", "test-inc")
 """Two clones on one machine need a lab each."""

@@ -8,9 +8,9 @@ import shlex
 import time
 from typing import Any
 
-from labhelpers.course.chapters import clone_root
-from labhelpers.support.paths import STATE
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.common.paths import STATE
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.course.authoring.chapter_index import clone_root
 from tests.support.podman import ENGINE, Podman
 
 IMAGE = "localhost/patroni-workshop"

@@ -10,9 +10,9 @@ import os
 import sys
 from pathlib import Path
 
-from labhelpers.lab.labs import lab_names
-from labhelpers.support.i18n import Language
-from labhelpers.support.paths import LabPaths
+from labhelpers.common.i18n import Language
+from labhelpers.common.paths import LabPaths
+from labhelpers.lifecycle.list_labs import lab_names
 
 KEEP = "WORKSHOP_KEEP_LABS"
 """Set it, and the labs stay after the tests: to look into one that failed, or to test a chapter again at once."""
@@ -31,7 +31,7 @@ def is_a_persons(lab: str) -> bool:
 
 def make_fresh(lab: str) -> None:
     """The lab as a trainee finds it at the first chapter."""
-    from labhelpers.operations.down import destroy
+    from labhelpers.lifecycle.down import destroy
 
     destroy(lab)
     make_up(lab)
@@ -39,7 +39,7 @@ def make_fresh(lab: str) -> None:
 
 def make_up(lab: str) -> None:
     """The lab as it was left by tests that were told to keep it; a new one where there is none."""
-    from labhelpers.operations.up import ensure_up
+    from labhelpers.lifecycle.up import ensure_up
 
     _say(f"making the lab {lab}")
     ensure_up(lab)
@@ -51,7 +51,7 @@ def leave(lab: str) -> None:
     if os.environ.get(KEEP):
         _say(f"the lab {lab} stays: workshop down --lab {lab}")
         return
-    from labhelpers.operations.down import destroy
+    from labhelpers.lifecycle.down import destroy
 
     destroy(lab)
 

@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from labhelpers.nodes.topology import PLAYBOOK
-from labhelpers.snapshots import generations
+from labhelpers.lab.nodes.topology import PLAYBOOK
+from labhelpers.lifecycle.snapshots import generations
 
 HOOK = PLAYBOOK / "files" / "mount-node.sh"
 NODES = [f"n{number}" for number in range(7)]
@@ -55,7 +55,7 @@ def make_lab(tmp_path: Path) -> Path:
 def run(lab: Path, verb: str, **document: Any) -> tuple[int, str, str]:
     """The program's exit status, standard output and standard error."""
     argv, asked = (
-        [sys.executable, "-m", "labhelpers.snapshots.disks", verb],
+        [sys.executable, "-m", "labhelpers.lifecycle.snapshots.disks", verb],
         json.dumps({**document, "lab_dir": str(lab)}),
     )
     done = subprocess.run(argv, input=asked, capture_output=True, text=True, check=False, timeout=60)

@@ -8,8 +8,8 @@ from typing import TypeVar
 import click
 import msgspec
 
-from labhelpers.cli import workshop
-from labhelpers.support.commands import COMMANDS
+from labhelpers.cli.help_texts import COMMANDS
+from labhelpers.cli.main import workshop
 
 Document = TypeVar("Document")
 

@@ -9,12 +9,12 @@ from typing import Any
 
 import msgspec
 
-from labhelpers.checks import chapters, checks_of
-from labhelpers.classroom.inventory import Seat
-from labhelpers.classroom.status import SeatStatus
-from labhelpers.course.ledger_summary import tally
-from labhelpers.lab.ledger import Answer, Check, Hint, Line, Outage
-from labhelpers.support.i18n import Language
+from labhelpers.common.i18n import Language
+from labhelpers.course.checks import chapters, checks_of
+from labhelpers.lab.progress_log import Answer, Check, Hint, Line, Outage
+from labhelpers.trainer.classroom.inventory import Seat
+from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.trainer.progress_summary import tally
 
 NOW = datetime.datetime(2026, 3, 3, 14, 30, tzinfo=datetime.timezone(datetime.timedelta(hours=1)))
 NAMES = ("Ada", "Grace", "Linus", "Zoé", "Olu", "Mei", "Søren", "Inès", "Tariq", "Noor")

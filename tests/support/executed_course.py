@@ -7,13 +7,13 @@ from typing import Any
 
 import nbformat
 
-from labhelpers.charts.incident import headline, incident_figure
-from labhelpers.charts.static_figure import bundle
-from labhelpers.course.chapters import read_course
-from labhelpers.course.generate import generate
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.generate import generate
+from labhelpers.recording.charts.incident import headline, incident_figure
+from labhelpers.recording.charts.static_figure import bundle
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
 from tests.support import scenes
 from tests.support.scenes import predict
 

@@ -18,7 +18,7 @@ from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.waiting import wait_until
 
 WHERE = Path("/var/lib/patroni-workshop-test-machines")
 """Beside the workshop's own state, and not in it: the tests of ``down --purge`` must not meet it."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from labhelpers.support.errors import UsageProblem
+from labhelpers.common.errors import UsageProblem
 
 LAB = "fuzz"
 """The stage's lab: described on the disk, and nothing of it runs."""
@@ -41,8 +41,8 @@ unknown_options = st.sampled_from(
 
 
 def is_save_name(word: str) -> bool:
-    from labhelpers.snapshots.records import checked_name
-    from labhelpers.support.errors import LabError
+    from labhelpers.common.errors import LabError
+    from labhelpers.lifecycle.snapshots.records import checked_name
 
     try:
         checked_name(word, [])
@@ -52,7 +52,7 @@ def is_save_name(word: str) -> bool:
 
 
 def _is_lab_name(word: str) -> bool:
-    from labhelpers.support.paths import validate_lab_name
+    from labhelpers.common.paths import validate_lab_name
 
     try:
         validate_lab_name(word)

@@ -21,10 +21,10 @@ import nbformat
 from playwright.sync_api import Browser, Locator, Page, Playwright, expect
 from playwright.sync_api import TimeoutError as PageTimeout
 
-from labhelpers.course.chapters import clone_root
-from labhelpers.support.errors import WaitTimeout
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.course.authoring.chapter_index import clone_root
 
 T = TypeVar("T")
 CHROMIUM = Path(__file__).with_name("chromium")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import argparse
 
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.paths import validate_lab_name
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.paths import validate_lab_name
 
 
 def lab_name(text: str) -> str:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator
 
-from labhelpers.observe.records import (
+from labhelpers.incidents.prediction import Mechanism, Prediction
+from labhelpers.recording.events import (
     Attempt,
     ClientInfo,
     Header,
@@ -16,7 +17,6 @@ from labhelpers.observe.records import (
     NodeEvent,
     Record,
 )
-from labhelpers.prediction import Mechanism, Prediction
 
 MEMBERS = ("pg-1", "pg-2", "pg-3")
 ETCD = ("e1", "e2", "e3")

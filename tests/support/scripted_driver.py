@@ -7,17 +7,17 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from labhelpers.cluster.model import Cluster, Member, health
-from labhelpers.diagnosis import Trouble
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import CommandFailed, PatroniUnreachable
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.journal import Journal
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.network import Way
-from labhelpers.nodes.ssh import Result
-from labhelpers.nodes.topology import load_topology
-from labhelpers.prediction import Settings
-from labhelpers.prediction.state import DEBIANS
-from labhelpers.support.errors import CommandFailed, PatroniUnreachable
+from labhelpers.incidents.prediction import Settings
+from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.lab.cluster_state import Cluster, Member, health
+from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lab.nodes.topology import load_topology
 
 HEALTHY = Cluster(
     "17-main",

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labhelpers.nodes.ssh import Result
-from labhelpers.nodes.topology import Topology, load_topology
-from labhelpers.support.paths import LabPaths
+from labhelpers.common.command_output import Result
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.topology import Topology, load_topology
 
 Reply = tuple[int | None, str, str]
 """Exit status (None: no answer), what is on stdout, what on stderr."""

@@ -7,14 +7,14 @@ from typing import Any
 
 import nbformat
 
-from labhelpers import charts
-from labhelpers.charts.static_figure import bundle
-from labhelpers.course.chapters import read_course
-from labhelpers.course.comparison import Comparison
-from labhelpers.course.source import Chapter
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.source import Chapter
+from labhelpers.recording import charts
+from labhelpers.recording.charts.static_figure import bundle
+from labhelpers.recording.comparison import Comparison
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
 from tests.support import executed_course, scenes
 from tests.support.scenes import predict
 

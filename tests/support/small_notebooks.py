@@ -6,7 +6,7 @@ from pathlib import Path
 
 import nbformat
 
-from labhelpers.support.i18n import Language
+from labhelpers.common.i18n import Language
 
 
 def write_notebook(path: Path, language: Language, *cells: str) -> Path:

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.support import state_files
+from labhelpers.common import state_files
 
 
 @pytest.fixture
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty directory, instead of this machine's."""
-    for module in ("labhelpers.support.paths", "labhelpers.lab.labs"):
+    for module in ("labhelpers.common.paths", "labhelpers.lifecycle.list_labs"):
         monkeypatch.setattr(f"{module}.STATE", tmp_path)
     state_files._named.clear()
     return tmp_path

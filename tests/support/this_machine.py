@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from labhelpers.nodes.topology import Topology, load_topology
-from labhelpers.operations.down import destroy
-from labhelpers.support.paths import STATE, LabPaths
+from labhelpers.common.paths import STATE, LabPaths
+from labhelpers.lab.nodes.topology import Topology, load_topology
+from labhelpers.lifecycle.down import destroy
 
 WORKSHOP = [sys.executable, "-m", "labhelpers.cli"]
 

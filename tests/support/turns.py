@@ -15,7 +15,7 @@ import os
 
 import pytest
 
-from labhelpers.support.i18n import Language
+from labhelpers.common.i18n import Language
 
 TURN = "WORKSHOP_TEST_TURN"
 """The variable with papermill's language. Without it, each tool executes all chapters, and no test waits."""

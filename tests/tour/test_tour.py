@@ -22,16 +22,16 @@ import psycopg
 import pytest
 
 from labhelpers import incidents
-from labhelpers.checks.preconditions import ALREADY_DONE, STARTS, start_results
-from labhelpers.course import chapter_states
-from labhelpers.course.chapters import chapter_files, chapter_numbers
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.authoring.chapter_index import chapter_files, chapter_numbers
+from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
+from labhelpers.course.execution import start_states
 from labhelpers.incidents import eventlog
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.snapshots import saves
-from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.records import Save, read_position, read_saves
-from labhelpers.support.waiting import wait_until
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.records import Save, read_position, read_saves
 from tests.support import course_labs
 from tests.support.dice import dice
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
@@ -52,7 +52,7 @@ def lab() -> Iterator[Lab]:
     opened.close()
     if not os.environ.get(course_labs.KEEP):
         for save in read_saves(opened.paths):
-            saves.delete(LAB, save.name)
+            operations.delete(LAB, save.name)
     course_labs.leave(LAB)
 
 
@@ -75,7 +75,7 @@ def test_any_chapter_alone_in_any_order(lab: Lab, position: int, tmp_path: Path)
 
 def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) -> None:
     """A client writes until the moment at which ``goto`` takes the disks away."""
-    chapter_states.goto(lab, "05")
+    start_states.goto(lab, "05")
     leader = lab.patroni.wait_for_leader()
     lab.postgres.query(leader, "create table if not exists kept (n int primary key)")
     acknowledged: list[int] = []
@@ -97,12 +97,12 @@ def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) ->
     client = threading.Thread(target=write)
     client.start()
     wait_until(lambda: len(acknowledged) > 100, what="a hundred rows", within=60)
-    arrival = chapter_states.goto(lab, "03")
+    arrival = start_states.goto(lab, "03")
     client.join(timeout=120)
     assert not client.is_alive()
     assert arrival.automatic is not None
     assert start_results(lab, "03")[-1].passed
-    saves.goto(lab, arrival.automatic.name)
+    operations.goto(lab, arrival.automatic.name)
     assert lab.patroni.wait_for_leader() == leader
     wait_until(
         lambda: all(set(acknowledged) <= rows_on(lab, node) for node in lab.topology.postgres),
@@ -114,11 +114,11 @@ def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) ->
 def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
     chance = dice()
     for number, chapter in enumerate(shuffled(VISITS), start=1):
-        if chapter_states.starts_anywhere(chapter):
-            assert chapter_states.goto(lab, chapter).save is None
+        if start_states.starts_anywhere(chapter):
+            assert start_states.goto(lab, chapter).save is None
             continue
         disturbed = disturb(lab, chance)
-        arrival = chapter_states.goto(lab, chapter)
+        arrival = start_states.goto(lab, chapter)
         assert arrival.save is not None
         print(f"{number:3} {chapter}  {arrival.ready_seconds:5.1f} s  after {disturbed}  {arrival.parts}", flush=True)
         assert incidents.active(lab) == []
@@ -132,13 +132,13 @@ def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
 @pytest.mark.parametrize("switched", [False, True], ids=["before the disks are switched", "after it"])
 def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, switched: bool) -> None:
     """A replica that started with it could lead, and lose what the leader alone has."""
-    chapter_states.goto(lab, "05")
+    start_states.goto(lab, "05")
     lab.patroni.switchover("pg-2")  # not the one that starts first by itself
     lab.patroni.wait_for_leader("pg-2")
     lab.patroni.wait_for_healthy(within=120)
     lab.nodes["pg-2"].run('psql -Xc "create table if not exists there as select 1 as n"', user="postgres")
-    with removed(lab, saves.save(lab, "led-by-pg-2").save) as target:
-        chapter_states.goto(lab, "05")
+    with removed(lab, operations.save(lab, "led-by-pg-2").save) as target:
+        start_states.goto(lab, "05")
         lab.nodes["pg-1"].run("touch /root/before-the-goto")
         kill_goto(lab, target, switched=switched)
         take_down_like_a_reboot(LAB)
@@ -149,19 +149,19 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
         if not switched:
             lab.nodes.close()
             lab.nodes["pg-1"].run("test -e /root/before-the-goto")
-            saves.goto(lab, target.name)
+            operations.goto(lab, target.name)
         assert lab.patroni.wait_for_leader() == "pg-2"
         assert streaming_by_postgresql(lab) == len(lab.topology.postgres) - 1
         lab.nodes["pg-2"].run('psql -Xc "select n from there"', user="postgres")
         kept = [save for save in read_saves(lab.paths) if save.before == target.name]
         assert kept
-        saves.goto(lab, kept[-1].name)
+        operations.goto(lab, kept[-1].name)
         lab.nodes["pg-1"].run("test -e /root/before-the-goto")
 
 
 def test_plain_papermill_takes_the_parameters_of_a_notebook(lab: Lab, tmp_path: Path) -> None:
     """As the README has it, and as the settings of a trainee are afterwards."""
-    chapter_states.goto(lab, "06")
+    start_states.goto(lab, "06")
     said_before = len(eventlog.tail(lab.paths.log, 1000))
     notebook = next(file for file in chapter_files() if file.number == "06").notebook("en")
     papermill = [str(Path(sys.executable).with_name("papermill")), "--no-progress-bar"]
@@ -189,7 +189,7 @@ def removed(lab: Lab, save: Save | None) -> Iterator[Save]:
     try:
         yield save
     finally:
-        saves.delete(LAB, save.name)
+        operations.delete(LAB, save.name)
 
 
 def kill_goto(lab: Lab, target: Save, *, switched: bool) -> None:
@@ -209,7 +209,7 @@ def kill_goto(lab: Lab, target: Save, *, switched: bool) -> None:
 
 
 def test_a_chapter_that_is_done_is_told_so(lab: Lab) -> None:
-    chapter_states.goto(lab, "10")
+    start_states.goto(lab, "10")
     for chapter in ("03", "04", "09"):
         assert [finding.key for finding in start_results(lab, chapter)[-1].findings] == [ALREADY_DONE]
 

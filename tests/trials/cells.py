@@ -24,13 +24,13 @@ from hypothesis import strategies as st
 from jupyter_client.manager import start_new_kernel
 
 from labhelpers import incidents
-from labhelpers.checks.preconditions import start_results
-from labhelpers.course import chapter_states
-from labhelpers.course.chapters import chapter_files
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.course.chapters.preconditions import start_results
+from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.operations.up import ensure_up
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.cluster_lab import left_outside
 from tests.support.options import lab_to_break
 
@@ -185,7 +185,7 @@ def arrive(lab: Lab, chapter: str) -> str:
         return not findings
 
     try:
-        chapter_states.goto(lab, chapter, keep=False)
+        start_states.goto(lab, chapter, keep=False)
         wait_until(holds, what=f"the start of chapter {chapter}", within=60, every=1, seen=lambda: "; ".join(findings))
     except LabError as error:
         return f"goto {chapter}: {error}"
@@ -242,7 +242,7 @@ def main() -> int:
     lab = open_lab(wanted.lab)
     cells = code_cells()
     for chapter in CHAPTERS:  # the states are made once, by the chapters before: not in the time of a sequence
-        chapter_states.goto(lab, chapter, keep=False)
+        start_states.goto(lab, chapter, keep=False)
     began = time.monotonic()
     done: list[Tried] = []
     drawn_before: list[list[Step]] = []

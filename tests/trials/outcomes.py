@@ -16,11 +16,11 @@ from typing import Any
 
 import psycopg
 
-from labhelpers.cluster.postgres import answer_within
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import slowness
+from labhelpers.incidents.prediction import Prediction
+from labhelpers.lab.clients.postgres import answer_within
 from labhelpers.lab.lab import Lab
-from labhelpers.prediction import Prediction
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import slowness
 
 EVERY_SECONDS = 0.25
 PAUSE_SECONDS = 2.0

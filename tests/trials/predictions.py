@@ -19,11 +19,11 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers import incidents
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab.lab import Lab
-from labhelpers.observe.lease_settings import LEAST_TTL_SECONDS, Lease, set_lease
-from labhelpers.prediction import Prediction
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import slowness, wait_until
+from labhelpers.recording.lease_settings import LEAST_TTL_SECONDS, Lease, set_lease
 from tests.support.cluster_lab import LAB, trial_lab
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import Verdict, Writers, judge

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labhelpers.support.waiting import slowness
+from labhelpers.common.waiting import slowness
 from tests.trials.trial import CLEAN_WITHIN_SECONDS, Outcome
 
 

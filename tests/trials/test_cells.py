@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.operations.down import destroy
-from labhelpers.operations.up import ensure_up
+from labhelpers.lifecycle.down import destroy
+from labhelpers.lifecycle.up import ensure_up
 from tests.trials.cells import (
     CELL_SECONDS,
     Kernel,

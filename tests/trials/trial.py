@@ -17,12 +17,12 @@ import httpx
 from pexpect.fdpexpect import fdspawn
 
 from labhelpers import incidents
-from labhelpers.incidents.acts import POWEROFF_SECONDS
+from labhelpers.common.errors import LabError
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.incidents.actions import POWEROFF_SECONDS
 from labhelpers.incidents.catalogue import CATALOGUE
+from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab.lab import Lab
-from labhelpers.prediction import Prediction
-from labhelpers.support.errors import LabError
-from labhelpers.support.waiting import slowness, wait_until
 from tests.support.cluster_lab import left_behind
 
 Blow = Literal["kernel SIGKILL", "Ctrl-C", "SSH closed", "auto-undo killed", "heal at once"]

@@ -15,9 +15,9 @@ from pathlib import Path
 import httpx
 import pytest
 
-from labhelpers.cluster import access
-from labhelpers.cluster.access import Endpoint, Identity, Service, etcd_gateway, logged_in, rest_api, wants_login
-from labhelpers.observe.fast_http import NoAnswer, ask
+from labhelpers.lab.clients import access
+from labhelpers.lab.clients.access import Endpoint, Identity, Service, etcd_gateway, logged_in, rest_api, wants_login
+from labhelpers.recording.fast_http import NoAnswer, ask
 from tests.support.certificates import Certificate, self_signed
 
 Serve = Callable[..., str]

@@ -6,12 +6,12 @@ import pytest
 
 import benchmarks.__main__ as whole
 from benchmarks import labs
-from labhelpers.support.errors import LabError
+from labhelpers.common.errors import LabError
 
 
 def test_all_but_the_long_one_run_unless_asked_for() -> None:
     names = [benchmark.name for benchmark in whole.chosen([], loss=False)]
-    assert names == ["lab", "labs", "goto", "observe", "kernels"]
+    assert names == ["lab", "labs", "goto", "recording", "kernels"]
     assert [benchmark.name for benchmark in whole.chosen([], loss=True)] == [*names, "loss"]
     assert [benchmark.name for benchmark in whole.chosen(["kernels", "labs"], loss=False)] == ["labs", "kernels"]
     assert [benchmark.name for benchmark in whole.chosen(["labs"], loss=True)] == ["labs", "loss"]

@@ -11,15 +11,15 @@ import nbformat
 import pytest
 from bs4 import BeautifulSoup, Tag
 
-from labhelpers.cli import main
-from labhelpers.course.book import Book, build_book
-from labhelpers.course.book.building import _put
-from labhelpers.course.book.chapter import terms_of
-from labhelpers.course.book.executed import Edition
-from labhelpers.course.book.listing import listing
-from labhelpers.course.chapters import notebooks_directory
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import LANGUAGES, Language, Message
+from labhelpers.cli.main import main
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import LANGUAGES, Language, Message
+from labhelpers.course.authoring.chapter_index import notebooks_directory
+from labhelpers.trainer.book import Book, build_book
+from labhelpers.trainer.book.build import _put
+from labhelpers.trainer.book.chapter import terms_of
+from labhelpers.trainer.book.executed import Edition
+from labhelpers.trainer.book.listing import listing
 from tests.support import executed_course
 from tests.support.book_links import broken
 

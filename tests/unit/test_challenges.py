@@ -12,25 +12,25 @@ from typing import cast
 
 import pytest
 
-from labhelpers.challenges import engine, faults
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.challenges.conversation import listing
-from labhelpers.challenges.declaration import Challenge, RepairableFault
-from labhelpers.challenges.engine import Meter
-from labhelpers.challenges.under_way import UnderWay, note, read_under_way, reminder, require_no_challenge
-from labhelpers.checks import chapters, find_check
-from labhelpers.cli import main
-from labhelpers.course.chapters import read_course
+from labhelpers.cli.main import main
+from labhelpers.common.errors import Busy, LabError, UsageProblem
+from labhelpers.common.i18n import LANGUAGES
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.challenges import engine, faults
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.challenges.commands import listing
+from labhelpers.course.challenges.engine import Meter
+from labhelpers.course.challenges.model import Challenge, RepairableFault
+from labhelpers.course.challenges.state import UnderWay, note, read_under_way, reminder, require_no_challenge
+from labhelpers.course.checks import chapters, find_check
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.course import CourseMagics
 from labhelpers.lab.lab import Lab
-from labhelpers.magics.base import NotebookSession
-from labhelpers.magics.course import CourseMagics
-from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.cost import Cost, pauses
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, AttemptOutcome
-from labhelpers.observe.session import Session
-from labhelpers.support.errors import Busy, LabError, UsageProblem
-from labhelpers.support.i18n import LANGUAGES
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.recording.events import Attempt, AttemptOutcome
+from labhelpers.recording.history import Recording
+from labhelpers.recording.impact import Cost, pauses
+from labhelpers.recording.session import Session
 from tests.support.scripted_lab import ScriptedNodes
 
 LAB = "test-x"

@@ -19,20 +19,20 @@ from typing import Any
 
 import pytest
 
-from labhelpers.charts.bands import Window
-from labhelpers.charts.chart_widget import ChartWidget, Drawing
-from labhelpers.charts.digest import digest_of
-from labhelpers.charts.incident import headline, incident_figure
-from labhelpers.charts.layers import layers_figure
-from labhelpers.charts.live import SHOWN_SECONDS, LiveFigure, status
-from labhelpers.charts.marks import band_annotations
-from labhelpers.charts.static_figure import LARGEST_BYTES, PLOTLY_MIME, bundle
-from labhelpers.charts.svg import picture
-from labhelpers.observe.accounting import account_for
-from labhelpers.observe.outage import Outage, measure_outage
-from labhelpers.observe.recordings import Recording, RecordingWriter
-from labhelpers.observe.records import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.waiting import wait_until
+from labhelpers.recording.charts.bands import Window
+from labhelpers.recording.charts.chart_data import digest_of
+from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
+from labhelpers.recording.charts.incident import headline, incident_figure
+from labhelpers.recording.charts.live import SHOWN_SECONDS, LiveFigure, status
+from labhelpers.recording.charts.marks import band_annotations
+from labhelpers.recording.charts.outage_phases import layers_figure
+from labhelpers.recording.charts.static_figure import LARGEST_BYTES, PLOTLY_MIME, bundle
+from labhelpers.recording.charts.svg import picture
+from labhelpers.recording.commit_audit import account_for
+from labhelpers.recording.events import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record
+from labhelpers.recording.history import Recording, RecordingWriter
+from labhelpers.recording.outage import Outage, measure_outage
 from tests.support import scenes
 from tests.support.scenes import predict
 

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from labhelpers.checks import run_check
-from labhelpers.checks.ch10 import judge_methods
-from labhelpers.cluster.pgbackrest import BackupInfoUnreadable
-from labhelpers.cluster.postgres import SqlError
+from labhelpers.common.errors import LabError
+from labhelpers.course.chapters.ch10 import judge_methods
+from labhelpers.course.checks import run_check
+from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadable
+from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
-from labhelpers.support.errors import LabError
 from tests.support.scripted_lab import Reply, ScriptedContainers, lab, probed
 
 DATABASE = """\

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.checks import run_check
+from labhelpers.course.checks import run_check
 from tests.support.scripted_lab import Reply, lab
 
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from labhelpers.checks import run_check
+from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import Reply, lab
 

@@ -9,18 +9,19 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.checks import CheckFailed, chapters, checks_of, find_check, registry, run_check
-from labhelpers.checks.ch08 import _pending
-from labhelpers.checks.preconditions import ALREADY_DONE, STARTS, start_results
-from labhelpers.checks.probes import ask
-from labhelpers.checks.registry import CheckResult, Finding
 from labhelpers.cli.check import check as check_command
-from labhelpers.course.errors import UnknownChapter
-from labhelpers.magics.base import NotebookSession
-from labhelpers.magics.checkview import failed_html, merged, result_text
-from labhelpers.magics.course import CourseMagics, wrong_state
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import LANGUAGES
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import LANGUAGES
+from labhelpers.course.authoring.errors import UnknownChapter
+from labhelpers.course.chapters.ch08 import _pending
+from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
+from labhelpers.course.checks import CheckFailed, chapters, checks_of, find_check, registry, run_check
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask
+from labhelpers.course.checks.registry import CheckResult
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.checkview import failed_html, merged, result_text
+from labhelpers.jupyter.magics.course import CourseMagics, wrong_state
 from tests.support.scripted_lab import Reply, ScriptedContainers, ScriptedLab, ScriptedNodes, lab, probed, topology
 
 

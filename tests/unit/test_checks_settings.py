@@ -7,9 +7,9 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.checks import run_check
-from labhelpers.checks.ch10 import judge_methods
-from labhelpers.checks.registry import CheckResult
+from labhelpers.course.chapters.ch10 import judge_methods
+from labhelpers.course.checks import run_check
+from labhelpers.course.checks.registry import CheckResult
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import topology
 

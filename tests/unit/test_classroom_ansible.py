@@ -13,11 +13,11 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.classroom import preflight
-from labhelpers.classroom.ansible import Answer, answer_of, play, task_count
-from labhelpers.classroom.inventory import Classroom, Seat, read_class
 from labhelpers.cli.class_options import seats_argument
-from labhelpers.support.errors import HostProblem, UsageProblem
+from labhelpers.common.errors import HostProblem, UsageProblem
+from labhelpers.trainer.classroom import preflight
+from labhelpers.trainer.classroom.ansible import Answer, answer_of, play, task_count
+from labhelpers.trainer.classroom.inventory import Classroom, Seat, read_class
 
 ADA = Seat("ada", "Ada", "en", "10.9.0.1", "trainee", 22, "/keys/class")
 

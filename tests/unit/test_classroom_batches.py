@@ -16,18 +16,18 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.classroom import batches, exchange, selection
-from labhelpers.classroom.ansible import Answer, play
-from labhelpers.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
-from labhelpers.classroom.inventory import Classroom, Seat, read_class
 from labhelpers.cli import class_run
 from labhelpers.cli.classroom import class_
-from labhelpers.course.chapters import clone_root
-from labhelpers.course.run_request import RunRequest, begin
-from labhelpers.support.errors import UsageProblem, WaitTimeout
-from labhelpers.support.state_files import StateFileDamaged
+from labhelpers.common.errors import UsageProblem, WaitTimeout
+from labhelpers.common.state_files import StateFileDamaged
+from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.trainer.batch.resume import RunRequest, begin
+from labhelpers.trainer.classroom import batches, lab_transfer, selection
+from labhelpers.trainer.classroom.ansible import Answer, play
+from labhelpers.trainer.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
+from labhelpers.trainer.classroom.inventory import Classroom, Seat, read_class
 from tests.support.scripted_lab import lab
-from tests.unit.test_saves_records import SAVE
+from tests.unit.test_snapshots_records import SAVE
 
 
 @pytest.fixture
@@ -230,33 +230,33 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     layers = ["bobs", "image"]
-    monkeypatch.setattr(exchange, "present_layers", lambda lab: tuple(layers))
+    monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
     with pytest.raises(UsageProblem, match="class fetch ada"):
-        exchange.require_guest(classroom, lab(), "ada")
-    exchange.note_guest(classroom, exchange.Guest("bob", "bobs", "mine"))
+        lab_transfer.require_guest(classroom, lab(), "ada")
+    lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
     with pytest.raises(UsageProblem, match="is that of bob"):
-        exchange.require_guest(classroom, lab(), "ada")
+        lab_transfer.require_guest(classroom, lab(), "ada")
     note = classroom.directory / "saves" / "guest.json"
     noted = note.read_text(encoding="utf-8")
     note.write_text("{", encoding="utf-8")
-    assert exchange.guest(classroom, lab()) is None
+    assert lab_transfer.guest(classroom, lab()) is None
     note.write_text(noted, encoding="utf-8")
     layers.remove("bobs")  # as after a `goto`: the trainer's own lab is nobody's
     with pytest.raises(UsageProblem, match="class fetch bob"):
-        exchange.require_guest(classroom, lab(), "bob")
+        lab_transfer.require_guest(classroom, lab(), "bob")
 
 
 def test_a_returned_lab_is_still_its_trainees_after_a_save_that_merged_its_layers(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     layers = ["bobs", "image"]
-    monkeypatch.setattr(exchange, "present_layers", lambda lab: tuple(layers))
-    monkeypatch.setattr(exchange.saves, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
-    monkeypatch.setattr(exchange.saves, "find", lambda *_: replace(SAVE, layers=tuple(layers)))
-    monkeypatch.setattr(exchange.archive, "export", lambda save, paths, file, **_: file)
-    exchange.note_guest(classroom, exchange.Guest("bob", "bobs", "mine"))
-    exchange.pack(classroom, lab(), "bob", Answer(ok=True, reachable=True))
-    assert exchange.guest(classroom, lab()) == exchange.Guest("bob", "merged", "mine")
+    monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
+    monkeypatch.setattr(lab_transfer.saves, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
+    monkeypatch.setattr(lab_transfer.saves, "find", lambda *_: replace(SAVE, layers=tuple(layers)))
+    monkeypatch.setattr(lab_transfer.archive, "export", lambda save, paths, file, **_: file)
+    lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
+    lab_transfer.pack(classroom, lab(), "bob", Answer(ok=True, reachable=True))
+    assert lab_transfer.guest(classroom, lab()) == lab_transfer.Guest("bob", "merged", "mine")
 
 
 @pytest.mark.parametrize("arrived", [False, True])
@@ -265,13 +265,13 @@ def test_fetch_does_not_blame_the_trainee_for_a_lab_of_the_trainers(
 ) -> None:
     def open_here(classroom: Classroom, *_: object) -> None:
         if arrived:
-            exchange.note_guest(classroom, exchange.Guest("ada", "adas", "mine"))
+            lab_transfer.note_guest(classroom, lab_transfer.Guest("ada", "adas", "mine"))
         raise WaitTimeout("2 replicas", 60, "1")
 
     monkeypatch.setattr("labhelpers.lab.lab.open_lab", lambda name: lab())
-    monkeypatch.setattr(exchange, "present_layers", lambda lab: ("adas",))
-    monkeypatch.setattr(exchange, "fetch", lambda *_: (Answer(ok=True, reachable=True), tmp_path / "ada.tar.gz"))
-    monkeypatch.setattr(exchange, "open_here", open_here)
+    monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: ("adas",))
+    monkeypatch.setattr(lab_transfer, "fetch", lambda *_: (Answer(ok=True, reachable=True), tmp_path / "ada.tar.gz"))
+    monkeypatch.setattr(lab_transfer, "open_here", open_here)
     (tmp_path / "class.yml").write_text("all: {hosts: {ada: }}", encoding="utf-8")
     done = CliRunner().invoke(class_, ["fetch", "ada", "--inventory", str(tmp_path / "class.yml")])
     assert isinstance(done.exception, WaitTimeout) != arrived

@@ -10,10 +10,10 @@ import pytest
 import yaml
 from jinja2 import Template
 
-from labhelpers.classroom import shipping
-from labhelpers.classroom.ansible import PLAYBOOKS
-from labhelpers.nodes.topology import PLAYBOOK
-from labhelpers.support.errors import HostProblem
+from labhelpers.common.errors import HostProblem
+from labhelpers.lab.nodes.topology import PLAYBOOK
+from labhelpers.trainer.classroom import bundle
+from labhelpers.trainer.classroom.ansible import PLAYBOOKS
 
 
 def git(clone: Path, *arguments: str) -> str:
@@ -83,9 +83,9 @@ def test_a_clone_without_its_history_is_refused_here_and_not_by_each_machine(
 ) -> None:
     shallow = tmp_path / "shallow"
     git(tmp_path, "clone", "-q", "--depth", "1", f"file://{course}", str(shallow))
-    monkeypatch.setattr(shipping, "clone_root", lambda: shallow)
+    monkeypatch.setattr(bundle, "clone_root", lambda: shallow)
     with pytest.raises(HostProblem, match="git fetch --unshallow"):
-        shipping.prepare(tmp_path / "class")
+        bundle.prepare(tmp_path / "class")
 
 
 @pytest.mark.parametrize(

@@ -14,17 +14,17 @@ import yaml
 from bs4 import BeautifulSoup
 from click.testing import CliRunner
 
-from labhelpers.checks import checks_of
-from labhelpers.classroom.cloud_init import user_data
-from labhelpers.classroom.figures import experiments, progress, questions
-from labhelpers.classroom.inventory import Classroom
-from labhelpers.classroom.login import ssh_line
-from labhelpers.classroom.page import cards_page, class_page, write_page
-from labhelpers.classroom.standing import Standing, standing
-from labhelpers.classroom.status import SeatStatus
 from labhelpers.cli.classroom import class_
-from labhelpers.course.titles import titles
-from labhelpers.lab.ledger import Answer, Check, Line, Outage
+from labhelpers.course.checks import checks_of
+from labhelpers.lab.progress_log import Answer, Check, Line, Outage
+from labhelpers.trainer.classroom.cloud_init import user_data
+from labhelpers.trainer.classroom.inventory import Classroom
+from labhelpers.trainer.classroom.login import ssh_line
+from labhelpers.trainer.classroom.page import cards_page, class_page, write_page
+from labhelpers.trainer.classroom.statistics import experiments, progress, questions
+from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.trainer.classroom.trainee_progress import Standing, standing
+from labhelpers.trainer.titles import titles
 from tests.support.example_class import NOW, example_class, lab_document, progress_document, seat
 
 

@@ -12,8 +12,8 @@ from invoke.exceptions import CommandTimedOut, Failure
 from paramiko import AuthenticationException, ECDSAKey, HostKeys, SSHException
 from paramiko.ssh_exception import NoValidConnectionsError
 
-from labhelpers.classroom.inventory import Seat
-from labhelpers.classroom.status import NO_COURSE, Limit, _ask, _connection, _known_hosts, seat_status
+from labhelpers.trainer.classroom.inventory import Seat
+from labhelpers.trainer.classroom.status import NO_COURSE, Limit, _ask, _connection, _known_hosts, seat_status
 
 ADA = Seat("ada", "Ada", "en", "10.9.0.1", "trainee", 22)
 

@@ -15,24 +15,24 @@ from typing import Any
 
 import pytest
 
-from labhelpers.checks import chapters, checks_of, leaves_no_trace
 from labhelpers.cli import lab as lab_commands
-from labhelpers.cli import main
+from labhelpers.cli.main import main
 from labhelpers.cli.printing import print_table
-from labhelpers.course.parameters import require_in_range
-from labhelpers.incidents.acts import Freeze
+from labhelpers.common import state_files
+from labhelpers.common.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.checks import chapters, checks_of, leaves_no_trace
+from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import new_incident
-from labhelpers.lab.labs import state_of
-from labhelpers.lab.provision import _work_on_image
-from labhelpers.operations import down
-from labhelpers.snapshots import archive, saves
-from labhelpers.snapshots.records import read_saves, record_path
-from labhelpers.snapshots.transition import Transition
-from labhelpers.support import state_files
-from labhelpers.support.errors import LabError, UsageProblem, did_you_mean
-from labhelpers.support.paths import LabPaths
-from tests.unit.test_saves_records import SAVE
+from labhelpers.lifecycle import down
+from labhelpers.lifecycle.list_labs import state_of
+from labhelpers.lifecycle.provision import _work_on_image
+from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.snapshots.records import read_saves, record_path
+from labhelpers.lifecycle.snapshots.restore import Transition
+from labhelpers.trainer.batch.parameters import require_in_range
+from tests.unit.test_snapshots_records import SAVE
 
 ABSENT = "test-absent"
 
@@ -163,7 +163,7 @@ def test_what_labs_share_is_purged_with_the_last_one(
 
 
 def test_an_empty_variable_does_not_make_the_current_directory_the_workshops() -> None:
-    command = [sys.executable, "-c", "from labhelpers.support.paths import STATE; print(STATE)"]
+    command = [sys.executable, "-c", "from labhelpers.common.paths import STATE; print(STATE)"]
     said = subprocess.check_output(command, env={**os.environ, "WORKSHOP_STATE": ""}, text=True, timeout=60)
     assert said == "/var/lib/patroni-workshop\n"
 
@@ -184,10 +184,10 @@ def test_a_save_that_replaces_another_takes_its_place(paths: LabPaths, monkeypat
         state_files.write(record_path(paths, after), after)
 
     monkeypatch.setattr(Transition, "save", kept)
-    monkeypatch.setattr(saves, "locked", lambda *_: nullcontext())
-    monkeypatch.setattr(saves, "call", lambda *_: None)
-    monkeypatch.setattr(saves, "resume", lambda *_: None)
-    saves.save(SimpleNamespace(name="test", paths=paths), "mine", replace=True)  # type: ignore[arg-type]
+    monkeypatch.setattr(operations, "locked", lambda *_: nullcontext())
+    monkeypatch.setattr(operations, "call", lambda *_: None)
+    monkeypatch.setattr(operations, "resume", lambda *_: None)
+    operations.save(SimpleNamespace(name="test", paths=paths), "mine", replace=True)  # type: ignore[arg-type]
     assert [save.id for save in read_saves(paths) if save.name == "mine"] == ["ffffffff"]
 
 

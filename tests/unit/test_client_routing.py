@@ -9,16 +9,16 @@ from typing import Any
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from labhelpers.cluster.postgres import Postgres
-from labhelpers.course import client_ways
-from labhelpers.course.chapters import read_course
-from labhelpers.course.client_ways import WAYS, Trial, compare, state_of
-from labhelpers.observe.client_process import TIME_LIMITS, Client
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, ClientInfo, Mark
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.experiments import client_routing
+from labhelpers.course.experiments.client_routing import WAYS, Trial, compare, state_of
+from labhelpers.lab.clients.postgres import Postgres
+from labhelpers.recording.events import Attempt, ClientInfo, Mark
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.workload_process import TIME_LIMITS, Client
 from tests.support.scripted_lab import topology
 
 NAMES = {"libpq": "app-1", **{way.name: f"{way.name}-at-1" for way in WAYS if way.port}}
@@ -54,7 +54,7 @@ def test_silence_and_an_error_are_told_apart() -> None:
     assert [state_of(each) for each in (idle("acknowledged"), idle("refused"), idle("unknown"))] == [
         "writes", "error", "error",
     ]  # fmt: skip
-    assert state_of(idle("unknown", client_ways.HANGS_SECONDS)) == "hangs"
+    assert state_of(idle("unknown", client_routing.HANGS_SECONDS)) == "hangs"
 
 
 def test_the_table_has_each_ways_own_outage_beside_the_published_one(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,16 +12,17 @@ import pytest
 from click.testing import CliRunner
 
 import labhelpers
-from labhelpers.cli import COMMANDS, _not_permitted, main
+from labhelpers.cli.help_texts import COMMANDS
 from labhelpers.cli.lab import _print_tables
+from labhelpers.cli.main import _not_permitted, main
 from labhelpers.cli.options import lab_option
-from labhelpers.incidents.acts import Freeze
+from labhelpers.common.command_hints import command, default_lab, program, selecting, shell_lab
+from labhelpers.common.errors import EtcdUnreachable, PatroniUnreachable
+from labhelpers.common.paths import STATE
+from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import new_incident
-from labhelpers.nodes.topology import load_topology
-from labhelpers.operations.status import LabStatus
-from labhelpers.support.errors import EtcdUnreachable, PatroniUnreachable
-from labhelpers.support.paths import STATE
-from labhelpers.support.selected_lab import command, default_lab, program, selecting, shell_lab
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.status import LabStatus
 
 PACKAGE = Path(labhelpers.__file__).parent
 

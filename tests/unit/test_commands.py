@@ -12,9 +12,9 @@ from pathlib import Path
 import click
 import pytest
 
-from labhelpers.cli import workshop
-from labhelpers.support.commands import COMMANDS
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.cli.help_texts import COMMANDS
+from labhelpers.cli.main import workshop
+from labhelpers.common.i18n import LANGUAGES, Language
 
 ROOT = Path(__file__).parents[2]
 EXAMPLE_WIDTH = 76
@@ -23,8 +23,8 @@ EXAMPLE_WIDTH = 76
 HELP_TEXTS = """
 import gettext
 import json
-from labhelpers.cli import workshop
-from labhelpers.support.commands import COMMANDS
+from labhelpers.cli.main import workshop
+from labhelpers.cli.help_texts import COMMANDS
 texts = {"": workshop.help}
 for name, described in COMMANDS.items():
     command = workshop.get_command(None, name)

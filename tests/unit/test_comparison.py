@@ -7,12 +7,12 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.course.comparison import compare, writers
-from labhelpers.observe.outage import Outage, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, KeyEvent, Mark, NodeChange, Record
-from labhelpers.observe.session import Session
-from labhelpers.prediction import Settings
+from labhelpers.incidents.prediction import Settings
+from labhelpers.recording.comparison import compare, writers
+from labhelpers.recording.events import Attempt, KeyEvent, Mark, NodeChange, Record
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.session import Session
 from tests.support import scenes
 
 Z = scenes.ZERO

@@ -8,12 +8,12 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.course.checkpoints import LabCheckpoints
-from labhelpers.course.source import Chapter
+from labhelpers.common.errors import LabError
+from labhelpers.course.authoring.source import Chapter
 from labhelpers.lab.lab import Lab
-from labhelpers.snapshots.arrival import Arrival
-from labhelpers.support.errors import LabError
-from tests.unit.test_saves_records import SAVE
+from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.trainer.batch.checkpoints import LabCheckpoints
+from tests.unit.test_snapshots_records import SAVE
 
 
 class ScriptedStates:

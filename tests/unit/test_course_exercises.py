@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.checks import checks_of, find_check, run_check
-from labhelpers.checks.tasks import QUESTIONS, Question
-from labhelpers.course.chapters import read_course
-from labhelpers.course.source import Chapter, read_chapter
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.source import Chapter, read_chapter
+from labhelpers.course.checks import checks_of, find_check, run_check
+from labhelpers.course.checks.tasks import QUESTIONS, Question
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 

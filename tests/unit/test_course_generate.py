@@ -9,9 +9,9 @@ import nbformat
 import pytest
 from nbformat import NotebookNode
 
-from labhelpers.course.chapters import chapter_files, choose, foundations, read_course
-from labhelpers.course.errors import SourceErrors, UnknownChapter
-from labhelpers.course.generate import differences, generate
+from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
+from labhelpers.course.authoring.errors import SourceErrors, UnknownChapter
+from labhelpers.course.authoring.generate import differences, generate
 
 CHAPTER = """\
 ---

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.records import CellRecord, ChapterRecord, Outcome, RunRecord
-from labhelpers.course.repeated_runs import nearest_rank, summarise
-from labhelpers.course.report import write_summary
-from labhelpers.course.run_request import RunRequest
+from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome, RunRecord
+from labhelpers.trainer.batch.report import write_summary
+from labhelpers.trainer.batch.resume import RunRequest
+from labhelpers.trainer.batch.statistics import nearest_rank, summarise
 
 
 def chapter(

@@ -10,10 +10,11 @@ import pytest
 from click.testing import CliRunner
 
 from labhelpers.cli.run import run as run_command
-from labhelpers.course.errors import NothingToResume
-from labhelpers.course.records import ChapterRecord, Outcome, RunRecord
-from labhelpers.course.report import write_report
-from labhelpers.course.run_request import (
+from labhelpers.common.errors import Busy, UsageProblem
+from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
+from labhelpers.trainer.batch.report import write_report
+from labhelpers.trainer.batch.resume import (
     RunRequest,
     begin,
     held,
@@ -23,7 +24,6 @@ from labhelpers.course.run_request import (
     read_request,
     require_something_to_do,
 )
-from labhelpers.support.errors import Busy, UsageProblem
 
 REQUEST = RunRequest("test-none", "fr", ("00_a", "01_b"), {"ttl": 20})
 

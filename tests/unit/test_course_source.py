@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.errors import SourceErrors
-from labhelpers.course.source import Chapter, parse_chapter
+from labhelpers.course.authoring.errors import SourceErrors
+from labhelpers.course.authoring.source import Chapter, parse_chapter
 
 HEADER = """\
 ---

@@ -10,11 +10,11 @@ from unittest.mock import Mock, call
 
 import pytest
 
-from labhelpers.course.chapter_states import _Haste, other_start
-from labhelpers.course.dependencies import all_chapter_code, digest, required_chapters
-from labhelpers.snapshots.records import NOTHING_EXPECTED, Position, write_position
-from labhelpers.support.errors import PatroniUnreachable
-from labhelpers.support.paths import LabPaths
+from labhelpers.common.errors import PatroniUnreachable
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.authoring.prerequisites import all_chapter_code, digest, required_chapters
+from labhelpers.course.execution.start_states import _Haste, other_start
+from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, write_position
 
 
 @pytest.fixture

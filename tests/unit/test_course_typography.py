@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from labhelpers.course.chapters import read_course
-from labhelpers.course.typography import french
+from labhelpers.common.typography import french
+from labhelpers.course.authoring.chapter_index import read_course
 
 N, W = "\u202f", "\u00a0"
 

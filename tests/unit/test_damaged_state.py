@@ -15,29 +15,29 @@ import msgspec
 import pytest
 
 import labhelpers
-from labhelpers import cli
-from labhelpers.challenges.under_way import UnderWay, read_under_way
-from labhelpers.classroom.batches import Batch
-from labhelpers.classroom.exchange import Guest
-from labhelpers.course.errors import NothingToResume
-from labhelpers.course.records import RunRecord
-from labhelpers.course.run_request import RunRequest, last_cut_off, read_record, read_request
-from labhelpers.incidents.acts import Freeze
+from labhelpers.cli.main import main
+from labhelpers.common import state_files
+from labhelpers.common.errors import LabError
+from labhelpers.common.locks import Holder
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.process_identity import Owner
+from labhelpers.common.state_files import set_aside_of, write, write_text
+from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.course.challenges.state import UnderWay, read_under_way
+from labhelpers.course.execution.results import RunRecord
+from labhelpers.course.oncall import state
+from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import Journal, new_incident
 from labhelpers.lab.lab import Lab
-from labhelpers.nodes.topology import Description, DescriptionDamaged, load_topology, read_description
-from labhelpers.observe.early_end import LabChange, LabChangeWatch
-from labhelpers.playbook.files import preflight
-from labhelpers.shift import logbook
-from labhelpers.snapshots import compatibility
-from labhelpers.snapshots.disks.survey import collect, keep_named
-from labhelpers.snapshots.records import NOTHING_EXPECTED, Position, Save, read_position, read_saves
-from labhelpers.support import state_files
-from labhelpers.support.errors import LabError
-from labhelpers.support.locks import Holder
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.process_identity import Owner
-from labhelpers.support.state_files import set_aside_of, write, write_text
+from labhelpers.lab.nodes.topology import Description, DescriptionDamaged, load_topology, read_description
+from labhelpers.lab.playbook.files import preflight
+from labhelpers.lifecycle.snapshots import compatibility
+from labhelpers.lifecycle.snapshots.disks.survey import collect, keep_named
+from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Save, read_position, read_saves
+from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
+from labhelpers.trainer.batch.resume import RunRequest, last_cut_off, read_record, read_request
+from labhelpers.trainer.classroom.batches import Batch
+from labhelpers.trainer.classroom.lab_transfer import Guest
 from tests.support.disk_lab import go, make_lab
 
 PACKAGE = Path(labhelpers.__file__).parent
@@ -148,7 +148,7 @@ FILES = [
     Kept("current/state.json", Position("0a1b2c3d", "mine", None, True, "f" * 64, NOTHING_EXPECTED), read_position),
     Kept("saves/0a1b2c3d.json", SAVE, read_saves, [SAVE], []),
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
-    Kept("shift.json", logbook.Logbook(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), logbook.last),
+    Kept("shift.json", state.Logbook(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
     Kept("challenge.json", CHALLENGE, read_under_way),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
@@ -204,7 +204,7 @@ def test_commands_on_a_lab_whose_every_file_is_damaged_end_well(
     weighing = [["saves"]] if os.geteuid() == 0 else []  # root looks into the layers
     for argv in (["status"], ["status", "--json"], *weighing):
         with pytest.raises(SystemExit) as ended:
-            cli.main([*argv, "--lab", LAB])
+            main([*argv, "--lab", LAB])
         assert ended.value.code == 0, capfd.readouterr().err
 
 
@@ -292,4 +292,4 @@ def test_files_of_state_have_one_reader() -> None:
         for path, call in calls()
         if ast.unparse(call.func) in ("json.load", "json.loads") and "read" in ast.unparse(call)
     }
-    assert found == {"course/report_charts.py", "course/titles.py", "playbook/files/preflight.py"}
+    assert found == {"trainer/batch/report_charts.py", "trainer/titles.py", "lab/playbook/files/preflight.py"}

@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.cluster.patroni_answers import HistoryLine
-from labhelpers.cluster.settings import Settings
-from labhelpers.diagnosis import NodeReport, Trouble, listed, why_nobody_leads, why_not_following
-from labhelpers.diagnosis.members import why_not_listed
-from labhelpers.diagnosis.node_reports import read
-from labhelpers.nodes.topology import load_topology
+from labhelpers.lab.clients.patroni_answers import HistoryLine
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.diagnosis import NodeReport, Trouble, listed, why_nobody_leads, why_not_following
+from labhelpers.lab.diagnosis.members import why_not_listed
+from labhelpers.lab.diagnosis.node_reports import read
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.simulation.patroni_settings import Settings
 
 TOPOLOGY = load_topology("test-unit")
 LEADER = Member("pg-2", "leader", "running", 3)

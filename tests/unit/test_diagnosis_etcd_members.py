@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from labhelpers.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.cluster.etcd import Etcd, encode
-from labhelpers.diagnosis import Trouble, why_etcd_fails
-from labhelpers.diagnosis.arbiters import read
-from labhelpers.nodes.ssh import Result
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.errors import EtcdUnreachable, LabError
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import EtcdUnreachable, LabError
+from labhelpers.course.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
+from labhelpers.lab.clients.etcd import Etcd, encode
+from labhelpers.lab.diagnosis import Trouble, why_etcd_fails
+from labhelpers.lab.diagnosis.etcd_members import read
+from labhelpers.lab.nodes.topology import load_topology
 from tests.support import scripted_lab
 
 TOPOLOGY = load_topology("test-none")

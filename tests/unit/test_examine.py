@@ -8,13 +8,13 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.cluster.etcd import Etcd
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.diagnosis import Trouble, diagnose
-from labhelpers.nodes.ssh import Result
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.errors import EtcdRefused
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import EtcdRefused
+from labhelpers.lab.clients.etcd import Etcd
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.diagnosis import Trouble, diagnose
+from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
 STREAMING = Cluster(

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 import yaml
 
-from labhelpers.course.chapters import chapter_files
-from labhelpers.course.source import read_chapter
-from labhelpers.support.i18n import LANGUAGES
+from labhelpers.common.i18n import LANGUAGES
+from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.course.authoring.source import read_chapter
 
 ROOT = Path(__file__).parents[2]
 SOURCES = ROOT / "notebooks" / "src"

@@ -10,11 +10,11 @@ import math
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.waiting import bounded, wait_until
+from labhelpers.jupyter.magics.arguments import duration
+from labhelpers.jupyter.magics.errors import explain_missing_names
 from labhelpers.lab.lab import Lab
-from labhelpers.magics.arguments import duration
-from labhelpers.magics.errors import explain_missing_names
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.waiting import bounded, wait_until
 from tests.support.scripted_lab import topology
 
 

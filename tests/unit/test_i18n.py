@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.support.i18n import bytes_text, duration
+from labhelpers.common.i18n import bytes_text, duration
 
 
 @pytest.mark.parametrize(

@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.incidents.acts import SMALL_DISK, Partition, SmallDisk
+from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.incidents.actions import SMALL_DISK, Partition, SmallDisk
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
 from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network import CLIENT
-from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.lab.cluster_state import Cluster, Member
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
 

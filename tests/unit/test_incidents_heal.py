@@ -17,9 +17,11 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.diagnosis import Trouble
-from labhelpers.incidents.acts import REACH_SECONDS
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import Busy, LabError
+from labhelpers.common.process_identity import Owner
+from labhelpers.common.waiting import slowness
+from labhelpers.incidents.actions import REACH_SECONDS
 from labhelpers.incidents.auto_undo import AutoUndo, ensure_running
 from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
@@ -27,10 +29,8 @@ from labhelpers.incidents.errors import AutoUndoAbsent, JournalUnwritable
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.heal import HealReport, find_residues, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
-from labhelpers.nodes.ssh import Result
-from labhelpers.support.errors import Busy, LabError
-from labhelpers.support.process_identity import Owner
-from labhelpers.support.waiting import slowness
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.diagnosis import Trouble
 from tests.support.clock import Clock
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with, silent
 
@@ -46,7 +46,7 @@ def driver(tmp_path: Path) -> ScriptedDriver:
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     """The wait for a whole cluster takes no time."""
     clock = Clock()
-    clock.rule(monkeypatch, "support.waiting", "incidents.recovery")
+    clock.rule(monkeypatch, "common.waiting", "incidents.wait_healthy")
     return clock
 
 

@@ -14,14 +14,14 @@ from typing import get_args
 
 import pytest
 
-from labhelpers.incidents import acts
-from labhelpers.incidents.acts import Act, Freeze, Partition, SlowLink
+from labhelpers.common.errors import Busy, LabError
+from labhelpers.common.locks import is_locked
+from labhelpers.common.process_identity import Owner
+from labhelpers.common.state_files import set_aside_of
+from labhelpers.incidents import actions
+from labhelpers.incidents.actions import Act, Freeze, Partition, SlowLink
 from labhelpers.incidents.errors import JournalUnwritable
 from labhelpers.incidents.journal import Incident, Journal, new_incident
-from labhelpers.support.errors import Busy, LabError
-from labhelpers.support.locks import is_locked
-from labhelpers.support.process_identity import Owner
-from labhelpers.support.state_files import set_aside_of
 
 
 @pytest.fixture
@@ -195,9 +195,9 @@ def test_notebook_counts_while_its_kernel_lives(journal: Journal) -> None:
 
 def test_every_act_is_found_again_by_what_the_journal_calls_it() -> None:
     """An act that is not in ``Act`` is injected, and no later process could undo it."""
-    here = {act for act in vars(acts).values() if isinstance(act, type) and hasattr(act, "inject")}
+    here = {act for act in vars(actions).values() if isinstance(act, type) and hasattr(act, "inject")}
     assert len(here) > 5
-    assert here == set(get_args(acts.Act)), "acts.py: name the new act in Act"
+    assert here == set(get_args(actions.Act)), "acts.py: name the new act in Act"
 
 
 def test_a_process_whose_name_is_no_utf8_is_known() -> None:

@@ -7,13 +7,13 @@ from typing import Any
 
 import httpx
 
-from labhelpers.cluster.model import Cluster
-from labhelpers.cluster.patroni import Patroni
+from labhelpers.common.errors import PatroniUnreachable
 from labhelpers.incidents.live_cluster import LiveCluster
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.errors import PatroniUnreachable
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.lab.nodes.topology import load_topology
 
 
 def member(name: str, role: str, state: str) -> dict[str, Any]:

@@ -13,17 +13,16 @@ from ipywidgets import HTML
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.eventlog import tail
+from labhelpers.incidents.prediction import foresee
+from labhelpers.jupyter.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
+from labhelpers.jupyter.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, told
+from labhelpers.jupyter.widgets.panel_result import LatestOutage
+from labhelpers.jupyter.widgets.panel_view import PanelView
 from labhelpers.lab.lab import Lab
-from labhelpers.observe import latest_recording
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Mark
-from labhelpers.observe.session import Session
-from labhelpers.prediction import foresee
-from labhelpers.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
-from labhelpers.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, told
-from labhelpers.widgets.panel_result import LatestOutage
-from labhelpers.widgets.panel_view import PanelView
+from labhelpers.recording.events import Mark
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.session import Session, register
 from tests.support import scenes
 from tests.support.scenes import predict
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
@@ -93,7 +92,7 @@ def test_nothing_can_be_pressed_while_healing(engine: Engine) -> None:
 
 
 def test_node_frozen_by_hand_gets_a_card(engine: Engine, driver: ScriptedDriver) -> None:
-    from labhelpers.support.process_identity import Owner
+    from labhelpers.common.process_identity import Owner
 
     owner = Owner.of()
     assert owner is not None
@@ -140,7 +139,7 @@ def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
     entry = engine.inject("primary-frozen")
     records = [replace(r, id=entry.id) if isinstance(r, Mark) else r for r in scenes.frozen_primary()]
     session = SimpleNamespace(lab=lab, recording=Recording(records), prediction=lambda _: predict("failover"))
-    latest_recording.register(cast(Session, session))
+    register(cast(Session, session))
     result = LatestOutage(cast(Lab, lab))
     running = result.update(engine.situation(), [])
     engine.undo(entry.id)
@@ -202,7 +201,7 @@ def test_one_chart_at_a_time_is_kept_in_view(driver: ScriptedDriver) -> None:
 
 
 def test_html_is_escaped(engine: Engine, driver: ScriptedDriver) -> None:
-    from labhelpers.cluster.model import Member
+    from labhelpers.lab.cluster_state import Member
 
     assert driver.cluster.seen is not None
     driver.cluster.seen = replace(driver.cluster.seen, members=(Member("pg-1", "replica", "<script>", 3),))

@@ -1,4 +1,5 @@
-"""``--json``: one document on standard output, whatever happens, with the fields of labhelpers/support/documents.py."""
+"""``--json``: one document on standard output, whatever happens, with the fields of
+labhelpers/common/json_output.py."""
 
 from __future__ import annotations
 
@@ -9,15 +10,15 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cli import main
-from labhelpers.course import ledger_summary
-from labhelpers.diagnosis import Trouble
-from labhelpers.lab import doctor, labs, ledger
-from labhelpers.operations import status
-from labhelpers.rehearsal.corrections import Correction
-from labhelpers.rehearsal.effects import Surprise
-from labhelpers.support import documents, state_files
-from labhelpers.support.paths import LabPaths
+from labhelpers.cli.main import main
+from labhelpers.common import json_output, state_files
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab import progress_log
+from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lifecycle import doctor, list_labs, status
+from labhelpers.simulation.report.clamped_settings import Correction
+from labhelpers.simulation.report.effects import Surprise
+from labhelpers.trainer import progress_summary
 from tests.support.documents import WITH_JSON, read_document
 
 LAB = "test-papers"
@@ -25,20 +26,21 @@ LAB = "test-papers"
 
 DOCUMENTS = {
     described[1]: shape
-    for shape in vars(documents).values()
+    for shape in vars(json_output).values()
     if isinstance(shape, type) and (described := re.match(r"``(\w+)``", shape.__doc__ or ""))
 } | {"progress": dict}
 
 PROMISED = {
     doctor.MachineFact: "subject found remedy", status.NodeStatus: "name role address state",
-    Trouble: "kind node text log line", labs.LabOnMachine: "name state size_bytes",
+    Trouble: "kind node text log line", list_labs.LabOnMachine: "name state size_bytes",
     Correction: "name given used", Surprise: "kind text faults",
-    ledger_summary.Tally: "chapters calibration outages challenges shifts answers stuck",
-    ledger_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
-    ledger_summary.Calibration: "answers right durations durations_right off_seconds",
-    ledger_summary.Stuck: "check since failures hints", ledger.Answer: "at chapter name said measured right off unit",
-    ledger.Outage: "fault seconds lost", ledger.Challenge: "solved seconds hints outage_seconds lost",
-    ledger.Shift: "seed exam points most outage_seconds",
+    progress_summary.Tally: "chapters calibration outages challenges shifts answers stuck",
+    progress_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
+    progress_summary.Calibration: "answers right durations durations_right off_seconds",
+    progress_summary.Stuck: "check since failures hints",
+    progress_log.Answer: "at chapter name said measured right off unit",
+    progress_log.Outage: "fault seconds lost", progress_log.Challenge: "solved seconds hints outage_seconds lost",
+    progress_log.Shift: "seed exam points most outage_seconds",
 }  # fmt: skip
 
 
@@ -88,7 +90,7 @@ def test_a_finding_has_the_hints_that_were_asked_for(lab: str, capfd: pytest.Cap
     told = []
     for options in ([], ["--hint"], ["--solution"]):
         _, out, _ = answer(capfd, "check", "--json", "--lab", lab, *options, "03")
-        finding = read_document(out, documents.Check)["chapters"][0]["checks"][0]["findings"][0]
+        finding = read_document(out, json_output.Check)["chapters"][0]["checks"][0]["findings"][0]
         told.append((len(finding["hints"]), finding["command"] is None))
     assert told == [(1, True), (2, True), (2, False)]
 
@@ -108,7 +110,7 @@ def test_an_error_is_a_document_with_the_same_sentence_and_status(
     assert exited and not nothing
     as_document, out, silence = answer(capfd, *words, "--json")
     assert as_document == exited and not silence
-    assert read_document(out, documents.Problem)["error"] in err
+    assert read_document(out, json_output.Problem)["error"] in err
 
 
 def test_the_option_of_a_command_on_a_node_is_not_ours(state: Path, capfd: pytest.CaptureFixture[str]) -> None:

@@ -17,11 +17,11 @@ from typing import Any
 
 import pytest
 
+from labhelpers.common import locks
+from labhelpers.common.process_identity import Owner
 from labhelpers.incidents import auto_undo
 from labhelpers.incidents.journal import Journal
-from labhelpers.lab import lab_lock
-from labhelpers.support import locks
-from labhelpers.support.process_identity import Owner
+from labhelpers.lab import lock
 
 NOBODY = 65534
 
@@ -108,7 +108,7 @@ def test_the_locks_of_labs_are_made_anew_where_all_could_write(place: Path) -> N
     held = subprocess.Popen(["flock", str(directory / "c"), "sleep", "60"])
     try:
         script = (
-            "from labhelpers.lab.lab_lock import locked, is_held\n"
+            "from labhelpers.lab.lock import locked, is_held\n"
             "for lab in 'abc':\n"
             "    with locked(lab): assert is_held(lab)\n"
         )
@@ -125,13 +125,13 @@ def test_the_locks_of_labs_are_made_anew_where_all_could_write(place: Path) -> N
 @only_root
 def test_another_users_lab_may_be_at_work(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Who has no right to its lock is told so by no error: `status` of an interrupted goto goes on."""
-    monkeypatch.setattr(lab_lock, "LabPaths", lambda lab: SimpleNamespace(lock=place / lab))
+    monkeypatch.setattr(lock, "LabPaths", lambda lab: SimpleNamespace(lock=place / lab))
     with locks.held(place / "main"):
         pass
-    assert not lab_lock.is_held("main")
+    assert not lock.is_held("main")
     os.seteuid(NOBODY)
     try:
-        assert lab_lock.is_held("main")
+        assert lock.is_held("main")
     finally:
         os.seteuid(0)
 
@@ -166,7 +166,7 @@ def test_a_process_that_only_has_the_auto_undos_number_is_not_ended(tmp_path: Pa
 HOLD = """
 import sys, time
 from pathlib import Path
-from labhelpers.support import locks
+from labhelpers.common import locks
 with locks.held(Path(sys.argv[1]), "auto_undo"):
     print("held", flush=True)
     time.sleep(60)

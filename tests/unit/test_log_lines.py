@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.diagnosis.log_lines import KNOWN, why_it_fails
-from labhelpers.diagnosis.node_reports import LogLine, NodeReport, read
-from labhelpers.diagnosis.trouble import Trouble, listed
-from labhelpers.nodes.topology import load_topology
+from labhelpers.lab.diagnosis.log_lines import KNOWN, why_it_fails
+from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport, read
+from labhelpers.lab.diagnosis.problem import Trouble, listed
+from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
 JOURNAL, LOG = "journalctl -u patroni@17-main", "/var/log/postgresql/postgresql-17-main.log"

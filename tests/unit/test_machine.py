@@ -13,19 +13,19 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.cli import run_guarded
+from labhelpers.cli.main import run_guarded
 from labhelpers.cli.printing import by_state, steps
-from labhelpers.course.server_extension import ssh_destination
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.i18n import state_text
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.lab.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
+from labhelpers.jupyter.server_extension import ssh_destination
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.provision import _failure
-from labhelpers.nodes import host
-from labhelpers.nodes.host import SUDO_REFUSED, RootNeedsPassword, as_root
-from labhelpers.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.playbook.files import kernel, preflight
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.i18n import state_text
+from labhelpers.lab.nodes import host
+from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPassword, as_root
+from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
+from labhelpers.lab.playbook.files import kernel, preflight
+from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
+from labhelpers.lifecycle.provision import _failure
 
 
 def lab_in(state: Path, name: str, network: str = "10.0.3") -> None:

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from labhelpers.magics.arguments import answers_of, interpolate, nodes_of, parse, split, split_command
-from labhelpers.magics.commands import CommandMagics
-from labhelpers.magics.files import FileMagics
-from labhelpers.magics.prompt_answers import typed
-from labhelpers.support.errors import UnknownNode, UsageProblem
+from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.jupyter.magics.arguments import answers_of, interpolate, nodes_of, parse, split, split_command
+from labhelpers.jupyter.magics.commands import CommandMagics
+from labhelpers.jupyter.magics.files import FileMagics
+from labhelpers.jupyter.magics.prompt_answers import typed
 from tests.support.scripted_lab import lab
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.magics.blocks import FEWEST_LINES, FOLD_ABOVE, FOLDED_LINES, KEPT_LINES, Block, lines_each
-from labhelpers.magics.commands import conceal, run_on_nodes, secrets_of
-from labhelpers.magics.errors import Interrupted
-from labhelpers.support.errors import CommandFailed, CommandSucceeded, UsageProblem
-from labhelpers.widgets.output import strip_terminal
+from labhelpers.common.errors import CommandFailed, CommandSucceeded, UsageProblem
+from labhelpers.jupyter.magics.blocks import FEWEST_LINES, FOLD_ABOVE, FOLDED_LINES, KEPT_LINES, Block, lines_each
+from labhelpers.jupyter.magics.commands import conceal, run_on_nodes, secrets_of
+from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.widgets.output import strip_terminal
 from tests.support.scripted_lab import RecordingCanvas, ScriptedNodes, lab
 
 

@@ -9,12 +9,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.magics.conditions import Seen, condition
-from labhelpers.magics.watch import watch
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.errors import EtcdUnreachable, PatroniUnreachable, UsageProblem, WaitTimeout
+from labhelpers.common.errors import EtcdUnreachable, PatroniUnreachable, UsageProblem, WaitTimeout
+from labhelpers.jupyter.magics.conditions import Seen, condition
+from labhelpers.jupyter.magics.watch import watch
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.nodes.topology import load_topology
 from tests.support.scripted_lab import RecordingCanvas, lab
 
 KNOWN = ("pg-1", "pg-2", "pg-3")

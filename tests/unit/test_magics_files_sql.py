@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 import pandas as pd
 import pytest
 
-from labhelpers.magics.files import appended, diff_html, fields_of, merged, present, render
-from labhelpers.magics.sql import NodeRows, ask_through_psql, assemble, parse_psql
-from labhelpers.nodes.ssh import Result
-from labhelpers.support.errors import CommandFailed, UsageProblem
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import CommandFailed, UsageProblem
+from labhelpers.jupyter.magics.files import appended, diff_html, fields_of, merged, present, render
+from labhelpers.jupyter.magics.sql import NodeRows, ask_through_psql, assemble, parse_psql
 from tests.support.scripted_lab import lab, topology
 
 

@@ -14,8 +14,8 @@ from babel.messages import Catalog
 from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po
 
-from labhelpers.support.i18n import LOCALE
-from labhelpers.support.messages import ROOT, extract
+from labhelpers.common.catalog_tool import ROOT, extract
+from labhelpers.common.i18n import LOCALE
 
 FRENCH = LOCALE / "fr" / "LC_MESSAGES"
 SPOKEN = ("tr", "plural", "Message")
@@ -49,7 +49,7 @@ def spoken() -> Iterator[tuple[str, str, ast.Call]]:
 
 
 def test_catalogue_and_code_have_the_same_messages(french: Catalog, tmp_path: Path) -> None:
-    """Where they differ: ``python -m labhelpers.support.messages``, then write the French."""
+    """Where they differ: ``python -m labhelpers.common.catalog_tool``, then write the French."""
     extract(tmp_path / "labhelpers.pot")
     with (tmp_path / "labhelpers.pot").open("rb") as template:
         said = {message.id for message in read_po(template)}
@@ -82,7 +82,7 @@ def test_each_call_fills_the_fields_of_its_message() -> None:
 
 @pytest.mark.parametrize("name", ["labhelpers", "click"])
 def test_the_compiled_catalogue_says_what_its_source_says(name: str) -> None:
-    """gettext reads the one, people the other. Where they differ: ``python -m labhelpers.support.messages``."""
+    """gettext reads the one, people the other. Where they differ: ``python -m labhelpers.common.catalog_tool``."""
     compiled = io.BytesIO()
     write_mo(compiled, catalogue(name))
     assert (FRENCH / f"{name}.mo").read_bytes() == compiled.getvalue()

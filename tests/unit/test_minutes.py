@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from benchmarks.minutes import FIRST_TASK_MINUTES, IDLE_MINUTES, idle_minutes, main, pace_of
-from labhelpers.course.chapters import clone_root, read_course
-from labhelpers.course.records import ChapterRecord, RunRecord
-from labhelpers.course.source import Chapter, parse_chapter
-from labhelpers.support.i18n import LANGUAGES, Language
-from labhelpers.support.state_files import write
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.common.state_files import write
+from labhelpers.course.authoring.chapter_index import clone_root, read_course
+from labhelpers.course.authoring.source import Chapter, parse_chapter
+from labhelpers.course.execution.results import ChapterRecord, RunRecord
 
 CHAPTERS = read_course()
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.nodes.remote_command import RemoteCommand, exports, remote_command
-from labhelpers.support.command_output import Stream
+from labhelpers.common.command_output import Stream
+from labhelpers.lab.nodes.remote_command import RemoteCommand, exports, remote_command
 
 SECRET = "it's q7Xk9vPd $x\nof two lines \\ é"
 SHELLS = [shell for shell in ("bash", "dash", "fish", "tcsh", "zsh") if shutil.which(shell)]

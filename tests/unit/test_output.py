@@ -7,12 +7,11 @@ from typing import Any
 
 import pandas as pd
 
-from labhelpers.magics.blocks import KEPT_CHARACTERS, Block
-from labhelpers.magics.local_shell import run_on_host
-from labhelpers.magics.sql import NodeFrame
-from labhelpers.nodes.ssh import Result
-from labhelpers.support.command_output import CHUNK, KEPT_END, LONGEST_LINE, Stream, decoded, shortened
-from labhelpers.support.errors import CommandFailed
+from labhelpers.common.command_output import CHUNK, KEPT_END, LONGEST_LINE, Result, Stream, decoded, shortened
+from labhelpers.common.errors import CommandFailed
+from labhelpers.jupyter.magics.blocks import KEPT_CHARACTERS, Block
+from labhelpers.jupyter.magics.local_shell import run_on_host
+from labhelpers.jupyter.magics.sql import NodeFrame
 
 LONG = 30_000_000
 """Characters in one line: it never came to its end when each piece was joined to all before it."""

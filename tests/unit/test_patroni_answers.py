@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cluster.model import health
-from labhelpers.cluster.patroni_answers import BadAnswer, read_cluster, read_config, read_history, read_status
+from labhelpers.lab.clients.patroni_answers import BadAnswer, read_cluster, read_config, read_history, read_status
+from labhelpers.lab.cluster_state import health
 
 MEMBER: dict[str, Any] = {
     "name": "pg-1", "role": "replica", "state": "streaming", "host": "10.0.3.201", "timeline": 3, "lag": 0,

@@ -7,9 +7,9 @@ from typing import Any
 import httpx
 import pytest
 
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.errors import PatroniRefused, PatroniUnreachable
+from labhelpers.common.errors import PatroniRefused, PatroniUnreachable
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.nodes.topology import load_topology
 
 
 class CutCluster(Patroni):

@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from labhelpers.checks.ch09 import read_ini
-from labhelpers.checks.ch10 import restored_onto
-from labhelpers.cluster.pgbackrest import BackupInfoUnreadable, parse_info
+from labhelpers.course.chapters.ch09 import read_ini
+from labhelpers.course.chapters.ch10 import restored_onto
+from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadable, parse_info
 
 _INFO = [
     {

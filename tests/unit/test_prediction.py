@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.prediction import Prediction, Timing
-from labhelpers.simulation.story import Line
+from labhelpers.incidents.prediction import Prediction, Timing
+from labhelpers.simulation.trace import Line
 from tests.support.scenes import predict
 
 

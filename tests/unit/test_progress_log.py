@@ -12,18 +12,18 @@ from typing import Any
 
 import pytest
 
-from labhelpers.checks import CheckFailed
-from labhelpers.cli import main
-from labhelpers.course.ledger_summary import calibration, tally
-from labhelpers.lab import ledger
-from labhelpers.lab.ledger import Answer, Challenge, Check, Hint, Line, Outage, Solution
-from labhelpers.magics import is_typed
-from labhelpers.magics.base import NotebookSession
-from labhelpers.magics.course import CourseMagics
-from labhelpers.magics.predictions import PredictionMagics
-from labhelpers.support.errors import LabError
-from labhelpers.support.paths import LabPaths
-from labhelpers.widgets.question import parse_question, to_ledger
+from labhelpers.cli.main import main
+from labhelpers.common.errors import LabError
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.checks import CheckFailed
+from labhelpers.jupyter.magics import is_typed
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.course import CourseMagics
+from labhelpers.jupyter.magics.predictions import PredictionMagics
+from labhelpers.jupyter.widgets.question import parse_question, to_ledger
+from labhelpers.lab import progress_log
+from labhelpers.lab.progress_log import Answer, Challenge, Check, Hint, Line, Outage, Solution
+from labhelpers.trainer.progress_summary import calibration, tally
 from tests.support.scripted_lab import ScriptedContainers, lab
 
 LAB = "test-none"
@@ -37,9 +37,9 @@ def paths(state: Path) -> Iterator[LabPaths]:
     paths.root.mkdir(parents=True)
     described = {"lab": LAB, "network": "10.9.9", "bridge": "none-br", "image": "0" * 12, "id_base": 165536}
     paths.description.write_text(json.dumps(described))
-    ledger.begin("05")
+    progress_log.begin("05")
     yield paths
-    ledger.end()
+    progress_log.end()
 
 
 LINES: list[Line] = [
@@ -81,47 +81,47 @@ def test_who_goes_on_to_another_chapter_is_no_longer_stuck_in_the_last_one() -> 
 
 
 def test_each_kind_of_line_comes_back_as_it_was_written(paths: LabPaths) -> None:
-    ledger.begin()
+    progress_log.begin()
     for line in LINES:
-        ledger.write(paths, line)
-    assert ledger.read(paths) == LINES
+        progress_log.write(paths, line)
+    assert progress_log.read(paths) == LINES
     written = [json.loads(line) for line in paths.ledger.read_text().splitlines()]
     assert [line["kind"] for line in written] == ["check", "hint", "solution", "answer", "outage", "challenge"]
     assert paths.ledger.stat().st_mode & 0o777 == 0o600
 
 
 def test_a_line_has_the_chapter_that_is_open(paths: LabPaths) -> None:
-    ledger.write(paths, Challenge("two-leaders", True))
-    ledger.write(paths, Check("03.cluster", True, chapter="03"))
-    assert [line.chapter for line in ledger.read(paths)] == ["05", "03"]
+    progress_log.write(paths, Challenge("two-leaders", True))
+    progress_log.write(paths, Check("03.cluster", True, chapter="03"))
+    assert [line.chapter for line in progress_log.read(paths)] == ["05", "03"]
 
 
 def test_nothing_is_written_where_no_person_is_at_work(paths: LabPaths) -> None:
-    ledger.end()
-    ledger.write(paths, LINES[0])
-    assert not paths.ledger.exists() and ledger.read(paths) == []
+    progress_log.end()
+    progress_log.write(paths, LINES[0])
+    assert not paths.ledger.exists() and progress_log.read(paths) == []
 
 
 def test_a_lab_that_is_gone_does_not_come_back_as_a_ledger(paths: LabPaths) -> None:
     paths.description.unlink()
     paths.root.rmdir()
-    ledger.write(paths, LINES[0])
+    progress_log.write(paths, LINES[0])
     assert not paths.root.exists()
 
 
 def _write_many(state: str, writer: int) -> None:
-    import labhelpers.support.paths
+    import labhelpers.common.paths
 
-    labhelpers.support.paths.STATE = Path(state)
-    ledger.begin()
+    labhelpers.common.paths.STATE = Path(state)
+    progress_log.begin()
     for number in range(200):
-        ledger.write(LabPaths(LAB), Check(f"{writer}.{number}", True))
+        progress_log.write(LabPaths(LAB), Check(f"{writer}.{number}", True))
 
 
 def test_several_processes_write_at_once(paths: LabPaths, capfd: pytest.CaptureFixture[str]) -> None:
     with ProcessPoolExecutor(3) as pool:
         list(pool.map(_write_many, [str(paths.root.parents[1])] * 3, range(3)))
-    names = {line.name for line in ledger.read(paths)}
+    names = {line.name for line in progress_log.read(paths)}
     assert names == {f"{writer}.{number}" for writer in range(3) for number in range(200)}
     assert capfd.readouterr().err == ""
 
@@ -130,21 +130,21 @@ def test_several_processes_write_at_once(paths: LabPaths, capfd: pytest.CaptureF
     "damage", [b"\x00\x01{{{\n", b'{"kind":"check"}\n', b"null\n", b'{"kind":"dance","name":"x"}\n', b'{"kind":"che']
 )
 def test_a_damaged_line_is_passed_over(paths: LabPaths, damage: bytes, capfd: pytest.CaptureFixture[str]) -> None:
-    ledger.write(paths, LINES[0])
+    progress_log.write(paths, LINES[0])
     with paths.ledger.open("ab") as file:
         file.write(damage)
-    ledger.write(paths, LINES[1])
-    assert ledger.read(paths) == ledger.read(paths) == LINES[:2]
+    progress_log.write(paths, LINES[1])
+    assert progress_log.read(paths) == progress_log.read(paths) == LINES[:2]
     assert capfd.readouterr().err == f"{paths.ledger}: 1 unreadable line is skipped.\n"
 
 
 def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
-    wrong = ("x" * (ledger.LARGEST_BYTES // 100),)
+    wrong = ("x" * (progress_log.LARGEST_BYTES // 100),)
     for number in range(450):
-        ledger.write(paths, Check(str(number), False, wrong))
+        progress_log.write(paths, Check(str(number), False, wrong))
     files = [path for path in paths.root.iterdir() if path.name.startswith("ledger") and path.suffix == ".jsonl"]
-    assert len(files) == 2 and sum(path.stat().st_size for path in files) <= 2 * ledger.LARGEST_BYTES
-    kept = [int(line.name) for line in ledger.read(paths)]
+    assert len(files) == 2 and sum(path.stat().st_size for path in files) <= 2 * progress_log.LARGEST_BYTES
+    kept = [int(line.name) for line in progress_log.read(paths)]
     assert kept == list(range(kept[0], 450)) and len(kept) > 40
 
 
@@ -162,7 +162,7 @@ def test_what_is_no_ledger_is_not_written_into_and_said_once(
     }
     make[kind]()
     for line in LINES:
-        ledger.write(paths, line)
+        progress_log.write(paths, line)
     assert other.read_text() == "as it was"
     assert capfd.readouterr().err.count("can't be written") == 1
 
@@ -178,16 +178,16 @@ def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths
     with pytest.raises(LabError, match="and after the cells above"):  # the cells above did not run: it is no outcome
         predictions.outcome("key --unit s --must 32 31.5")
     predictions.outcome("key --unit s 31.5")
-    check, hint, said = ledger.read(paths)
+    check, hint, said = progress_log.read(paths)
     assert isinstance(check, Check) and (check.name, check.passed, check.chapter) == ("00.nodes", False, "00")
     assert isinstance(hint, Hint) and (hint.name, hint.level) == ("00.nodes", 2)
     assert isinstance(said, Answer) and (said.said, said.right, said.off) == ("short", False, 26.5)
 
 
 def test_a_long_text_is_cut_and_any_bytes_of_a_node_are_text(paths: LabPaths) -> None:
-    ledger.write(paths, Answer("k", "a" * 5_000, "\udce9" * 5_000, True))
+    progress_log.write(paths, Answer("k", "a" * 5_000, "\udce9" * 5_000, True))
     assert len(paths.ledger.read_bytes()) < 1_000
-    assert [line.name for line in ledger.read(paths)] == ["k"]
+    assert [line.name for line in progress_log.read(paths)] == ["k"]
 
 
 def test_jupyterlab_is_a_person_and_nbclient_is_none() -> None:
@@ -254,7 +254,7 @@ def test_progress_shows_it_in_words_and_to_programs(paths: LabPaths, capsys: pyt
 
     assert said().startswith("Nothing yet.")
     for line in LINES:
-        ledger.write(paths, line)
+        progress_log.write(paths, line)
     text = said()
     assert "Right predictions: 1 of 1 (100 %). For durations: 1 of 1." in text
     assert "32 s" in text and "two-leaders" in text and "4 min 00 s" in text

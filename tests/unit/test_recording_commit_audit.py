@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labhelpers.observe.accounting import account_for
-from labhelpers.observe.records import Attempt, AttemptOutcome
+from labhelpers.recording.commit_audit import account_for
+from labhelpers.recording.events import Attempt, AttemptOutcome
 
 
 def attempt(sequence: int, outcome: AttemptOutcome, node: str | None = None, number: int = 1) -> Attempt:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.observe.records import (
+from labhelpers.recording.events import (
     Attempt,
     ClientInfo,
     EtcdSample,

@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
-from labhelpers.lab import ledger
-from labhelpers.observe.findings import note_outage, outage_finding, title_of_fault
-from labhelpers.observe.outage import find_fault, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Mark, Record
-from labhelpers.prediction import Prediction
-from labhelpers.support.paths import LabPaths
+from labhelpers.common.paths import LabPaths
+from labhelpers.incidents.prediction import Prediction
+from labhelpers.lab import progress_log
+from labhelpers.recording.events import Mark, Record
+from labhelpers.recording.findings import note_outage, outage_finding, title_of_fault
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import find_fault, measure_outage
 from tests.support import scenes
 from tests.support.scenes import predict
 
@@ -55,16 +55,16 @@ def test_the_outage_of_a_recording_goes_into_the_ledger(state: Path) -> None:
     ended = session(scenes.frozen_primary())
     ended.clients, ended.lab = ["any"], SimpleNamespace(paths=paths)
     note_outage(ended)  # in a batch
-    ledger.begin("07")
+    progress_log.begin("07")
     try:
         note_outage(ended)
         ended.clients = []
         note_outage(ended)  # nobody measured one
     finally:
-        ledger.end()
-    [line] = ledger.read(paths)
+        progress_log.end()
+    [line] = progress_log.read(paths)
     fault = find_fault(ended.recording)
-    assert isinstance(line, ledger.Outage) and fault is not None
+    assert isinstance(line, progress_log.Outage) and fault is not None
     assert (line.name, line.fault, line.lost) == ("07-freeze", fault.what, None)
     assert line.seconds == pytest.approx(ended.outage().client_seconds)
 
@@ -78,12 +78,12 @@ def test_an_outage_that_was_not_measured_is_not_written_down(state: Path) -> Non
     ended.clients, ended.lab = ["any"], SimpleNamespace(paths=paths)
     found = outage_finding(ended)
     assert found is not None and found["seconds"] is None
-    ledger.begin("07")
+    progress_log.begin("07")
     try:
         note_outage(ended)
     finally:
-        ledger.end()
-    assert ledger.read(paths) == []
+        progress_log.end()
+    assert progress_log.read(paths) == []
 
 
 def test_no_fault_is_no_finding() -> None:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pandas
 import pytest
 
-from labhelpers.observe.recordings import Follower, Recording, RecordingWriter
-from labhelpers.observe.records import Mark, NodeChange, to_json
-from labhelpers.support.errors import LabError
+from labhelpers.common.errors import LabError
+from labhelpers.recording.events import Mark, NodeChange, to_json
+from labhelpers.recording.history import Follower, Recording, RecordingWriter
 from tests.support import scenes
 
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.incidents.usual import in_health
-from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.incident_follower import IncidentFollower
-from labhelpers.observe.marks import labels_of, question_by_hand
-from labhelpers.observe.records import Mark
-from labhelpers.prediction import foresee
+from labhelpers.incidents.precompute import in_health
+from labhelpers.incidents.prediction import foresee
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.recording.annotations import labels_of, question_by_hand
+from labhelpers.recording.events import Mark
+from labhelpers.recording.incident_follower import IncidentFollower
 
 
 @dataclass(frozen=True)

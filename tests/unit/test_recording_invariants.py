@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.observe.accounting import account_for
-from labhelpers.observe.invariants import dual_acknowledgement, report
-from labhelpers.observe.outage import find_fault, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, AttemptOutcome, Reading
+from labhelpers.recording.commit_audit import account_for
+from labhelpers.recording.events import Attempt, AttemptOutcome, Reading
+from labhelpers.recording.history import Recording
+from labhelpers.recording.invariants import dual_acknowledgement, report
+from labhelpers.recording.outage import find_fault, measure_outage
 from tests.support import scenes
 
 pytestmark = pytest.mark.usefixtures("english")

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.observe.lease_settings import LEAST_RATE, Lease, ordinary_client, set_lease
-from labhelpers.observe.outage import PACES_IN_A_GAP
-from labhelpers.prediction import Timing
-from labhelpers.support.errors import UsageProblem
+from labhelpers.common.errors import UsageProblem
+from labhelpers.incidents.prediction import Timing
+from labhelpers.recording.lease_settings import LEAST_RATE, Lease, ordinary_client, set_lease
+from labhelpers.recording.outage import PACES_IN_A_GAP
 
 
 @pytest.mark.parametrize("ttl", [20, 21, 29, 30, 31, 60, 300])

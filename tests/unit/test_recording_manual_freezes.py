@@ -7,13 +7,13 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.course import experiment
-from labhelpers.observe.marks import Marks
-from labhelpers.observe.outage import Outage, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
-from labhelpers.observe.session import Session
-from labhelpers.support.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.recording import experiment
+from labhelpers.recording.annotations import Marks
+from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.session import Session
 from tests.support import scenes
 
 pytestmark = pytest.mark.usefixtures("english")

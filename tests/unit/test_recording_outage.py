@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, NodeEvent, Record
+from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, NodeEvent, Record
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
 from tests.support import scenes
 from tests.support.scenes import predict
 

@@ -6,14 +6,11 @@ from collections.abc import Sequence
 
 import pytest
 
-from labhelpers.charts.bands import Window, lane_arrays, trace_arrays
-from labhelpers.charts.digest import Digest, digest_of
-from labhelpers.charts.incident import headline
-from labhelpers.charts.marks import band_annotations, labels, shapes
-from labhelpers.observe.cost import pauses
-from labhelpers.observe.outage import Outage, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import (
+from labhelpers.recording.charts.bands import Window, lane_arrays, trace_arrays
+from labhelpers.recording.charts.chart_data import Digest, digest_of
+from labhelpers.recording.charts.incident import headline
+from labhelpers.recording.charts.marks import band_annotations, labels, shapes
+from labhelpers.recording.events import (
     Attempt,
     Awake,
     ClientEnd,
@@ -26,7 +23,10 @@ from labhelpers.observe.records import (
     Origin,
     Record,
 )
-from labhelpers.observe.standstills import BEAT_SECONDS, SAMPLER, Heartbeat, Standstill, Standstills, parts_outside
+from labhelpers.recording.history import Recording
+from labhelpers.recording.impact import pauses
+from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.stalls import BEAT_SECONDS, SAMPLER, Heartbeat, Standstill, Standstills, parts_outside
 from tests.support import scenes
 from tests.support.scenes import predict
 

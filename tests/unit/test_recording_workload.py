@@ -18,7 +18,10 @@ from typing import cast
 import pytest
 from psycopg.pq.abc import PGconn
 
-from labhelpers.observe.client import (
+from labhelpers.common.waiting import wait_until
+from labhelpers.recording.events import Attempt, to_json
+from labhelpers.recording.history import Follower, Recording
+from labhelpers.recording.workload import (
     CREATE_TABLE,
     ClientSettings,
     InDoubt,
@@ -29,9 +32,6 @@ from labhelpers.observe.client import (
     classify,
     one_line,
 )
-from labhelpers.observe.recordings import Follower, Recording
-from labhelpers.observe.records import Attempt, to_json
-from labhelpers.support.waiting import wait_until
 from tests.support import scenes
 from tests.support.clock import Clock
 
@@ -60,7 +60,7 @@ def test_long_error_becomes_one_short_line() -> None:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
-    clock.rule(monkeypatch, "observe.client")
+    clock.rule(monkeypatch, "recording.workload")
     return clock
 
 
@@ -92,7 +92,7 @@ def client(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], Path]]:
     log = tmp_path / "log.jsonl"
     with log.open("ab") as file:
         process = subprocess.Popen(
-            [sys.executable, "-m", "labhelpers.observe.client"],
+            [sys.executable, "-m", "labhelpers.recording.workload"],
             stdin=subprocess.PIPE, stdout=file, cwd=Path(__file__).parents[2],
         )  # fmt: skip
     assert process.stdin is not None

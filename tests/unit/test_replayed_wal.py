@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.diagnosis.node_reports import NodeReport
-from labhelpers.diagnosis.replayed_wal import is_in_doubt, strayed
-from labhelpers.nodes.ssh import Result
-from labhelpers.nodes.topology import load_topology
+from labhelpers.common.command_output import Result
+from labhelpers.lab.diagnosis.node_reports import NodeReport
+from labhelpers.lab.diagnosis.replayed_wal import is_in_doubt, strayed
+from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
 SEGMENT = 16 * 1024 * 1024

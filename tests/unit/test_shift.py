@@ -7,19 +7,19 @@ from typing import Any
 
 import pytest
 
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.challenges.commissions import COMMISSIONS
-from labhelpers.checks import find_check
+from labhelpers.common import state_files
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.challenges.case_studies import COMMISSIONS
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.checks import find_check
+from labhelpers.course.oncall import commands, state
+from labhelpers.course.oncall.attribution import Count, divide
+from labhelpers.course.oncall.commands import FIRST_YEAR, chapters_in
+from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALARM, draw
+from labhelpers.course.oncall.state import Call, Harm
 from labhelpers.incidents import CATALOGUE
-from labhelpers.observe.records import Attempt
-from labhelpers.shift import desk, logbook
-from labhelpers.shift.bill import Count, divide
-from labhelpers.shift.cases import CASES, CAUSES, FALSE_ALARM, draw
-from labhelpers.shift.desk import FIRST_YEAR, chapters_in
-from labhelpers.shift.logbook import Call, Harm
-from labhelpers.support import state_files
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.paths import LabPaths
+from labhelpers.recording.events import Attempt
 
 WELL_DONE = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
 
@@ -91,7 +91,7 @@ def test_no_seed_spares_a_commission_its_deciding_trials(chapter: str) -> None:
 @pytest.mark.usefixtures("state")
 def test_whoever_comes_back_after_the_end_gets_the_report_before_a_new_shift() -> None:
     paths, said = LabPaths("test-x"), list[str]()
-    state_files.write(logbook.path_of(paths), logbook.Logbook(1, 45, ("07",), False, "", "mine", 6, is_over=True))
-    assert desk.has_news(paths)
-    desk.listen(paths, said.append)
-    assert "Points: 0 of 60" in said[-1] and not desk.has_news(paths)
+    state_files.write(state.path_of(paths), state.Logbook(1, 45, ("07",), False, "", "mine", 6, is_over=True))
+    assert commands.has_news(paths)
+    commands.listen(paths, said.append)
+    assert "Points: 0 of 60" in said[-1] and not commands.has_news(paths)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.widgets.side_area import EdgeSidecar
+from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 
 
 def test_the_panel_asks_for_a_neighbour_that_is_nowhere() -> None:

@@ -14,12 +14,12 @@ from typing import Any, ClassVar
 
 import pytest
 
-from labhelpers.cli import main
-from labhelpers.rehearsal.corrections import Correction, understood
-from labhelpers.rehearsal.description import Description, Wishes, describe, describe_other
-from labhelpers.rehearsal.faults import troubles_of
-from labhelpers.support import documents
-from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.cli.main import main
+from labhelpers.common import json_output
+from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.simulation.report.clamped_settings import Correction, understood
+from labhelpers.simulation.report.cluster_spec import Description, Wishes, describe, describe_other
+from labhelpers.simulation.report.scenarios import troubles_of
 from tests.support.documents import read_document
 
 SECRET = "hunter2"
@@ -142,7 +142,7 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
         SECRET not in drawn and "<svg" in drawn and "http" not in drawn.replace("http://www.w3.org", "").split("<h2")[0]
     )
     exited, said = answer(capfd, file, *ONE_RUN, "--json")
-    document: Any = read_document(said, documents.Rehearse)
+    document: Any = read_document(said, json_output.Rehearse)
     assert (exited, SECRET in said, document["not_simulated"]) == (0, False, ["callbacks"])
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, said), "the same call gives another answer"
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from bs4 import BeautifulSoup, Tag
 
-from labhelpers.cli import main
-from labhelpers.course.chapters import read_course
-from labhelpers.course.generate import generate
-from labhelpers.course.slides import Decks, make_decks
-from labhelpers.support.errors import UsageProblem
+from labhelpers.cli.main import main
+from labhelpers.common.errors import UsageProblem
+from labhelpers.course.authoring.chapter_index import read_course
+from labhelpers.course.authoring.generate import generate
+from labhelpers.trainer.slides import Decks, make_decks
 from tests.support import executed_course
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")

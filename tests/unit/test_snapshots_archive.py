@@ -16,14 +16,14 @@ from typing import Any
 
 import pytest
 
-from labhelpers.nodes.host import as_root
-from labhelpers.snapshots import archive
-from labhelpers.snapshots.archive import ATTRIBUTES, judge, record_in
-from labhelpers.snapshots.disks import DiskProblem, archive_check
-from labhelpers.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT
-from labhelpers.snapshots.errors import BadArchive
-from labhelpers.support.paths import LabPaths
-from tests.unit.test_saves_records import SAVE
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lifecycle.snapshots import archive
+from labhelpers.lifecycle.snapshots.archive import ATTRIBUTES, judge, record_in
+from labhelpers.lifecycle.snapshots.disks import DiskProblem, archive_check
+from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT
+from labhelpers.lifecycle.snapshots.errors import BadArchive
+from tests.unit.test_snapshots_records import SAVE
 
 BASE = 1048576
 ROOM = 1 << 30
@@ -69,7 +69,7 @@ def test_good_file_is_read(tmp_path: Path) -> None:
 
 
 def unpack(file: Path, tmp_path: Path) -> None:
-    """As :func:`labhelpers.snapshots.archive.take` does it."""
+    """As :func:`labhelpers.lifecycle.snapshots.archive.take` does it."""
     part = tmp_path / "saves" / "part"
     part.mkdir(parents=True)
     subprocess.run(["tar", *ATTRIBUTES, "-xzpf", str(file), "-C", str(part)], check=True)

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from labhelpers.snapshots.disks.merge import merge
-from labhelpers.snapshots.disks.overlay import OPAQUE, REDIRECT
-from labhelpers.snapshots.disks.survey import collect, keep_named, scan, sizes
+from labhelpers.lifecycle.snapshots.disks.merge import merge
+from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT
+from labhelpers.lifecycle.snapshots.disks.survey import collect, keep_named, scan, sizes
 from tests.support.disk_lab import disk, in_use, run
 
 NODE = "e1"

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.snapshots import generations
-from labhelpers.snapshots.disks.survey import collect, sizes
-from labhelpers.snapshots.records import read_saves
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.state_files import write
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import write
+from labhelpers.lifecycle.snapshots import generations
+from labhelpers.lifecycle.snapshots.disks.survey import collect, sizes
+from labhelpers.lifecycle.snapshots.records import read_saves
 from tests.support.disk_lab import HOOK, NEW, NODES, OLD, disk, go, make_lab, put
-from tests.unit.test_saves_records import SAVE
+from tests.unit.test_snapshots_records import SAVE
 
 
 @pytest.fixture

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from labhelpers.common.state_files import write_text
 from labhelpers.lab.lab import Lab
-from labhelpers.nodes.topology import load_topology
-from labhelpers.snapshots import compatibility
-from labhelpers.snapshots.compatibility import fresh, image_for, new_save, why_unusable
-from labhelpers.snapshots.records import NOTHING_EXPECTED
-from labhelpers.support.state_files import write_text
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.snapshots import compatibility
+from labhelpers.lifecycle.snapshots.compatibility import fresh, image_for, new_save, why_unusable
+from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED
 
 OLD, NEW = "0123456789ab", "ba9876543210"
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from labhelpers.nodes.topology import load_topology
-from labhelpers.snapshots.disks.survey import scan
-from labhelpers.snapshots.inspection import digest_of, has_unreadable_data
-from labhelpers.snapshots.records import NOTHING_EXPECTED, Expected
-from labhelpers.snapshots.transition import _stop_order
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.snapshots.disks.survey import scan
+from labhelpers.lifecycle.snapshots.inspection import digest_of, has_unreadable_data
+from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Expected
+from labhelpers.lifecycle.snapshots.restore import _stop_order
 from tests.support.disk_lab import disk, in_use
 
 ETCD_ONLY, CLUSTER = Expected(True, None), Expected(True, 2, "pg-1")

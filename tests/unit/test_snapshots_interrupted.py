@@ -10,8 +10,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.snapshots import saves, transition
-from labhelpers.snapshots.records import (
+from labhelpers.common import state_files
+from labhelpers.common.errors import UsageProblem
+from labhelpers.lifecycle.snapshots import operations, restore
+from labhelpers.lifecycle.snapshots.records import (
     NOTHING_EXPECTED,
     Position,
     read_position,
@@ -19,11 +21,9 @@ from labhelpers.snapshots.records import (
     record_path,
     write_position,
 )
-from labhelpers.snapshots.transition import Transition
-from labhelpers.support import state_files
-from labhelpers.support.errors import UsageProblem
+from labhelpers.lifecycle.snapshots.restore import Transition
 from tests.support import scripted_lab
-from tests.unit.test_saves_records import SAVE
+from tests.unit.test_snapshots_records import SAVE
 
 OLDER = replace(SAVE, id="ffffffff", created_at="2026-01-01T03:04:05+00:00")
 SAVING = Position(SAVE.id, SAVE.name, None, False, None, NOTHING_EXPECTED, "save mine")
@@ -32,10 +32,10 @@ SAVING = Position(SAVE.id, SAVE.name, None, False, None, NOTHING_EXPECTED, "save
 @pytest.fixture
 def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     """A lab in which a replacement of the save ``mine`` was interrupted after the new one was made."""
-    monkeypatch.setattr(saves, "locked", lambda *_: nullcontext())
-    monkeypatch.setattr(saves, "call", lambda *_: None)
-    monkeypatch.setattr(saves, "resume", lambda *_: "finished")
-    monkeypatch.setattr(saves, "is_up", lambda *_: True)
+    monkeypatch.setattr(operations, "locked", lambda *_: nullcontext())
+    monkeypatch.setattr(operations, "call", lambda *_: None)
+    monkeypatch.setattr(operations, "resume", lambda *_: "finished")
+    monkeypatch.setattr(operations, "is_up", lambda *_: True)
     lab = scripted_lab.lab()
     lab.paths.saves.mkdir(parents=True)
     for save in (SAVE, OLDER):
@@ -45,7 +45,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
-    assert saves.save(lab, "mine").save == SAVE
+    assert operations.save(lab, "mine").save == SAVE
     assert read_saves(lab.paths) == [SAVE]
 
 
@@ -53,15 +53,15 @@ def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
 def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dict[str, Any]) -> None:
     write_position(lab.paths, replace(SAVING, **other))
     with pytest.raises(UsageProblem, match="There is a save"):
-        saves.save(lab, "mine")
+        operations.save(lab, "mine")
 
 
 def test_a_save_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(saves, "is_up", lambda *_: False)
+    monkeypatch.setattr(operations, "is_up", lambda *_: False)
     with pytest.raises(UsageProblem, match="There is a save"):
-        saves.save(lab, "mine")
+        operations.save(lab, "mine")
 
 
 def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
@@ -70,8 +70,8 @@ def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
     """Otherwise the next goto would not keep it."""
     write_position(lab.paths, Position(SAVE.id, SAVE.name, None, False, None, NOTHING_EXPECTED))
     for name in ("ensure_network", "call"):
-        monkeypatch.setattr(transition, name, lambda *_: None)
-    monkeypatch.setattr(transition, "fingerprint", lambda lab: "with what was done")
+        monkeypatch.setattr(restore, name, lambda *_: None)
+    monkeypatch.setattr(restore, "fingerprint", lambda lab: "with what was done")
     monkeypatch.setattr(Transition, "_start", lambda self: None)
     lab.nodes = SimpleNamespace(close=lambda: None)
     assert Transition(lab).resume() is not None
@@ -81,9 +81,9 @@ def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
 
 
 def test_the_newest_save_of_a_name_is_found(lab: Any) -> None:
-    assert saves.find_in(lab.paths, "mine") == SAVE
+    assert operations.find_in(lab.paths, "mine") == SAVE
 
 
 def test_all_saves_of_a_name_are_deleted(lab: Any) -> None:
-    assert saves.delete(lab.name, "mine") == SAVE
+    assert operations.delete(lab.name, "mine") == SAVE
     assert read_saves(lab.paths) == []

@@ -10,10 +10,12 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course.chapter_states import _unknown_target
-from labhelpers.snapshots.compatibility import require_room
-from labhelpers.snapshots.errors import UnknownSave
-from labhelpers.snapshots.records import (
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.state_files import try_read, write
+from labhelpers.course.execution.start_states import _unknown_target
+from labhelpers.lifecycle.snapshots.compatibility import require_room
+from labhelpers.lifecycle.snapshots.errors import UnknownSave
+from labhelpers.lifecycle.snapshots.records import (
     FORMAT,
     NOTHING_EXPECTED,
     Expected,
@@ -23,8 +25,6 @@ from labhelpers.snapshots.records import (
     free_name,
     outdated,
 )
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.state_files import try_read, write
 
 SAVE = Save(
     id="0a1b2c3d", name="mine", kind="named", created_at="2026-01-02T03:04:05+00:00", network="10.0.3",

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.saves import list_saves
-from labhelpers.snapshots.arrival import Arrival, naming_kept_save
-from labhelpers.snapshots.records import record_path
-from labhelpers.support.errors import LabAbsent
-from labhelpers.support.paths import LabPaths
-from tests.unit.test_saves_records import SAVE
+from labhelpers.cli.snapshots import list_saves
+from labhelpers.common.errors import LabAbsent
+from labhelpers.common.paths import LabPaths
+from labhelpers.lifecycle.snapshots.records import record_path
+from labhelpers.lifecycle.snapshots.restore_result import Arrival, naming_kept_save
+from tests.unit.test_snapshots_records import SAVE
 
 KEPT = replace(SAVE, name="auto-1", kind="automatic")
 

@@ -15,8 +15,8 @@ from typing import Literal
 
 import pytest
 
-from labhelpers.support import state_files
-from labhelpers.support.state_files import (
+from labhelpers.common import state_files
+from labhelpers.common.state_files import (
     StateFileDamaged,
     StateFileTooNew,
     read,
@@ -192,7 +192,7 @@ def test_the_new_file_is_private_from_its_first_byte(path: Path) -> None:
     strace = shutil.which("strace")
     if strace is None:
         pytest.skip("no strace here")
-    writing = "import sys; from pathlib import Path; from labhelpers.support.state_files import write\n"
+    writing = "import sys; from pathlib import Path; from labhelpers.common.state_files import write\n"
     writing += "write(Path(sys.argv[1]), {}, mode=0o600)"
     seen = subprocess.run(
         [strace, "-f", "-e", "trace=openat,fchmod,fsync,rename", sys.executable, "-c", writing, str(path)],
@@ -224,7 +224,7 @@ def test_objects_are_read_without_msgspec(path: Path) -> None:
     path.write_text('{"kind": "named"}')
     blocked = (
         "import sys; sys.modules['msgspec'] = None\nfrom pathlib import Path\n"
-        "from labhelpers.support.state_files import try_read\nprint(try_read(Path(sys.argv[1]), dict))"
+        "from labhelpers.common.state_files import try_read\nprint(try_read(Path(sys.argv[1]), dict))"
     )
     run = subprocess.run([sys.executable, "-c", blocked, str(path)], capture_output=True, text=True, check=False)
     assert run.stdout == "{'kind': 'named'}\n", run.stderr
@@ -232,7 +232,7 @@ def test_objects_are_read_without_msgspec(path: Path) -> None:
 
 def test_the_module_itself_is_quick_to_import() -> None:
     loaded = subprocess.run(
-        [sys.executable, "-c", "import sys, labhelpers.support.state_files; print('msgspec' in sys.modules)"],
+        [sys.executable, "-c", "import sys, labhelpers.common.state_files; print('msgspec' in sys.modules)"],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
     assert loaded.stdout == "False\n"

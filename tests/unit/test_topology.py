@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labhelpers.lab.labs import lab_names
-from labhelpers.nodes.topology import INVENTORY, load_topology, scratch_lab_name
-from labhelpers.support.errors import UnknownNode, UsageProblem
-from labhelpers.support.paths import LONGEST_LAB_NAME, validate_lab_name
+from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.common.paths import LONGEST_LAB_NAME, validate_lab_name
+from labhelpers.lab.nodes.topology import INVENTORY, load_topology, scratch_lab_name
+from labhelpers.lifecycle.list_labs import lab_names
 
 
 def test_main_lab_has_the_hand_outs_names_and_addresses() -> None:

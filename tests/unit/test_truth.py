@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from benchmarks.truth import Cut, Line, cases, certain_after_seconds, is_taken_over, main, read, table
-from labhelpers.prediction import Prediction, Timing, healthy
-from labhelpers.widgets.partition import sides_of
+from labhelpers.incidents.prediction import Prediction, Timing, healthy
+from labhelpers.jupyter.widgets.partition import sides_of
 from tests.support.scripted_lab import topology
 
 TOPOLOGY = topology()

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.overhead import seconds_within, waits_in
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.waiting import WAITS, wait_until
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.waiting import WAITS, wait_until
+from labhelpers.trainer.batch.overhead import seconds_within, waits_in
 
 
 def waits_of(tmp_path: Path, script: str) -> list[tuple[float, float]]:
     """The waits of another process, as a notebook's kernel is one."""
     path = tmp_path / "waits"
     path.touch()
-    head = "import threading, time\nfrom labhelpers.support.waiting import physical_wait, wait_until\n"
+    head = "import threading, time\nfrom labhelpers.common.waiting import physical_wait, wait_until\n"
     subprocess.run(
         [sys.executable, "-c", head + textwrap.dedent(script)], check=True, env={**os.environ, WAITS: str(path)}
     )
@@ -48,7 +48,7 @@ def test_a_wait_in_vain_counts_too(tmp_path: Path) -> None:
     [(begin, end)] = waits_of(
         tmp_path,
         """
-        from labhelpers.support.errors import WaitTimeout
+        from labhelpers.common.errors import WaitTimeout
         try:
             wait_until(lambda: False, what="nothing", within=0.2)
         except WaitTimeout:
@@ -93,7 +93,7 @@ def test_work_between_two_waits_does_not_count(tmp_path: Path) -> None:
 
 
 def test_nothing_is_written_where_nobody_asked_and_a_file_that_is_gone_disturbs_nothing(tmp_path: Path) -> None:
-    script = "from labhelpers.support.waiting import physical_wait\nwith physical_wait():\n    pass"
+    script = "from labhelpers.common.waiting import physical_wait\nwith physical_wait():\n    pass"
     subprocess.run([sys.executable, "-c", script], check=True, env={**os.environ, WAITS: str(tmp_path / "gone")})
     assert list(tmp_path.iterdir()) == []
 

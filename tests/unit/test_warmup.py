@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.nodes.topology import PLAYBOOK
+from labhelpers.lab.nodes.topology import PLAYBOOK
 
 FUNCTIONS = """
 set -euo pipefail

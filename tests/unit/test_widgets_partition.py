@@ -8,16 +8,11 @@ from typing import cast
 
 import pytest
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.incidents.situation import Situation
-from labhelpers.observe.outage import measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.observe.records import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
-from labhelpers.observe.session import Session
-from labhelpers.prediction import Prediction, Timing
-from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
-from labhelpers.support.waiting import wait_until
-from labhelpers.widgets.partition import (
+from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.waiting import wait_until
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.prediction import Prediction, Timing
+from labhelpers.jupyter.widgets.partition import (
     Cut,
     Effect,
     Explorer,
@@ -29,6 +24,11 @@ from labhelpers.widgets.partition import (
     sides_of,
     watch_seconds,
 )
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.session import Session
 from tests.support import scenes
 from tests.support.scenes import predict
 from tests.support.scripted_lab import topology

@@ -8,15 +8,15 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.magics.base import NotebookSession
-from labhelpers.magics.predictions import OutcomeLine, PredictionMagics, evaluate, split_outcome
-from labhelpers.nodes.topology import load_topology
-from labhelpers.operations.status import LabStatus, NodeStatus
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.widgets.nodemap import map_html, map_text
-from labhelpers.widgets.question import outcome_html, outcome_text, parse_question, question_text
-from labhelpers.widgets.quorum import Quorum, picture_html, table_text
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.jupyter.magics.base import NotebookSession
+from labhelpers.jupyter.magics.predictions import OutcomeLine, PredictionMagics, evaluate, split_outcome
+from labhelpers.jupyter.widgets.nodemap import map_html, map_text
+from labhelpers.jupyter.widgets.question import outcome_html, outcome_text, parse_question, question_text
+from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.status import LabStatus, NodeStatus
 
 BODY = """
 question: How long without a write?

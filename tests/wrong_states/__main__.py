@@ -10,7 +10,7 @@ import argparse
 import sys
 
 from labhelpers.lab.lab import open_lab
-from labhelpers.operations.up import ensure_up
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.options import lab_to_break
 from tests.wrong_states.case import chosen
 from tests.wrong_states.catalogue import CASES

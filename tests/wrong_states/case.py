@@ -11,9 +11,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from labhelpers.challenges.declaration import RepairableFault, carry_out
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges.model import RepairableFault, carry_out
 from labhelpers.lab.lab import Lab
-from labhelpers.support.waiting import wait_until
 
 KEPT = "before-wrong"
 """What the name of a file that was put aside ends with."""

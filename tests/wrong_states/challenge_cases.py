@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.challenges.declaration import Challenge, Script
+from labhelpers.course.challenges.model import Challenge, Script
 
 UNIT = "patroni@17-main"
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.operations.down import destroy
+from labhelpers.lifecycle.down import destroy
 from tests.support import course_labs, turns
 from tests.wrong_states.course import go_through_the_course
 

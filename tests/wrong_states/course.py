@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import sys
 
-from labhelpers.checks import checks_of, run_check
-from labhelpers.course import chapter_states
-from labhelpers.course.chapters import chapter_files
-from labhelpers.course.execute import execute_notebook
-from labhelpers.course.kernels import ensure_kernels
+from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.authoring.chapter_index import chapter_files
+from labhelpers.course.checks import checks_of, run_check
+from labhelpers.course.execution import start_states
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.kernels import ensure_kernels
 from labhelpers.lab.lab import Lab
-from labhelpers.support.errors import WaitTimeout
-from labhelpers.support.waiting import wait_until
 
 FOUNDATION = "90"
 """It starts from a whole cluster, with its clients."""
@@ -36,7 +36,7 @@ def go_through_the_course(lab: Lab) -> None:
     """Execute the chapters whose checks do not pass; nothing where all do. Raises what ``goto`` raises."""
     if not (is_done(lab, "03") and is_done(lab, "04")):
         _say(f"going to the start of chapter {FOUNDATION}")
-        chapter_states.goto(lab, FOUNDATION)
+        start_states.goto(lab, FOUNDATION)
     elif not is_done(lab, "09"):
         lab.nodes.run(lab.topology.postgres, LET_ARCHIVING_GO_ON, user="postgres")
     for file in chapter_files():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.challenges import faults
+from labhelpers.course.challenges import faults
 from tests.wrong_states.case import Case, container, edited, faulty, on, put_aside, right, wrong
 
 ETC = "/etc/default/etcd"

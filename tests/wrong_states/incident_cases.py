@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from labhelpers import incidents
-from labhelpers.challenges import faults
-from labhelpers.checks import run_check
+from labhelpers.course.challenges import faults
+from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
-from labhelpers.observe.client import CREATE_TABLE
-from labhelpers.observe.records import TABLE
+from labhelpers.recording.events import TABLE
+from labhelpers.recording.workload import CREATE_TABLE
 from tests.wrong_states.case import Case, Step, container, edited, faulty, on, psql, right, stored, wrong
 
 CONFIG = "/etc/patroni/17-main.yml"

@@ -7,11 +7,11 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from labhelpers.checks import CheckResult, run_check
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import CheckResult, run_check
+from labhelpers.jupyter.magics.checkview import SHOWN_FINDINGS, merged
 from labhelpers.lab.lab import Lab
-from labhelpers.magics.checkview import SHOWN_FINDINGS, merged
-from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.waiting import wait_until
 from tests.wrong_states.case import Case
 
 SEEN_WITHIN = 45.0

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.challenges import faults
+from labhelpers.course.challenges import faults
 from tests.wrong_states.case import WHOLE, Case, Step, faulty, psql, stored, wrong
 
 _PAUSED = stored({"pause": True}, {"pause": None})

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pexpect
 
-from labhelpers.challenges.declaration import Script
+from labhelpers.course.challenges.model import Script
 
 COLUMNS = 200
 

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.challenges import acceptance
-from labhelpers.challenges.commissions import COMMISSIONS
+from labhelpers.course.challenges import acceptance
+from labhelpers.course.challenges.case_studies import COMMISSIONS
 from labhelpers.lab.lab import Lab
-from labhelpers.snapshots import saves
+from labhelpers.lifecycle.snapshots import operations
 
 pytestmark = [pytest.mark.live, pytest.mark.by_turns("en")]
 
@@ -27,9 +27,9 @@ CLOSING = "sed -i '/bind .:5000/a\\    default-server on-marked-down shutdown-se
 
 @pytest.fixture(autouse=True)
 def back_afterwards(lab: Lab) -> Iterator[None]:
-    before = saves.keep_to_return(lab)
+    before = operations.keep_to_return(lab)
     yield
-    saves.goto(lab, before.id, keep=False)
+    operations.goto(lab, before.id, keep=False)
 
 
 def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:

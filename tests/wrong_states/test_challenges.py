@@ -5,11 +5,11 @@ from __future__ import annotations
 import pexpect
 import pytest
 
-from labhelpers.challenges import engine
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.challenges.declaration import carry_out
+from labhelpers.course.challenges import engine
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.challenges.model import carry_out
 from labhelpers.lab.lab import Lab
-from labhelpers.snapshots import saves
+from labhelpers.lifecycle.snapshots import operations
 from tests.wrong_states.challenge_cases import CASES
 from tests.wrong_states.incident_cases import REWIND
 from tests.wrong_states.terminal import terminal, type_scripts
@@ -51,6 +51,6 @@ def test_the_symptom_is_true_and_the_hidden_solution_alone_ends_the_challenge(la
         waiting.close(force=True)
         shell.close(force=True)
         if this is not None:  # the next one begins from there at once, and what was tried in vain is gone
-            saves.goto(lab, this.back, keep=False)
+            operations.goto(lab, this.back, keep=False)
         for step in given:
             step.undo(lab)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.checks import CheckResult, Finding, find_check
+from labhelpers.course.checks import CheckResult, Finding, find_check
 from tests.wrong_states.case import wrong
 from tests.wrong_states.runner import caught_by
 

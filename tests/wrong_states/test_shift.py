@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course import chapter_states
+from labhelpers.course.execution import start_states
+from labhelpers.course.oncall.scenarios import draw
 from labhelpers.lab.lab import Lab
-from labhelpers.shift.cases import draw
-from labhelpers.snapshots import saves
+from labhelpers.lifecycle.snapshots import operations
 from tests.wrong_states.terminal import terminal
 
 pytestmark = [pytest.mark.live, pytest.mark.by_turns("fr")]
@@ -34,10 +34,10 @@ def workshop(lab: Lab, name: str, *words: str, typed: str = "", fails: bool = Fa
 @pytest.fixture(scope="module", autouse=True)
 def without_an_archive(lab: Lab) -> Iterator[None]:
     """With one, the colleague does not get the cluster back within minutes after the bad repair."""
-    before = saves.keep_to_return(lab)
-    chapter_states.goto(lab, "11", keep=False)
+    before = operations.keep_to_return(lab)
+    start_states.goto(lab, "11", keep=False)
     yield
-    saves.goto(lab, before.id, keep=False)
+    operations.goto(lab, before.id, keep=False)
 
 
 @pytest.fixture(autouse=True)

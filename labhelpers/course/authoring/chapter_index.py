@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from labhelpers.course.errors import NotebooksMissing, SourceError, SourceErrors, UnknownChapter
-from labhelpers.course.source import FILE_NAME, Chapter, read_chapter
-from labhelpers.support.i18n import Language
+from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.errors import NotebooksMissing, SourceError, SourceErrors, UnknownChapter
+from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter
 
 OWN = "WORKSHOP_NOTEBOOKS"
 """The variable with the person's own folder, where the course is not in a clone of theirs: the container image has
@@ -29,7 +29,7 @@ PATHS: Mapping[str, tuple[str, ...]] = {
 
 def clone_root() -> Path:
     """The directory of the clone that this package runs from."""
-    return Path(__file__).resolve().parents[2]
+    return Path(__file__).resolve().parents[3]
 
 
 def own_folder() -> Path:

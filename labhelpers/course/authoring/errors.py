@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from labhelpers.support.errors import LabError, UsageProblem, did_you_mean
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.common.i18n import tr
 
 
 class SourceError(LabError):

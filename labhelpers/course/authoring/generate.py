@@ -3,7 +3,7 @@
 ``notebooks/en/05_switchover.ipynb`` and ``notebooks/fr/05_switchover.ipynb`` are generated and committed; a
 check generates them again and names those that differ. A link at each section, and the navigation at the end,
 lead to the same place in the other language: both notebooks give the same identity to the same cell, and
-JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here (:mod:`labhelpers.course.typography`).
+JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here (:mod:`labhelpers.common.typography`).
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from labhelpers.course.kernels import KERNELS
-from labhelpers.course.source import Cell, Chapter
-from labhelpers.course.typography import french
-from labhelpers.support.i18n import LANGUAGES, Language, Message
-from labhelpers.support.state_files import write_text
+from labhelpers.common.i18n import LANGUAGES, Language, Message
+from labhelpers.common.state_files import write_text
+from labhelpers.common.typography import french
+from labhelpers.course.authoring.kernelspecs import KERNELS
+from labhelpers.course.authoring.source import Cell, Chapter
 
 NAVIGATION_ID = "navigation"
 PREVIOUS, NEXT = Message("Previous"), Message("Next")

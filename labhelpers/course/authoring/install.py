@@ -10,7 +10,7 @@ import filecmp
 import shutil
 from pathlib import Path
 
-from labhelpers.support.i18n import LANGUAGES
+from labhelpers.common.i18n import LANGUAGES
 
 DELIVERED = ".delivered"
 

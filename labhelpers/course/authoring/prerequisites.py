@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from labhelpers.course.chapters import ChapterFile, chapter_files, foundations
-from labhelpers.course.source import read_builds_on
+from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files, foundations
+from labhelpers.course.authoring.source import read_builds_on
 
 FIRST_THAT_CHANGES = "03"
 """Earlier chapters change nothing; they and this one start from fresh nodes."""

@@ -36,8 +36,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from labhelpers.course.errors import SourceError, SourceErrors
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.errors import SourceError, SourceErrors
 
 FILE_NAME = re.compile(r"(?P<number>\d\d)_(?P<slug>[a-z0-9_]+)\.md")
 TEXT_MAGICS = ("%%predict", "%%markdown", "%%html")

@@ -9,20 +9,20 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers import incidents, observe
-from labhelpers.challenges.commissions import COMMISSIONS, TRIALS, Commission, Trial, find
-from labhelpers.challenges.under_way import require_no_challenge
-from labhelpers.checks import CheckFailed, check_in_order
-from labhelpers.cluster.settings import Settings
-from labhelpers.observe.client_process import Client
-from labhelpers.observe.cost import await_commit, pauses_of
-from labhelpers.observe.lease_settings import DEFAULT_TTL_SECONDS, set_lease
-from labhelpers.observe.records import Attempt
-from labhelpers.observe.session import Session
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import decimal, seconds, tr
-from labhelpers.support.selected_lab import command
-from labhelpers.support.waiting import wait_until
+from labhelpers import incidents, recording
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import decimal, seconds, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges.case_studies import COMMISSIONS, TRIALS, Commission, Trial, find
+from labhelpers.course.challenges.state import require_no_challenge
+from labhelpers.course.checks import CheckFailed, check_in_order
+from labhelpers.recording.events import Attempt
+from labhelpers.recording.impact import await_commit, pauses_of
+from labhelpers.recording.lease_settings import DEFAULT_TTL_SECONDS, set_lease
+from labhelpers.recording.session import Session
+from labhelpers.recording.workload_process import Client
+from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -126,7 +126,7 @@ def judge(lab: Lab, commission: Commission, trial: Trial) -> Verdict:
     roles = wait_until(lambda: _roles(lab), what=tr("the settings to take effect"), within=READY_SECONDS, every=1.0)
     proxy = (lab.topology.backup[0], commission.proxy_port) if commission.proxy_port else None
     client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
-    with observe.recording(lab, "commission", [client]) as session:
+    with recording.recording(lab, "commission", [client]) as session:
         await_commit(session)
         _await_renewal(lab)
         price = statistics.median(each.seconds for each in _commits(session))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass
 
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import Message, tr
 
 TRIALS = 3
 

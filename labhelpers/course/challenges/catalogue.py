@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labhelpers.challenges import faults
-from labhelpers.challenges.declaration import Challenge
-from labhelpers.challenges.proofs import ARCHIVE, RESTARTS, SLOT_COPIES, SWITCHOVERS
-from labhelpers.support.i18n import Message
+from labhelpers.common.i18n import Message
+from labhelpers.course.challenges import faults
+from labhelpers.course.challenges.model import Challenge
+from labhelpers.course.challenges.verification import ARCHIVE, RESTARTS, SLOT_COPIES, SWITCHOVERS
 
 _ALL = (
     Challenge(

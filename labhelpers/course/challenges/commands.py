@@ -6,14 +6,14 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING
 
-from labhelpers.challenges import engine
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.challenges.under_way import read_under_way
-from labhelpers.lab.provision import Report, silent
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.challenges import engine
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.challenges.state import read_under_way
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.lifecycle.provision import Report, silent
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -47,7 +47,7 @@ def answer(
 
     Without ``wait``, a challenge is begun and not awaited: whoever continues it will notice the solution. The list
     needs no lab: ``open_it`` is called for everything else. ``steps`` shows long work while it lasts. Raises what
-    :mod:`labhelpers.challenges.engine` does.
+    :mod:`labhelpers.course.challenges.engine` does.
     """
     if name is not None:
         engine.find(name)

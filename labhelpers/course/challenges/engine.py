@@ -9,22 +9,22 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.challenges.declaration import Challenge, carry_out
-from labhelpers.challenges.under_way import UnderWay, current, forget, mark, note, read_under_way, unmark
-from labhelpers.checks import CheckResult, Finding, run_check
-from labhelpers.checks.probes import NODE_AWAY
-from labhelpers.lab import ledger, on_call
-from labhelpers.lab.provision import Report, silent
-from labhelpers.observe.cost import Cost, cost_of
-from labhelpers.observe.session import Session, start
-from labhelpers.snapshots import saves
-from labhelpers.snapshots.arrival import Arrival
-from labhelpers.support.errors import Busy, LabError, UsageProblem, WaitTimeout, did_you_mean
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import take
-from labhelpers.support.selected_lab import command
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import Busy, LabError, UsageProblem, WaitTimeout, did_you_mean
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import take
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.challenges.model import Challenge, carry_out
+from labhelpers.course.challenges.state import UnderWay, current, forget, mark, note, read_under_way, unmark
+from labhelpers.course.checks import CheckResult, Finding, run_check
+from labhelpers.course.checks.probes import NODE_AWAY
+from labhelpers.lab import exam_mode, progress_log
+from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.recording.impact import Cost, cost_of
+from labhelpers.recording.session import Session, start
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -70,8 +70,8 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = si
     raises.
     """
     challenge, before = find(name), current(lab)
-    if on_call.holder(lab.paths):
-        raise LabError(on_call.reminder())
+    if exam_mode.holder(lab.paths):
+        raise LabError(exam_mode.reminder())
     if before is not None:
         raise _still_there(before.name, lab.name)
     wrong = _wrong_for_long(lab, challenge)
@@ -90,7 +90,7 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = si
         )
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
-    back = saves.keep_to_return(lab, progress=progress)
+    back = operations.keep_to_return(lab, progress=progress)
     this = UnderWay(
         id=secrets.token_hex(4), name=name, seed=seed, values=challenge.draw(seed, lab.topology, leader),
         back=back.id, kept_as=back.name, application=leader is not None and run_check(lab, "04.client").passed,
@@ -187,17 +187,17 @@ def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
     this = current(lab)
     if this is None:
         raise _no_challenge(lab.name)
-    arrival = saves.goto(lab, this.back, progress=progress, keep=False)
+    arrival = operations.goto(lab, this.back, progress=progress, keep=False)
     forget(lab.paths)
     if this.began_at is not None and this.name in CHALLENGES:  # another version of the workshop may have begun it
-        ledger.write(lab.paths, _line(this, time.time(), solved=False))
+        progress_log.write(lab.paths, _line(this, time.time(), solved=False))
     return arrival
 
 
-def _line(this: UnderWay, until: float, *, solved: bool) -> ledger.Challenge:
+def _line(this: UnderWay, until: float, *, solved: bool) -> progress_log.Challenge:
     """The entry for the trainee's ledger."""
     cost = this.cost if this.application else None
-    return ledger.Challenge(
+    return progress_log.Challenge(
         this.name, solved, until - (this.began_at or until), sum(this.hints.values()),
         cost.waited_seconds if cost else None, cost.lost if cost else None, chapter=find(this.name).chapter,
     )  # fmt: skip
@@ -284,7 +284,7 @@ def await_solution(lab: Lab, this: UnderWay, say: Say) -> Solved | None:
             return None
         unmark(lab)
         forget(lab.paths)
-    ledger.write(lab.paths, _line(this, solved_at, solved=True))
+    progress_log.write(lab.paths, _line(this, solved_at, solved=True))
     return Solved(this, solved_at, lab.name)
 
 

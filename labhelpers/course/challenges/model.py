@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from labhelpers.support.i18n import Message
+from labhelpers.common.i18n import Message
 
 if TYPE_CHECKING:
-    from labhelpers.challenges.proofs import Proof
+    from labhelpers.course.challenges.verification import Proof
     from labhelpers.lab.lab import Lab
-    from labhelpers.nodes.topology import Topology
+    from labhelpers.lab.nodes.topology import Topology
 
 A_REPLICA = ("replica",)
 """Choices for a value: any database node that is not the leader when the challenge begins."""
@@ -47,7 +47,7 @@ class RepairableFault:
     """
 
     cause: str
-    """Where it lies, as a trainee on call names it (:data:`labhelpers.shift.cases.CAUSES`)."""
+    """Where it lies, as a trainee on call names it (:data:`labhelpers.course.oncall.scenarios.CAUSES`)."""
     wrong: tuple[Script, ...]
     repair: tuple[Script, ...]
     draws: Mapping[str, Sequence[str]] = field(default_factory=dict)

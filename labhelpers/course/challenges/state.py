@@ -10,13 +10,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.lab import on_call
-from labhelpers.observe.cost import Cost
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import duration, plural, tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
-from labhelpers.support.state_files import try_read, write
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import duration, plural, tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import try_read, write
+from labhelpers.lab import exam_mode
+from labhelpers.recording.impact import Cost
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -95,7 +95,7 @@ def current(lab: Lab) -> UnderWay | None:
 def require_no_challenge(lab: Lab) -> None:
     """Called by commands that reveal or repair the cause. Raises :class:`LabError` if a challenge is in the
     lab, or an exam."""
-    on_call.refuse_in_exam(lab.paths)
+    exam_mode.refuse_in_exam(lab.paths)
     noted = current(lab)
     if noted is not None:
         on, hint, end = (command(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up"))
@@ -113,8 +113,8 @@ def require_no_challenge(lab: Lab) -> None:
 
 def reminder(lab: Lab) -> str | None:
     """A reminder of the present challenge or shift for a person who looks at the lab; None: there is none."""
-    if on_call.holder(lab.paths):
-        return on_call.reminder()
+    if exam_mode.holder(lab.paths):
+        return exam_mode.reminder()
     noted = current(lab)
     if noted is None:
         return None

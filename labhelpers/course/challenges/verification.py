@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.checks import run_check
-from labhelpers.checks.probes import selected
-from labhelpers.cluster.pgbackrest import STANZA
-from labhelpers.support.i18n import Message, tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.i18n import Message, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import run_check
+from labhelpers.course.checks.probes import selected
+from labhelpers.lab.clients.pgbackrest import STANZA
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.probes import all_running, ask
-from labhelpers.checks.registry import Finding, check
-from labhelpers.support.i18n import Message
+from labhelpers.common.i18n import Message
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import all_running, ask
+from labhelpers.course.checks.registry import check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

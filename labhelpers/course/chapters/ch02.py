@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.probes import ask, magic
-from labhelpers.checks.registry import Finding, check
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.nodes.topology import load_topology, scratch_lab_name
-from labhelpers.support.i18n import Message, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask, magic
+from labhelpers.course.checks.registry import check
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

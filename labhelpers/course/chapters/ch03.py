@@ -7,15 +7,16 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.etcd_config import EtcdFault, faults, parse_environment
-from labhelpers.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.checks.probes import Facts, ask, magic
-from labhelpers.checks.registry import Finding, check
-from labhelpers.cluster.etcd import EtcdMember, EtcdStatus
-from labhelpers.diagnosis import why_etcd_fails
-from labhelpers.diagnosis.arbiters import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of
-from labhelpers.support.errors import EtcdUnreachable
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.errors import EtcdUnreachable
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch03_etcd_config import EtcdFault, faults, parse_environment
+from labhelpers.course.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import Facts, ask, magic
+from labhelpers.course.checks.registry import check
+from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
+from labhelpers.lab.diagnosis import why_etcd_fails
+from labhelpers.lab.diagnosis.etcd_members import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -7,10 +7,17 @@ import shlex
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.patroni_config import PatroniFault, config_faults, dcs_faults, read_yaml, replication_login
-from labhelpers.checks.probes import ask, installed, magic, started
-from labhelpers.checks.registry import Finding, check
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch04_patroni_config import (
+    PatroniFault,
+    config_faults,
+    dcs_faults,
+    read_yaml,
+    replication_login,
+)
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask, installed, magic, started
+from labhelpers.course.checks.registry import check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -6,15 +6,16 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.etcd_remedies import etcd_wide_findings
-from labhelpers.checks.probes import Facts, all_running, ask, hanging, magic, no_answer, started, why_silent
-from labhelpers.checks.registry import Finding, check
-from labhelpers.cluster.model import Cluster
-from labhelpers.cluster.postgres import SqlError
-from labhelpers.diagnosis import Trouble, diagnose
-from labhelpers.support.errors import PatroniUnreachable, PostgresUnreachable
-from labhelpers.support.i18n import Message, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import PatroniUnreachable, PostgresUnreachable
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.checks.etcd_remedies import etcd_wide_findings
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import Facts, all_running, ask, hanging, magic, no_answer, started, why_silent
+from labhelpers.course.checks.registry import check
+from labhelpers.lab.clients.postgres import SqlError
+from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.diagnosis import Trouble, diagnose
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

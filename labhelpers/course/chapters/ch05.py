@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.probes import magic
-from labhelpers.checks.registry import Finding, check
-from labhelpers.cluster.patroni_answers import HistoryLine
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch04_cluster import cluster_findings
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import magic
+from labhelpers.course.checks.registry import check
+from labhelpers.lab.clients.patroni_answers import HistoryLine
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.etcd_remedies import rejoin_instructions
-from labhelpers.checks.probes import all_running, magic
-from labhelpers.checks.registry import Finding, check, repeat
-from labhelpers.diagnosis import Trouble, why_etcd_fails
-from labhelpers.diagnosis.arbiters import statuses_of
-from labhelpers.support.errors import EtcdUnreachable
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.errors import EtcdUnreachable
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.checks.etcd_remedies import rejoin_instructions
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import all_running, magic
+from labhelpers.course.checks.registry import check, repeat
+from labhelpers.lab.diagnosis import Trouble, why_etcd_fails
+from labhelpers.lab.diagnosis.etcd_members import statuses_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

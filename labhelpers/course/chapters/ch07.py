@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch04_cluster import cluster_findings, heal_only_the_diverged
-from labhelpers.checks.probes import ask, magic
-from labhelpers.checks.registry import Finding, check, repeat
-from labhelpers.cluster.postgres import SqlError
-from labhelpers.support.i18n import Message, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch04_cluster import cluster_findings, heal_only_the_diverged
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask, magic
+from labhelpers.course.checks.registry import check, repeat
+from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
-    from labhelpers.checks.probes import Facts
+    from labhelpers.course.checks.probes import Facts
     from labhelpers.lab.lab import Lab
 
 HOME = "pg-1"
@@ -185,7 +186,7 @@ def one_history(lab: Lab) -> Iterator[Finding]:
             tr("the table in which the clients write"),
             tr("Who creates this table, and when?"),
             tr("The clients of a recording create it. Start one, and stop it once it writes."),
-            'from labhelpers.course import experiment\nexperiment.start(lab, "07-commits").stop()',
+            'from labhelpers.recording import experiment\nexperiment.start(lab, "07-commits").stop()',
         )
         return
     for node, (rows, timeline) in told.items():

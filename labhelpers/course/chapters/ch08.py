@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.checks.patroni_config import read_yaml
-from labhelpers.checks.probes import Facts, ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check
-from labhelpers.cluster.settings import TIMES, dynamic_configuration
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch04_patroni_config import read_yaml
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import Facts, ask, leader_or_first, magic
+from labhelpers.course.checks.registry import check
+from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -7,13 +7,14 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.checks.ch08 import parameters_of
-from labhelpers.checks.probes import Facts, ask, leader_or_first, magic, node_finding
-from labhelpers.checks.registry import Finding, check
-from labhelpers.cluster.pgbackrest import STANZA, BackupInfoUnreadable, Stanza
-from labhelpers.cluster.settings import is_on
-from labhelpers.diagnosis.node_reports import LINES, log_path
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch08 import parameters_of
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import Facts, ask, leader_or_first, magic, node_finding
+from labhelpers.course.checks.registry import check
+from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadable, Stanza
+from labhelpers.lab.diagnosis.node_reports import LINES, log_path
+from labhelpers.simulation.patroni_settings import is_on
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch09 import held, stores_archiving
-from labhelpers.checks.patroni_config import read_yaml
-from labhelpers.checks.probes import ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check
-from labhelpers.cluster.pgbackrest import STANZA
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch04_cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni_config import read_yaml
+from labhelpers.course.chapters.ch09 import held, stores_archiving
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask, leader_or_first, magic
+from labhelpers.course.checks.registry import check
+from labhelpers.lab.clients.pgbackrest import STANZA
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch07 import HOME
-from labhelpers.checks.probes import magic
-from labhelpers.checks.registry import Finding, check, repeat
-from labhelpers.cluster.settings import Settings
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch07 import HOME
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import magic
+from labhelpers.course.checks.registry import check, repeat
+from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch07 import HOME
-from labhelpers.checks.ch08 import parameters_of
-from labhelpers.checks.ch09 import AS_POSTGRES
-from labhelpers.checks.probes import accepts_writes, ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check, repeat
-from labhelpers.cluster.settings import Settings
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch07 import HOME
+from labhelpers.course.chapters.ch08 import parameters_of
+from labhelpers.course.chapters.ch09 import AS_POSTGRES
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import accepts_writes, ask, leader_or_first, magic
+from labhelpers.course.checks.registry import check, repeat
+from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -9,11 +9,12 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch09 import read_ini
-from labhelpers.checks.probes import ask, leader_or_first, magic
-from labhelpers.checks.registry import Finding, check, repeat
-from labhelpers.cluster.postgres import SqlError
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch09 import read_ini
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask, leader_or_first, magic
+from labhelpers.course.checks.registry import check, repeat
+from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

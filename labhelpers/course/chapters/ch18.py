@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.checks.registry import repeat
+from labhelpers.course.checks.registry import repeat
 
 LEAVES_NO_TRACE = True
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.probes import magic, printed
-from labhelpers.checks.registry import Finding, check, repeat
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import magic, printed
+from labhelpers.course.checks.registry import check, repeat
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -8,15 +8,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.ch03 import cluster as etcd_cluster
-from labhelpers.checks.ch04_cluster import cluster_findings
-from labhelpers.checks.ch07 import rewind_findings
-from labhelpers.checks.ch08 import PARAMETER, parameters_of
-from labhelpers.checks.ch09 import backup as full_backup
-from labhelpers.checks.ch09 import stores_archiving
-from labhelpers.checks.probes import all_running, ask, leader_or_first
-from labhelpers.checks.registry import CheckResult, Finding, check, run_check
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.chapters.ch03 import cluster as etcd_cluster
+from labhelpers.course.chapters.ch04_cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import rewind_findings
+from labhelpers.course.chapters.ch08 import PARAMETER, parameters_of
+from labhelpers.course.chapters.ch09 import backup as full_backup
+from labhelpers.course.chapters.ch09 import stores_archiving
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import all_running, ask, leader_or_first
+from labhelpers.course.checks.registry import CheckResult, check, run_check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from labhelpers.checks.tasks import Question, on, question, state, task
-from labhelpers.support.i18n import Message
+from labhelpers.common.i18n import Message
+from labhelpers.course.checks.tasks import Question, on, question, state, task
 
 question(
     "debian-name",

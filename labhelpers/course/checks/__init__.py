@@ -1,6 +1,6 @@
 """Checks that teach: what is wrong, on which node, what was expected, and how to go on.
 
->>> from labhelpers.checks import checks_of, run_check
+>>> from labhelpers.course.checks import checks_of, run_check
 >>> run_check(lab, "03.cluster").passed
 True
 
@@ -20,11 +20,11 @@ patroni_config  ``dcs.yml``, and Patroni's configuration made from it
 
 from __future__ import annotations
 
-from labhelpers.checks.registry import (
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.registry import (
     Check,
     CheckFailed,
     CheckResult,
-    Finding,
     cannot_tell,
     chapters,
     check,

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.probes import ask, magic
-from labhelpers.checks.registry import Finding
-from labhelpers.cluster.etcd import EtcdMember
-from labhelpers.diagnosis import Trouble, rejoin
-from labhelpers.diagnosis.arbiters import DATA
-from labhelpers.support.errors import EtcdUnreachable
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import EtcdUnreachable
+from labhelpers.common.i18n import tr
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import ask, magic
+from labhelpers.lab.clients.etcd import EtcdMember
+from labhelpers.lab.diagnosis import Trouble, rejoin
+from labhelpers.lab.diagnosis.etcd_members import DATA
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.registry import Finding
-from labhelpers.diagnosis import Trouble, without_answer
-from labhelpers.support.errors import PatroniRefused, PostgresUnreachable, ServiceUnreachable, letting_in
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import MAIN, command
+from labhelpers.common.command_hints import MAIN, command
+from labhelpers.common.errors import PatroniRefused, PostgresUnreachable, ServiceUnreachable, letting_in
+from labhelpers.common.i18n import tr
+from labhelpers.course.checks.finding import Finding
+from labhelpers.lab.diagnosis import Trouble, without_answer
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

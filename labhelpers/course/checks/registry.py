@@ -22,32 +22,16 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-import labhelpers.checks
-from labhelpers.lab import ledger
-from labhelpers.support.errors import CommandFailed, LabError, ServiceUnreachable, UsageProblem, WaitTimeout
-from labhelpers.support.i18n import Message, tr
-from labhelpers.support.selected_lab import command
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import CommandFailed, LabError, ServiceUnreachable, UsageProblem, WaitTimeout
+from labhelpers.common.i18n import Message, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import NODE_AWAY, no_answer, why_silent
+from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """One thing that is not as it should be, in the reader's language.
-
-    ``key`` names the kind of mistake and is the same in every language: tests and statistics go by it. ``hint`` says
-    where to look, ``second`` what to do, ``command`` is what to type.
-    """
-
-    key: str
-    node: str
-    found: str
-    expected: str
-    hint: str
-    second: str = ""
-    command: str = ""
 
 
 Body = Callable[["Lab"], Iterable[Finding]]
@@ -82,10 +66,10 @@ class CheckResult:
     def passed(self) -> bool:
         return not self.findings
 
-    def to_ledger(self) -> ledger.Check:
+    def to_ledger(self) -> progress_log.Check:
         """The entry for the trainee's ledger."""
         wrong = tuple(dict.fromkeys(finding.key for finding in self.findings))
-        return ledger.Check(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
+        return progress_log.Check(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
 
 
 class CheckFailed(LabError):
@@ -110,6 +94,9 @@ UNTIL_NEXT_ROUND = ("tag-not-in-use", "watchdog-missing", "rest-protected")
 """Findings that may end with Patroni's next round."""
 
 _checks: dict[str, Check] = {}
+
+_PACKAGE = "labhelpers.course.chapters"
+"""The package whose modules declare the checks."""
 
 TASK = "task"
 _MODULES = {"start": "preconditions", TASK: "tasks"}
@@ -144,7 +131,7 @@ def chapters() -> list[str]:
 
 
 def _modules() -> list[str]:
-    return sorted(module.name for module in pkgutil.iter_modules(labhelpers.checks.__path__))
+    return sorted(module.name for module in pkgutil.iter_modules(importlib.import_module(_PACKAGE).__path__))
 
 
 def _load(chapter: str) -> None:
@@ -152,7 +139,7 @@ def _load(chapter: str) -> None:
     wanted = _MODULES.get(chapter, f"ch{chapter}")
     for module in _modules():
         if module == wanted or module.startswith(f"{wanted}_"):
-            importlib.import_module(f"labhelpers.checks.{module}")
+            importlib.import_module(f"{_PACKAGE}.{module}")
 
 
 def checks_of(chapter: str) -> list[Check]:
@@ -169,7 +156,7 @@ def leaves_no_trace(chapter: str) -> bool:
     """Whether the chapter leaves the lab as it found it, so that its checks also pass before it
     (``LEAVES_NO_TRACE``)."""
     module = f"ch{chapter}"
-    return module in _modules() and hasattr(importlib.import_module(f"labhelpers.checks.{module}"), "LEAVES_NO_TRACE")
+    return module in _modules() and hasattr(importlib.import_module(f"{_PACKAGE}.{module}"), "LEAVES_NO_TRACE")
 
 
 def cannot_tell(chapter: str) -> str:
@@ -203,8 +190,6 @@ def run_check(lab: Lab, name: str, *, within: float = 0.0) -> CheckResult:
 
     ``within``: for so many seconds, a check that fails is repeated, unless a node does not run: it stays away.
     """
-    from labhelpers.checks.probes import NODE_AWAY
-
     found = find_check(name)
     results: list[CheckResult] = []
 
@@ -236,8 +221,6 @@ def check_in_order(lab: Lab, names: Iterable[str]) -> Iterator[CheckResult]:
 
 
 def _findings(lab: Lab, found: Check) -> Iterator[Finding]:
-    from labhelpers.checks.probes import no_answer, why_silent
-
     try:
         yield from found.body(lab)
     except ServiceUnreachable as error:

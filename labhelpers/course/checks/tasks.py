@@ -11,10 +11,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.checks.probes import PROBE_SECONDS, ask, lxc_option
-from labhelpers.checks.registry import TASK, Finding, check
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import Message, tr
+from labhelpers.course.checks.finding import Finding
+from labhelpers.course.checks.probes import PROBE_SECONDS, ask, lxc_option
+from labhelpers.course.checks.registry import TASK, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

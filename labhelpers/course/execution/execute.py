@@ -17,9 +17,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labhelpers.course.kernels import batch_kernel_manager, environment
-from labhelpers.course.records import CellRecord, ChapterRecord, Outcome
-from labhelpers.support.i18n import Language, tr
+from labhelpers.common.i18n import Language, tr
+from labhelpers.course.execution.kernels import batch_kernel_manager, environment
+from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outcome
 
 CELL_TIMEOUT_SECONDS = 1200
 """A cell that takes longer counts as hanging: the longest one of the course takes a few minutes."""
@@ -115,7 +115,7 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
     import papermill
     from nbclient.exceptions import DeadKernelError
 
-    from labhelpers.course import papermill_engine
+    from labhelpers.course.execution import papermill_engine
 
     for attempt in range(1, KERNEL_START_TRIES + 1):
         try:
@@ -185,7 +185,7 @@ def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
         display(table, metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})
 
     Kinds that the report lays out: ``check`` (``name``, ``passed``, ``title``) and ``outage`` (``name``, ``seconds``,
-    ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.observe.findings`). Others are in
+    ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.recording.findings`). Others are in
     ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
     run twice) is there once.
     """

@@ -16,14 +16,14 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.nodes.topology import load_topology
-from labhelpers.support.child_environment import for_kernel
-from labhelpers.support.i18n import Language
-from labhelpers.support.state_files import ensure_text
+from labhelpers.common.child_environment import for_kernel
+from labhelpers.common.i18n import Language
+from labhelpers.common.state_files import ensure_text
+from labhelpers.course.authoring.kernelspecs import KERNELS
+from labhelpers.lab.nodes.topology import load_topology
 
 if TYPE_CHECKING:
     from jupyter_client.manager import AsyncKernelManager
@@ -31,37 +31,6 @@ if TYPE_CHECKING:
 
 SOCKETS = "workshop-kernel-"
 """The prefix of the directories' names; the creating process's number follows."""
-
-
-@dataclass(frozen=True, slots=True)
-class Kernel:
-    """One language's kernelspec."""
-
-    language: Language
-    name: str
-    display_name: str
-
-    def in_notebook(self) -> dict[str, str]:
-        """How a notebook's metadata names it."""
-        return {"name": self.name, "display_name": self.display_name, "language": "python"}
-
-    def spec(self) -> dict[str, Any]:
-        python = sys.executable
-        return {
-            # Silent about TCP without encryption: JupyterLab's kernels listen on loopback, their messages are signed.
-            "argv": [python, "-m", "ipykernel_launcher", "-f", "{connection_file}", "--IPKernelApp.log_level=40"],
-            "display_name": self.display_name,
-            "language": "python",
-            # The second silences a warning that the debugger prints at every start.
-            "env": {"WORKSHOP_LANGUAGE": self.language, "PYDEVD_DISABLE_FILE_VALIDATION": "1"},
-            "metadata": {"debugger": False},
-        }
-
-
-KERNELS: dict[Language, Kernel] = {
-    "en": Kernel("en", "workshop-en", "English"),
-    "fr": Kernel("fr", "workshop-fr", "Français"),
-}
 
 
 def ensure_kernels() -> None:

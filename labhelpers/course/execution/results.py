@@ -9,7 +9,7 @@ import dataclasses
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from labhelpers.support.i18n import Language, Message
+from labhelpers.common.i18n import Language, Message
 
 Outcome = Literal["passed", "failed", "skipped", "interrupted", "not run"]
 MARKS: dict[Outcome, str] = {"passed": "✓", "failed": "✗", "skipped": "–", "interrupted": "✗", "not run": "–"}
@@ -57,11 +57,12 @@ class ChapterRecord:
     log: str | None = None
     """The whole of the failure, relative to the report."""
     findings: tuple[dict[str, Any], ...] = ()
-    """Data from its outputs (:func:`labhelpers.course.execute.findings`): checks, outages and others."""
+    """Data from its outputs (:func:`labhelpers.course.execution.execute.findings`): checks, outages and others."""
     checkpoint: str | None = None
     """How the lab was put into the starting state; None: the previous chapter had left it there."""
     waited_seconds: float | None = None
-    """The part of ``seconds`` spent waiting for the lab (:mod:`labhelpers.course.overhead`); None: not measured."""
+    """The part of ``seconds`` spent waiting for the lab (:mod:`labhelpers.trainer.batch.overhead`); None: not
+    measured."""
 
     @property
     def failed_cell(self) -> CellRecord | None:

@@ -1,5 +1,6 @@
 """Puts the lab into a save or into the state that a chapter starts from. That state is a save too, which is made once
-by executing the cells that build it, which the chapters before it mark (:mod:`labhelpers.course.dependencies`).
+by executing the cells that build it, which the chapters before it mark
+(:mod:`labhelpers.course.authoring.prerequisites`).
 
 A state is identified by these cells and by the nodes' image: if either changes, it is made again. ``workshop run``
 keeps the states that it passes (:func:`remember`), so that a later ``goto`` finds them.
@@ -13,24 +14,32 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from labhelpers.course.chapters import chapter_files, chapter_names, chapter_numbers, choose
-from labhelpers.course.dependencies import ChapterCode, all_chapter_code, digest, left_out, required_chapters
-from labhelpers.course.errors import NotebooksMissing, UnknownChapter
-from labhelpers.lab.lab_lock import locked, say_waiting
-from labhelpers.lab.on_call import refuse_in_exam
-from labhelpers.lab.provision import Report, silent
-from labhelpers.observe.interactive import in_batch
-from labhelpers.snapshots import saves
-from labhelpers.snapshots.arrival import Arrival, naming_kept_save, tell
-from labhelpers.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
-from labhelpers.snapshots.errors import UnknownSave
-from labhelpers.snapshots.inspection import expectations, fingerprint, is_unchanged
-from labhelpers.snapshots.interrupted import is_cut_off
-from labhelpers.snapshots.records import FRESH, Position, Save, read_position, read_saves, record_path, write_position
-from labhelpers.snapshots.transition import Transition
-from labhelpers.support.errors import LabError, PatroniUnreachable, UsageProblem, did_you_mean
-from labhelpers.support.i18n import language, tr
-from labhelpers.support.state_files import write_text
+from labhelpers.common.errors import LabError, PatroniUnreachable, UsageProblem, did_you_mean
+from labhelpers.common.i18n import language, tr
+from labhelpers.common.interactive import in_batch
+from labhelpers.common.state_files import write_text
+from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
+from labhelpers.course.authoring.errors import NotebooksMissing, UnknownChapter
+from labhelpers.course.authoring.prerequisites import ChapterCode, all_chapter_code, digest, left_out, required_chapters
+from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
+from labhelpers.lifecycle.snapshots.errors import UnknownSave
+from labhelpers.lifecycle.snapshots.inspection import expectations, fingerprint, is_unchanged
+from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.records import (
+    FRESH,
+    Position,
+    Save,
+    read_position,
+    read_saves,
+    record_path,
+    write_position,
+)
+from labhelpers.lifecycle.snapshots.restore import Transition
+from labhelpers.lifecycle.snapshots.restore_result import Arrival, naming_kept_save, tell
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -39,13 +48,14 @@ if TYPE_CHECKING:
 def goto(lab: Lab, target: str, *, progress: Report = silent, keep: bool = True) -> Arrival:
     """Put the lab into the state that a chapter starts from, or into a save's.
 
-    Raises :class:`UsageProblem`, :class:`LabError`, and what :func:`labhelpers.snapshots.saves.goto` raises.
+    Raises :class:`UsageProblem`, :class:`LabError`, and what :func:`labhelpers.lifecycle.snapshots.operations.goto`
+    raises.
     """
     number = chapter_number(target)
     if number is not None:
         return goto_start(lab, number, progress=progress, keep=keep)
     try:
-        return saves.goto(lab, target, progress=progress, keep=keep)
+        return operations.goto(lab, target, progress=progress, keep=keep)
     except UnknownSave as unknown:
         raise _unknown_target(target, chapter_numbers(), unknown.saves, chapter_names()) from None
 
@@ -64,7 +74,7 @@ def prepare(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = T
     machine, it is built first. Raises what :func:`goto` raises.
     """
     with locked(lab.name, say_waiting):
-        saves.resume(lab, progress)
+        operations.resume(lab, progress)
         if is_at_start(lab, chapter):
             return None
     return goto_start(lab, _known(chapter).number, progress=progress, keep=keep)
@@ -166,7 +176,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool 
     this = _known(chapter, course)
     if this.needs_nothing:
         with locked(lab.name, say_waiting):
-            saves.resume(lab, progress)
+            operations.resume(lab, progress)
         return Arrival(None, None, 0.0, {})
     began = time.monotonic()
     chain = required_chapters(this.number, course)
@@ -260,8 +270,9 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Rep
     """
     import nbformat
 
-    from labhelpers.course.execute import CellStarted, execute_notebook
-    from labhelpers.course.kernels import KERNELS, ensure_kernels
+    from labhelpers.course.authoring.kernelspecs import KERNELS
+    from labhelpers.course.execution.execute import CellStarted, execute_notebook
+    from labhelpers.course.execution.kernels import ensure_kernels
 
     cells = [(each.number, cell) for each in chapters for cell in each.builds]
     cells.append((wanted, f"%chapter {wanted}"))

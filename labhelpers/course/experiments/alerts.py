@@ -13,13 +13,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers import incidents, observe
-from labhelpers.course.comparison import NOTHING, Comparison, nothing_to_compare
-from labhelpers.observe.cost import await_commit, cost_of
-from labhelpers.support import i18n
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
+from labhelpers import incidents, recording
+from labhelpers.common import i18n
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
+from labhelpers.recording.impact import await_commit, cost_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -64,7 +64,7 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
 
     quiet = tr("all alarms in /etc/alarms to be quiet")
     wait_until(lambda: not ringing(), what=quiet, within=QUIET_WITHIN_SECONDS, every=1.0, seen=ringing)
-    with observe.recording(lab, f"23-{incident}", [observe.ClientSpec(own_network=True)]) as session:
+    with recording.recording(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]) as session:
         await_commit(session)
         with incidents.incident(lab, incident) as running:
             began = time.time()  # the nodes have this machine's clock

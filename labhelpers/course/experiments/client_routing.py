@@ -19,21 +19,21 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 import pandas as pd
 import psycopg
 
-from labhelpers.checks import run_check
-from labhelpers.course import experiment
-from labhelpers.course.comparison import NOTHING, Comparison, nothing_to_compare
-from labhelpers.observe.client import Writer
-from labhelpers.observe.client_process import Client, ClientSpec
-from labhelpers.observe.findings import SWITCHOVER, title_of_fault
-from labhelpers.observe.outage import find_fault
-from labhelpers.observe.records import Attempt
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import Message, seconds, tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import Message, seconds, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import run_check
+from labhelpers.recording import experiment
+from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
+from labhelpers.recording.events import Attempt
+from labhelpers.recording.findings import SWITCHOVER, title_of_fault
+from labhelpers.recording.outage import find_fault
+from labhelpers.recording.workload import Writer
+from labhelpers.recording.workload_process import Client, ClientSpec
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-    from labhelpers.observe.session import Session
+    from labhelpers.recording.session import Session
 
 RATE = 10.0
 """Commits a second of each client behind a proxy."""
@@ -156,7 +156,7 @@ def set_up(lab: Lab) -> None:
     node = lab.nodes[lab.topology.backup[0]]
     node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
     for name in ("haproxy.cfg", "pgbouncer.ini"):
-        text = resources.files("labhelpers.course").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
+        text = resources.files("labhelpers.course.experiments").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
         node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
     script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""
     node.run(script, env={"PASSWORD": lab.secret("app")})

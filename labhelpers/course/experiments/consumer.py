@@ -8,13 +8,13 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.course import experiment
-from labhelpers.observe.cost import await_commit
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.recording import experiment
+from labhelpers.recording.impact import await_commit
 
 if TYPE_CHECKING:
-    from labhelpers.observe.session import Session
+    from labhelpers.recording.session import Session
 
 FILE = "/var/log/warehouse"
 """On the backup server, in the format of https://www.postgresql.org/docs/17/test-decoding.html."""

@@ -11,8 +11,8 @@ import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from labhelpers.observe.records import Attempt
-from labhelpers.shift.logbook import Call, Harm
+from labhelpers.course.oncall.state import Call, Harm
+from labhelpers.recording.events import Attempt
 
 OUTAGE_SECONDS = 1.5
 """A shorter pause is a slow commit. On a busy machine, hundreds of them would add up to an outage that nobody had."""

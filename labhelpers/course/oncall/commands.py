@@ -12,23 +12,23 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from labhelpers.challenges.under_way import require_no_challenge
-from labhelpers.checks import check_in_order
-from labhelpers.lab import on_call
-from labhelpers.lab.provision import Report, silent
-from labhelpers.observe.early_end import take_lock
-from labhelpers.shift import logbook, report
-from labhelpers.shift.cases import CASES, CAUSES
-from labhelpers.shift.logbook import Call, Logbook, changing
-from labhelpers.snapshots import saves
-from labhelpers.snapshots.arrival import Arrival
-from labhelpers.support import state_files
-from labhelpers.support.child_environment import as_child, for_python, python_argv
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import duration, language, tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
-from labhelpers.support.waiting import wait_until
+from labhelpers.common import state_files
+from labhelpers.common.child_environment import as_child, for_python, python_argv
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import duration, language, tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges.state import require_no_challenge
+from labhelpers.course.checks import check_in_order
+from labhelpers.course.oncall import report, state
+from labhelpers.course.oncall.scenarios import CASES, CAUSES
+from labhelpers.course.oncall.state import Call, Logbook, changing
+from labhelpers.lab import exam_mode
+from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.recording.recording_lock import take_lock
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -55,8 +55,8 @@ def begin(
     lab: Lab, minutes: int, seed: int | None, chapters: Sequence[str], *, exam: bool, progress: Report = silent
 ) -> None:
     """Save the lab's state, and start the process that runs the shift."""
-    if on_call.holder(lab.paths):
-        raise LabError(on_call.reminder())
+    if exam_mode.holder(lab.paths):
+        raise LabError(exam_mode.reminder())
     require_no_challenge(lab)
     _require_no_remains(lab.paths)
     for result in check_in_order(lab, ("04.cluster", "04.client")):
@@ -66,26 +66,26 @@ def begin(
                    found=finding.found, goto=command("goto 11", lab.name))
             )  # fmt: skip
     take_lock(lab.paths.recordings, lab.name).close()
-    back = saves.keep_to_return(lab, progress=progress)
+    back = operations.keep_to_return(lab, progress=progress)
     seed = secrets.randbelow(10_000) if seed is None else seed
     book = Logbook(seed, minutes, tuple(chapters), exam, back.id, back.name, max(1, round(minutes / MINUTES_A_CALL)))
-    state_files.write(logbook.path_of(lab.paths), book)
+    state_files.write(state.path_of(lab.paths), book)
     with (lab.paths.log / LOG).open("ab") as log:
         process = subprocess.Popen(
-            python_argv("labhelpers.shift", lab.name), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            python_argv("labhelpers.course.oncall", lab.name), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             start_new_session=True, **as_child({**for_python(), "WORKSHOP_LANGUAGE": language()}),
         )  # fmt: skip
     ending = threading.Thread(target=process.wait, daemon=True)
     ending.start()
     what = tr("the shift to begin")
-    wait_until(lambda: logbook.read(lab.paths).began or not ending.is_alive(), what=what, within=2 * ANSWER_SECONDS)
+    wait_until(lambda: state.read(lab.paths).began or not ending.is_alive(), what=what, within=2 * ANSWER_SECONDS)
     _require_no_remains(lab.paths)
-    if problem := logbook.read(lab.paths).problem:
+    if problem := state.read(lab.paths).problem:
         raise LabError(problem)
 
 
 def _require_no_remains(paths: LabPaths) -> None:
-    book = None if on_call.holder(paths) else logbook.last(paths)
+    book = None if exam_mode.holder(paths) else state.last(paths)
     if book and not book.is_over:
         raise LabError(
             tr("The shift was cut off (see {log}). Put the lab back: {back}", log=paths.log / LOG,
@@ -95,7 +95,7 @@ def _require_no_remains(paths: LabPaths) -> None:
 
 def has_news(paths: LabPaths) -> bool:
     """Whether a shift runs, or has ended while nobody listened. Whoever comes back then wants no new one."""
-    book = logbook.last(paths)
+    book = state.last(paths)
     return book is not None and not book.was_reported
 
 
@@ -104,7 +104,7 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
     said = set()
     while True:
         _require_no_remains(paths)
-        book = logbook.read(paths)
+        book = state.read(paths)
         for news in _news(book):
             if news not in said:
                 said.add(news)
@@ -181,12 +181,12 @@ def hurry(paths: LabPaths) -> None:
 
 def hint(paths: LabPaths) -> str:
     """The next hint for the open call. Only the shift's process knows the fault, so it is asked."""
-    on_call.refuse_in_exam(paths)
+    exam_mode.refuse_in_exam(paths)
     with _running(paths) as book:
         _noticed(book).hints += 1
 
     def given() -> str:
-        call = logbook.read(paths).calls[len(book.calls) - 1]
+        call = state.read(paths).calls[len(book.calls) - 1]
         return call.hint if call.hints_given == call.hints else ""
 
     return wait_until(given, what=tr("a hint"), within=ANSWER_SECONDS, every=0.5)
@@ -194,10 +194,10 @@ def hint(paths: LabPaths) -> str:
 
 def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
     """End the shift, and return the lab to its state before it."""
-    book = logbook.read(lab.paths)
-    if (holder := on_call.holder(lab.paths)) and holder.process.alive:
+    book = state.read(lab.paths)
+    if (holder := exam_mode.holder(lab.paths)) and holder.process.alive:
         os.kill(holder.process.pid, signal.SIGTERM)
-        wait_until(lambda: not on_call.holder(lab.paths), what=tr("the shift to end"), within=2 * ANSWER_SECONDS)
-    logbook.path_of(lab.paths).unlink()
+        wait_until(lambda: not exam_mode.holder(lab.paths), what=tr("the shift to end"), within=2 * ANSWER_SECONDS)
+    state.path_of(lab.paths).unlink()
     # Without its process the shift may be long over, and the lab may hold newer work.
-    return saves.goto(lab, book.back, progress=progress, keep=holder is None)
+    return operations.goto(lab, book.back, progress=progress, keep=holder is None)

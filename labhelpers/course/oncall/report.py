@@ -7,17 +7,17 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.course.html_pages import environment
-from labhelpers.observe.records import Mark
-from labhelpers.shift.cases import CAUSES, FALSE_ALARM
-from labhelpers.shift.logbook import BUDGET_SECONDS, POINTS, Call, Command, Harm, Logbook
-from labhelpers.support import state_files
-from labhelpers.support.i18n import duration, language, tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common import state_files
+from labhelpers.common.command_hints import command
+from labhelpers.common.html_pages import environment
+from labhelpers.common.i18n import duration, language, tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.oncall.scenarios import CAUSES, FALSE_ALARM
+from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Command, Harm, Logbook
+from labhelpers.recording.events import Mark
 
 if TYPE_CHECKING:
-    from labhelpers.observe.recordings import Recording
+    from labhelpers.recording.history import Recording
 
 AROUND_SECONDS = 15.0
 """A chart shows so much before the fault and after the call."""
@@ -83,7 +83,7 @@ def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
         (call, _picture(recording, call, end), _commands(book, begin, end))
         for call, begin, end in zip(book.calls, [0.0, *ends], ends, strict=False)
     ]
-    template = environment(language(), "labhelpers.shift").get_template("shift.html.j2")
+    template = environment(language(), "labhelpers.course.oncall").get_template("shift.html.j2")
     page = template.render(book=book, calls=calls, verdict=verdict(book), truth=truth, figures=figures)
     state_files.write_text(page_of(paths, book), page)
     state_files.write(page_of(paths, book).with_suffix(".json"), book)
@@ -94,8 +94,8 @@ def _commands(book: Logbook, begin: float, end: float) -> list[tuple[int, Comman
 
 
 def _picture(recording: Recording, call: Call, latest: float) -> str:
-    from labhelpers.charts.incident import incident_figure
-    from labhelpers.charts.svg import picture
+    from labhelpers.recording.charts.incident import incident_figure
+    from labhelpers.recording.charts.svg import picture
 
     end = min(latest, (call.closed_at or latest) + AROUND_SECONDS)
     figure = incident_figure(recording, title="", begin=max(0.0, call.fault_at - AROUND_SECONDS), end=end)

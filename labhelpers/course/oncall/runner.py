@@ -11,22 +11,22 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from labhelpers import incidents, observe
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.challenges.declaration import carry_out
-from labhelpers.challenges.engine import next_hint
-from labhelpers.checks import Finding, run_check
+from labhelpers import incidents, recording
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges.catalogue import CHALLENGES
+from labhelpers.course.challenges.engine import next_hint
+from labhelpers.course.challenges.model import carry_out
+from labhelpers.course.checks import Finding, run_check
+from labhelpers.course.oncall import report, shell_history, state
+from labhelpers.course.oncall.attribution import Count, divide
+from labhelpers.course.oncall.scenarios import CASES, FALSE_ALARM, Case, draw
+from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.incidents.engine import LONGEST_MINUTES
-from labhelpers.lab import ledger, on_call
-from labhelpers.observe.cost import await_commit, pauses_of
-from labhelpers.observe.session import Session
-from labhelpers.shift import logbook, report, typed
-from labhelpers.shift.bill import Count, divide
-from labhelpers.shift.cases import CASES, FALSE_ALARM, Case, draw
-from labhelpers.shift.logbook import POINTS, Call, changing
-from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab import exam_mode, progress_log
+from labhelpers.recording.impact import await_commit, pauses_of
+from labhelpers.recording.session import Session
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -42,22 +42,22 @@ ELECTION_SECONDS = 10.0
 def serve(lab: Lab) -> None:
     """Run the shift that the lab's logbook describes, and write its report. What ends it early is in the logbook."""
     session, problem = None, ""
-    with on_call.serving(lab.paths, exam=logbook.read(lab.paths).exam):
+    with exam_mode.serving(lab.paths, exam=state.read(lab.paths).exam):
         try:
-            typed.begin(lab)
-            with observe.recording(lab, "shift") as session:
+            shell_history.begin(lab)
+            with recording.recording(lab, "shift") as session:
                 await_commit(session)
                 Duty(lab, session).run()
         except LabError as error:
             problem = str(error)
-        typed.end(lab)
+        shell_history.end(lab)
         with changing(lab.paths) as book:
             book.is_over, book.problem = True, problem
             if session:
                 report.write(lab.paths, book, session.recording)
-        ledger.begin()
-        ledger.write(
-            lab.paths, ledger.Shift(book.seed, book.exam, book.points, POINTS * book.planned, book.outage_seconds)
+        progress_log.begin()
+        progress_log.write(
+            lab.paths, progress_log.Shift(book.seed, book.exam, book.points, POINTS * book.planned, book.outage_seconds)
         )
 
 
@@ -71,8 +71,8 @@ class Duty:
             book.began, book.recording = session.header.wall, str(session.path)
 
     @property
-    def _book(self) -> logbook.Logbook:
-        return logbook.read(self._lab.paths)
+    def _book(self) -> state.Logbook:
+        return state.read(self._lab.paths)
 
     def run(self) -> None:
         """Raises :class:`LabError` if the shift can't go on."""
@@ -133,7 +133,7 @@ class Duty:
     def _look(self, case: Case, found: str) -> bool:
         """Bring the open call up to date; whether that has closed it."""
         before = self._book  # a wish to go on counts only for a look that began after it
-        wrong, commands = self._wrong(case), typed.so_far(self._lab, before.began)
+        wrong, commands = self._wrong(case), shell_history.so_far(self._lab, before.began)
         with changing(self._lab.paths) as book:
             call = book.calls[-1]
             book.commands = sorted({*book.commands, *commands}, key=lambda each: each.at)

@@ -6,8 +6,8 @@ import random
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from labhelpers.challenges.catalogue import CHALLENGES
-from labhelpers.support.i18n import Message
+from labhelpers.common.i18n import Message
+from labhelpers.course.challenges.catalogue import CHALLENGES
 
 CAUSES = {
     "machine": Message("a whole node was frozen or off"),

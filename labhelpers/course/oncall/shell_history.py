@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from labhelpers.nodes.remote_command import BASH
-from labhelpers.shift.logbook import Command
+from labhelpers.course.oncall.state import Command
+from labhelpers.lab.nodes.remote_command import BASH
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

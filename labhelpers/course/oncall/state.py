@@ -8,12 +8,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labhelpers.support import state_files
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import held
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common import state_files
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import held
+from labhelpers.common.paths import LabPaths
 
 BUDGET_SECONDS = 300.0
 """The outage that a shift may cost."""

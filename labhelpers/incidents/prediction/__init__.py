@@ -15,11 +15,11 @@ outcome      a prediction: its interval, its words, its verdict
 
 from __future__ import annotations
 
-from labhelpers.cluster.settings import Settings, Timing
-from labhelpers.prediction.answers import Foresight, foresee, known
-from labhelpers.prediction.outcome import Mechanism, Prediction
-from labhelpers.prediction.question import Question
-from labhelpers.prediction.state import InitialState, healthy
+from labhelpers.incidents.prediction.cache import Foresight, foresee, known
+from labhelpers.incidents.prediction.from_lab import InitialState, healthy
+from labhelpers.incidents.prediction.outcome import Mechanism, Prediction
+from labhelpers.incidents.prediction.query import Question
+from labhelpers.simulation.patroni_settings import Settings, Timing
 
 __all__ = [
     "Foresight", "InitialState", "Mechanism", "Prediction", "Question", "Settings", "Timing", "foresee", "healthy",

@@ -3,7 +3,7 @@
 **Invariant.** Simulations run in a process of their own, so that no kernel, client or sampler waits for Python's lock
 behind them. That process ends when nobody reads its answers.
 
-``table.json`` has the questions that the course asks most. ``python -m labhelpers.incidents.usual`` makes it.
+``table.json`` has the questions that the course asks most. ``python -m labhelpers.incidents.precompute`` makes it.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from contextlib import closing
 from functools import cache
 from pathlib import Path
 
-from labhelpers.prediction.outcome import Prediction
-from labhelpers.prediction.question import Question
+from labhelpers.common.child_environment import as_child, for_python, python_argv
+from labhelpers.common.state_files import decode, read
+from labhelpers.incidents.prediction.outcome import Prediction
+from labhelpers.incidents.prediction.query import Question
 from labhelpers.simulation.model import RUNS
-from labhelpers.support.child_environment import as_child, for_python, python_argv
-from labhelpers.support.state_files import decode, read
 
 TABLE = Path(__file__).with_name("table.json")
 
@@ -57,7 +57,7 @@ def _answers() -> dict[str, str]:
 
 def simulated(asked: Sequence[tuple[Question, int]], *, is_urgent: bool = True) -> Generator[str, None, None]:
     """For each question the answer from so many runs, as JSON and as soon as it is there."""
-    argv = [*([] if is_urgent else ["nice"]), *python_argv("labhelpers.prediction.runs")]
+    argv = [*([] if is_urgent else ["nice"]), *python_argv("labhelpers.incidents.prediction.worker")]
     left = list(asked)
     while left:
         with tempfile.TemporaryFile("w+") as questions, tempfile.TemporaryFile("w+") as errors:

@@ -11,11 +11,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labhelpers import simulation
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.cluster.settings import Settings
-from labhelpers.prediction.question import Question
+from labhelpers.incidents.prediction.query import Question
+from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
-from labhelpers.simulation.selection import OF_POSTGRESQL, own_settings_of, settings_of
+from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, own_settings_of, settings_of
+from labhelpers.simulation.patroni_settings import Settings
 
 LONG_AGO_SECONDS = 120.0
 """An older fault has had all its effects."""

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from labhelpers.simulation.story import Line
-from labhelpers.support.i18n import Message, tr
-from labhelpers.support.i18n import seconds as written
+from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import seconds as written
+from labhelpers.simulation.trace import Line
 
 UNNOTICED_SECONDS = 1.0
 """Where writes go on, a client may still pause for so long."""

@@ -1,7 +1,7 @@
 """Simulates a question, and sums its runs up.
 
-``python -m labhelpers.prediction.runs`` reads lines with a number of runs and a question's text, and writes a line with
-each prediction. Importing this module imports Patroni, which takes half a second.
+``python -m labhelpers.incidents.prediction.worker`` reads lines with a number of runs and a question's text, and writes
+a line with each prediction. Importing this module imports Patroni, which takes half a second.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from dataclasses import asdict, replace
 
 from patroni.version import __version__
 
-from labhelpers.prediction.outcome import Mechanism, Prediction
-from labhelpers.prediction.question import parts_of
+from labhelpers.incidents.prediction.outcome import Mechanism, Prediction
+from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.simulation import ImpossibleSituation, NotSimulated, Story, simulate
-from labhelpers.simulation.forecasts import span
-from labhelpers.simulation.story import PAUSE_SECONDS, OutcomeKind
+from labhelpers.simulation.summary import span
+from labhelpers.simulation.trace import PAUSE_SECONDS, OutcomeKind
 
 DECISIONS = f"https://github.com/patroni/patroni/blob/v{__version__}/patroni/ha.py"
 _USUAL: Mapping[OutcomeKind, Mechanism] = {

@@ -13,7 +13,7 @@
     %challenge NAME                 repair a fault from its symptom
     %commission NN  %shift          meet a customer's wish; be on call
 
-Errors are :class:`labhelpers.support.errors.LabError`, one sentence each, never ``UsageError``, which nbval ignores.
+Errors are :class:`labhelpers.common.errors.LabError`, one sentence each, never ``UsageError``, which nbval ignores.
 
 The magics:
 
@@ -51,21 +51,21 @@ from typing import Any
 
 def load(ipython: Any) -> None:
     """Register the magics and their completion, once in each kernel."""
-    from labhelpers.lab import ledger
-    from labhelpers.magics.base import NotebookSession
-    from labhelpers.magics.challenge import ChallengeMagics
-    from labhelpers.magics.commands import CommandMagics
-    from labhelpers.magics.completion import make_matcher
-    from labhelpers.magics.course import CourseMagics
-    from labhelpers.magics.errors import explain_missing_names
-    from labhelpers.magics.exercise import ExerciseMagics
-    from labhelpers.magics.files import FileMagics
-    from labhelpers.magics.predictions import PredictionMagics
-    from labhelpers.magics.sqlcell import SqlMagics
-    from labhelpers.magics.watch import WatchMagics
+    from labhelpers.jupyter.magics.base import NotebookSession
+    from labhelpers.jupyter.magics.challenge import ChallengeMagics
+    from labhelpers.jupyter.magics.commands import CommandMagics
+    from labhelpers.jupyter.magics.completion import make_matcher
+    from labhelpers.jupyter.magics.course import CourseMagics
+    from labhelpers.jupyter.magics.errors import explain_missing_names
+    from labhelpers.jupyter.magics.exercise import ExerciseMagics
+    from labhelpers.jupyter.magics.files import FileMagics
+    from labhelpers.jupyter.magics.predictions import PredictionMagics
+    from labhelpers.jupyter.magics.sqlcell import SqlMagics
+    from labhelpers.jupyter.magics.watch import WatchMagics
+    from labhelpers.lab import progress_log
 
     if is_typed(ipython):
-        ledger.begin()
+        progress_log.begin()
     explain_missing_names(ipython)
     session = getattr(ipython, "workshop_session", None) or NotebookSession()
     ipython.workshop_session = session

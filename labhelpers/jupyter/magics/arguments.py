@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from IPython.core.error import UsageError
 
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 from IPython.core.magic import Magics, magics_class
 
 import labhelpers
-from labhelpers.lab import ledger
-from labhelpers.support.errors import LabAbsent
-from labhelpers.support.paths import LabPaths
+from labhelpers.common.errors import LabAbsent
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
+    from labhelpers.jupyter.widgets.question import Question
     from labhelpers.lab.lab import Lab
-    from labhelpers.widgets.question import Question
 
 
 def _current_lab() -> Lab:
@@ -60,7 +60,7 @@ class WorkshopMagics(Magics):
         namespace: dict[str, Any] = self.shell.user_ns if self.shell else {}
         return namespace
 
-    def write_down(self, line: ledger.Line) -> None:
+    def write_down(self, line: progress_log.Line) -> None:
         """Write an entry into the ledger of the notebook's lab, if a person uses the notebook."""
-        if ledger.is_kept():
-            ledger.write(LabPaths(self.session.lab_name()), line)
+        if progress_log.is_kept():
+            progress_log.write(LabPaths(self.session.lab_name()), line)

@@ -14,9 +14,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from labhelpers.support.command_output import shortened
-from labhelpers.support.i18n import in_seconds, tr
-from labhelpers.widgets.output import (
+from labhelpers.common.command_output import shortened
+from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.jupyter.widgets.output import (
     BAD,
     FAINT,
     GOOD,

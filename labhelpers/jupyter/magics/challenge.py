@@ -5,12 +5,12 @@ from __future__ import annotations
 from IPython.core import magic_arguments
 from IPython.core.magic import line_magic, magics_class, no_var_expand
 
-from labhelpers.challenges.conversation import answer
-from labhelpers.challenges.under_way import reminder
-from labhelpers.lab import on_call
-from labhelpers.magics.arguments import parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.widgets.output import escape
+from labhelpers.course.challenges.commands import answer
+from labhelpers.course.challenges.state import reminder
+from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.widgets.output import escape
+from labhelpers.lab import exam_mode
 
 
 @magics_class
@@ -45,7 +45,7 @@ class ChallengeMagics(WorkshopMagics):
     @line_magic
     def commission(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
-        from labhelpers.challenges import acceptance
+        from labhelpers.course.challenges import acceptance
 
         given = parse(self.commission, line)
         acceptance.answer(self.session.lab, print, given.chapter, test=given.test, reset=given.reset, seed=given.seed)
@@ -61,16 +61,16 @@ class ChallengeMagics(WorkshopMagics):
         """Begin a shift on call, or return to it. This cell is the pager; you work in a terminal."""
         from IPython.display import HTML, display
 
-        from labhelpers.shift import desk, logbook, report
+        from labhelpers.course.oncall import commands, report, state
 
         given = parse(self.shift, line)
-        taught, lab = desk.chapters_in(given.chapters or desk.FIRST_YEAR), self.session.lab()
-        if not desk.has_news(lab.paths):
-            desk.begin(lab, given.minutes or desk.MINUTES, given.seed, taught, exam=given.exam)
+        taught, lab = commands.chapters_in(given.chapters or commands.FIRST_YEAR), self.session.lab()
+        if not commands.has_news(lab.paths):
+            commands.begin(lab, given.minutes or commands.MINUTES, given.seed, taught, exam=given.exam)
         try:
-            desk.listen(lab.paths, print)
+            commands.listen(lab.paths, print)
         except KeyboardInterrupt:
-            print(on_call.reminder())
+            print(exam_mode.reminder())
             return
-        page = escape(report.page_of(lab.paths, logbook.read(lab.paths)).read_text(encoding="utf-8"))
+        page = escape(report.page_of(lab.paths, state.read(lab.paths)).read_text(encoding="utf-8"))
         display(HTML(f'<div><iframe srcdoc="{page}" style="width:100%;height:40em;border:0"></iframe></div>'))

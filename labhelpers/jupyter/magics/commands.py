@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 
-from labhelpers.magics.arguments import answers_of, duration, interpolate, nodes_of, parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.blocks import Block, BlocksView
-from labhelpers.magics.errors import Interrupted
-from labhelpers.magics.local_shell import run_on_host
-from labhelpers.magics.prompt_answers import typed
-from labhelpers.nodes.ssh import Result
-from labhelpers.support.errors import CommandFailed, CommandSucceeded, UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import Canvas, NotebookCanvas, colour_of
+from labhelpers.common.command_output import Result
+from labhelpers.common.errors import CommandFailed, CommandSucceeded, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.magics.blocks import Block, BlocksView
+from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.local_shell import run_on_host
+from labhelpers.jupyter.magics.prompt_answers import typed
+from labhelpers.jupyter.widgets.output import Canvas, NotebookCanvas, colour_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -10,10 +10,10 @@ from typing import Any
 
 from IPython.core.completer import CompletionContext, SimpleCompletion, SimpleMatcherResult, context_matcher
 
-from labhelpers.checks import chapters, checks_of
-from labhelpers.course.chapters import chapter_numbers
-from labhelpers.magics.arguments import HOST
-from labhelpers.nodes.topology import ROLES, load_topology
+from labhelpers.course.authoring.chapter_index import chapter_numbers
+from labhelpers.course.checks import chapters, checks_of
+from labhelpers.jupyter.magics.arguments import HOST
+from labhelpers.lab.nodes.topology import ROLES, load_topology
 
 ON_NODES = ("on", "file", "sql", "watch")
 CONDITIONS = (

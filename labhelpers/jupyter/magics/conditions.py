@@ -19,9 +19,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.cluster.model import WRITABLE_ROLES, Cluster, health
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.lab.cluster_state import WRITABLE_ROLES, Cluster, health
 
 _FORM = re.compile(r"(?P<name>[a-z-]+?)(?:(?P<sign>!?=)(?P<value>[\w-]+))?")
 

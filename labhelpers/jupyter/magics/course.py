@@ -11,8 +11,14 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import line_magic, magics_class, no_var_expand
 
-from labhelpers.challenges.under_way import require_no_challenge
-from labhelpers.checks import (
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.authoring.chapter_index import chapter_numbers
+from labhelpers.course.authoring.errors import UnknownChapter
+from labhelpers.course.challenges.state import require_no_challenge
+from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
+from labhelpers.course.checks import (
     Check,
     CheckFailed,
     CheckResult,
@@ -22,22 +28,16 @@ from labhelpers.checks import (
     find_check,
     nothing_to_check,
 )
-from labhelpers.checks.preconditions import ALREADY_DONE, STARTS, start_results
-from labhelpers.checks.probes import NODE_AWAY
-from labhelpers.course import chapter_states
-from labhelpers.course.chapters import chapter_numbers
-from labhelpers.course.errors import UnknownChapter
+from labhelpers.course.checks.probes import NODE_AWAY
+from labhelpers.course.execution import start_states
 from labhelpers.incidents import auto_undo
-from labhelpers.lab import ledger
-from labhelpers.magics import checkview
-from labhelpers.magics.arguments import parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.errors import WrongState
-from labhelpers.snapshots.interrupted import unfinished_text
-from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
-from labhelpers.widgets.output import GOOD, MUTED, WARN, NotebookCanvas, card, escape
+from labhelpers.jupyter.magics import checkview
+from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.magics.errors import WrongState
+from labhelpers.jupyter.widgets.output import GOOD, MUTED, WARN, NotebookCanvas, card, escape
+from labhelpers.lab import progress_log
+from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
 SETTLE_SECONDS = 20.0
 """How long a cluster that was just started may take to become healthy before ``%chapter`` reports it."""
@@ -128,8 +128,8 @@ class CourseMagics(WorkshopMagics):
             raise UnknownChapter(number, known)
         lab = self.session.lab()
         self.session.chapter = number
-        if ledger.is_kept():
-            ledger.begin(number)
+        if progress_log.is_kept():
+            progress_log.begin(number)
         self.names["lab"] = lab
         auto_undo.ensure(lab, os.getpid())
         cut_off = unfinished_text(lab.name)
@@ -148,7 +148,7 @@ class CourseMagics(WorkshopMagics):
         colour = WARN if error or running < len(nodes_are) else GOOD
         body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
         plain = f"{name} · {nodes} · {start}"
-        if known and error is None and (other := chapter_states.other_start(lab, number)):
+        if known and error is None and (other := start_states.other_start(lab, number)):
             body, plain = f"{body}<br>{escape(other)}", f"{plain}\n{other}"
         NotebookCanvas().draw(card(body, colour), plain)
         if error:
@@ -217,7 +217,7 @@ class CourseMagics(WorkshopMagics):
         name = failing.check.name
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
-        self.write_down(ledger.Hint(name, level, chapter=failing.check.own_chapter))
+        self.write_down(progress_log.Hint(name, level, chapter=failing.check.own_chapter))
         html = checkview.hints_html(failing.findings, level)
         NotebookCanvas().draw(html, checkview.result_text(failing, level))
 
@@ -234,7 +234,7 @@ class CourseMagics(WorkshopMagics):
             canvas.draw(card(escape(step)), step)
 
         lab = self.session.lab()
-        text = str(chapter_states.goto(lab, target, progress=progress))
+        text = str(start_states.goto(lab, target, progress=progress))
         lab.nodes.close()  # the connections are to nodes that no longer exist
         canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(text)}', GOOD), f"✓ {text}")
         self.session.passed.clear()

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from types import TracebackType
 from typing import Any
 
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
 
 
 class Interrupted(LabError):

@@ -7,19 +7,19 @@ from typing import TYPE_CHECKING
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 
-from labhelpers.checks import CheckFailed, CheckResult, find_check, run_check
-from labhelpers.checks.tasks import QUESTIONS
-from labhelpers.lab import ledger
-from labhelpers.magics.arguments import parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.checkview import task_html, task_text
-from labhelpers.observe.interactive import in_batch
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import GOOD, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.interactive import in_batch
+from labhelpers.course.checks import CheckFailed, CheckResult, find_check, run_check
+from labhelpers.course.checks.tasks import QUESTIONS
+from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.magics.checkview import task_html, task_text
+from labhelpers.jupyter.widgets.output import GOOD, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
-    from labhelpers.magics.task_card import TaskCard
+    from labhelpers.jupyter.magics.task_card import TaskCard
 
 DONE_SECONDS = 20.0
 """How long a trainee's own solution may take to show, such as a new copy of a replica. A second one would disturb
@@ -48,8 +48,8 @@ class ExerciseMagics(WorkshopMagics):
         if in_batch():
             NotebookCanvas().draw(task_html(result), task_text(result))
             return
+        from labhelpers.jupyter.magics.task_card import TaskCard
         from labhelpers.lab.lab import Lab
-        from labhelpers.magics.task_card import TaskCard
 
         if self._card:
             self._card.close()
@@ -85,7 +85,7 @@ class ExerciseMagics(WorkshopMagics):
         canvas = NotebookCanvas()
         if name in QUESTIONS:
             if not self._look(name, 0.0).passed:
-                self.write_down(ledger.Solution(name))
+                self.write_down(progress_log.Solution(name))
             self._run(name, cell)
             _say(canvas, tr("The answer: {answer}", answer=QUESTIONS[name].answers(self.session.lab())[0]))
             return
@@ -96,7 +96,7 @@ class ExerciseMagics(WorkshopMagics):
             canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), f"✓ {said}")
             return
         _say(canvas, tr("{name} does not pass yet: running the solution.", name=name))
-        self.write_down(ledger.Solution(name))
+        self.write_down(progress_log.Solution(name))
         if self._card:
             self._card.close()
         self._run(name, cell)

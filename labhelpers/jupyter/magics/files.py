@@ -11,13 +11,13 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 
-from labhelpers.magics.arguments import interpolate, nodes_of, parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.blocks import FOLD_ABOVE
-from labhelpers.magics.errors import Interrupted
-from labhelpers.support.errors import CommandFailed, LabError, UsageProblem
-from labhelpers.support.i18n import plural, tr
-from labhelpers.widgets.output import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
+from labhelpers.common.errors import CommandFailed, LabError, UsageProblem
+from labhelpers.common.i18n import plural, tr
+from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.magics.blocks import FOLD_ABOVE
+from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.widgets.output import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
 
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 

@@ -9,14 +9,14 @@ import signal
 import subprocess
 import time
 
-from labhelpers.course.kernels import environment
-from labhelpers.nodes.host import as_root
-from labhelpers.nodes.local_commands import run_streaming
-from labhelpers.nodes.ssh import OnLine, Result
-from labhelpers.support.command_output import Stream
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import physical_wait
+from labhelpers.common.command_output import Result, Stream
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import physical_wait
+from labhelpers.course.execution.kernels import environment
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.local_commands import run_streaming
+from labhelpers.lab.nodes.ssh import OnLine
 
 GRACE_SECONDS = 2.0
 """The time that a script has to end by itself before it is killed."""

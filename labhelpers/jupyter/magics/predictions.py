@@ -9,12 +9,12 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 
-from labhelpers.magics.arguments import parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.widgets import question as questions
-from labhelpers.widgets.output import NotebookCanvas
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.widgets import question as questions
+from labhelpers.jupyter.widgets.output import NotebookCanvas
 
 
 @magics_class

@@ -13,13 +13,13 @@ from typing import Any
 import pandas as pd
 import psycopg
 
-from labhelpers.cluster.postgres import answer_within
-from labhelpers.magics.errors import Interrupted
-from labhelpers.support.command_output import shortened
-from labhelpers.support.errors import LabError, PostgresUnreachable
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import physical_wait
-from labhelpers.widgets.output import MUTED, escape
+from labhelpers.common.command_output import shortened
+from labhelpers.common.errors import LabError, PostgresUnreachable
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import physical_wait
+from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.widgets.output import MUTED, escape
+from labhelpers.lab.clients.postgres import answer_within
 
 _TAG = re.compile(r"[A-Z]+(?: [A-Z]+)*(?: \d+)*")
 STATEMENT_SECONDS = 60.0

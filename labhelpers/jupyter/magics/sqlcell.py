@@ -8,14 +8,14 @@ from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 from IPython.display import display
 
-from labhelpers.magics.arguments import duration, interpolate, nodes_of, parse
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.support.command_output import shortened
-from labhelpers.support.errors import LONGEST_QUOTE, CommandSucceeded, LabError
-from labhelpers.support.i18n import tr
+from labhelpers.common.command_output import shortened
+from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceeded, LabError
+from labhelpers.common.i18n import tr
+from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse
+from labhelpers.jupyter.magics.base import WorkshopMagics
 
 if TYPE_CHECKING:
-    from labhelpers.magics.sql import NodeFrame
+    from labhelpers.jupyter.magics.sql import NodeFrame
 
 
 @magics_class
@@ -37,7 +37,7 @@ class SqlMagics(WorkshopMagics):
     def sql(self, line: str, cell: str) -> NodeFrame | None:
         """Execute the cell's SQL on nodes; the last result of each in one DataFrame with a column for the node."""
         # Importing pandas takes half the time of loading the magics, and many chapters have no SQL.
-        from labhelpers.magics.sql import ask_all_over_tcp, ask_through_psql, assemble
+        from labhelpers.jupyter.magics.sql import ask_all_over_tcp, ask_through_psql, assemble
 
         args = parse(self.sql, line)
         lab = self.session.lab()

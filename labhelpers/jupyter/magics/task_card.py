@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 
 import ipywidgets
 
-from labhelpers.checks import CheckResult, run_check
-from labhelpers.checks.tasks import QUESTIONS
-from labhelpers.lab import ledger
-from labhelpers.magics.checkview import merged, task_html
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.course.checks import CheckResult, run_check
+from labhelpers.course.checks.tasks import QUESTIONS
+from labhelpers.jupyter.magics.checkview import merged, task_html
+from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -31,7 +31,7 @@ class TaskCard:
     """
 
     def __init__(
-        self, result: CheckResult, open_lab: Callable[[], Lab], write_down: Callable[[ledger.Line], None]
+        self, result: CheckResult, open_lab: Callable[[], Lab], write_down: Callable[[progress_log.Line], None]
     ) -> None:
         self._result, self._open_lab, self._write_down = result, open_lab, write_down
         self._name, self._hints = result.check.name, 0
@@ -76,7 +76,7 @@ class TaskCard:
     def _give_hint(self) -> None:
         self._hints += 1
         self._hint.disabled = self._hints == 3
-        self._write_down(ledger.Hint(self._name, self._hints))
+        self._write_down(progress_log.Hint(self._name, self._hints))
         self._draw()
 
     def _draw(self) -> None:

@@ -9,18 +9,18 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import line_magic, magics_class, no_var_expand
 
-from labhelpers.magics.arguments import HOST, duration, interpolate, nodes_of, parse, split_command
-from labhelpers.magics.base import WorkshopMagics
-from labhelpers.magics.blocks import Block, note
-from labhelpers.magics.commands import host_name
-from labhelpers.magics.conditions import condition, describe, look
-from labhelpers.magics.errors import Interrupted
-from labhelpers.magics.local_shell import run_on_host
-from labhelpers.observe.interactive import in_batch
-from labhelpers.support.errors import WaitTimeout
-from labhelpers.support.i18n import in_seconds, tr
-from labhelpers.support.waiting import physical_wait, slowness
-from labhelpers.widgets.output import GOOD, WARN, Canvas, NotebookCanvas, colour_of
+from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.common.interactive import in_batch
+from labhelpers.common.waiting import physical_wait, slowness
+from labhelpers.jupyter.magics.arguments import HOST, duration, interpolate, nodes_of, parse, split_command
+from labhelpers.jupyter.magics.base import WorkshopMagics
+from labhelpers.jupyter.magics.blocks import Block, note
+from labhelpers.jupyter.magics.commands import host_name
+from labhelpers.jupyter.magics.conditions import condition, describe, look
+from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.local_shell import run_on_host
+from labhelpers.jupyter.widgets.output import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""

@@ -10,11 +10,9 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.nodes.topology import Topology
-from labhelpers.observe.interactive import in_batch
-from labhelpers.operations.status import LabStatus, NodeStatus, lab_status
-from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import (
+from labhelpers.common.i18n import tr
+from labhelpers.common.interactive import in_batch
+from labhelpers.jupyter.widgets.output import (
     BAD,
     FAINT,
     GOOD,
@@ -25,6 +23,8 @@ from labhelpers.widgets.output import (
     colour_of,
     escape,
 )
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -14,9 +14,9 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from labhelpers.charts.palette import member_colour
-from labhelpers.nodes.topology import Topology
-from labhelpers.observe.interactive import in_batch
+from labhelpers.common.interactive import in_batch
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.recording.charts.palette import member_colour
 
 ETCD_COLOUR = "#8a939b"
 BACKUP_COLOUR = "#b58900"
@@ -93,7 +93,7 @@ class NotebookCanvas:
     def draw_bundle(self, bundle: Mapping[str, Any], *, report: object = None) -> None:
         """Draw a MIME bundle; nothing is sent if it has not changed.
 
-        ``report`` is data for a batch's report (see :func:`labhelpers.course.execute.findings`).
+        ``report`` is data for a batch's report (see :func:`labhelpers.course.execution.execute.findings`).
         """
         from IPython.display import display
 

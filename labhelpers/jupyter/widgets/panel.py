@@ -22,21 +22,21 @@ from html import unescape
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
-from labhelpers.challenges.under_way import require_no_challenge
+from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.i18n import tr
+from labhelpers.common.interactive import in_batch
+from labhelpers.common.waiting import slowness
+from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents import HealReport, Incident
 from labhelpers.incidents.eventlog import tail
-from labhelpers.observe import latest_recording
-from labhelpers.observe.interactive import in_batch
-from labhelpers.operations.up import ensure_up_after_reboot
-from labhelpers.prediction import Foresight
-from labhelpers.support.errors import LabError, WaitTimeout
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import slowness
-from labhelpers.widgets.output import NotebookCanvas, draw_widget, escape
-from labhelpers.widgets.panel_html import summary_html, summary_text
-from labhelpers.widgets.panel_model import PanelState, panel_state
-from labhelpers.widgets.panel_result import LatestOutage
-from labhelpers.widgets.panel_view import PanelView
+from labhelpers.incidents.prediction import Foresight
+from labhelpers.jupyter.widgets.output import NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
+from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
+from labhelpers.jupyter.widgets.panel_result import LatestOutage
+from labhelpers.jupyter.widgets.panel_view import PanelView
+from labhelpers.lifecycle.up import ensure_up_after_reboot
+from labhelpers.recording import chart_place
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -250,7 +250,7 @@ class Panel:
         """Show the panel, in JupyterLab beside the notebook, else in the cell, and keep it up to date."""
         if _has_jupyterlab():
             self._sidecar = _beside(self.view.widget)
-            latest_recording.offer_chart_place(self.lab.name, self.view.show_figure)
+            chart_place.offer_chart_place(self.lab.name, self.view.show_figure)
         self.draw_summary()
         context = contextvars.copy_context()
         threading.Thread(target=context.run, args=(self._keep_looking,), name="panel", daemon=True).start()
@@ -261,7 +261,7 @@ class Panel:
             return
         self._closed.set()
         self._foresight.want(())
-        latest_recording.withdraw_chart_place(self.lab.name, self.view.show_figure)
+        chart_place.withdraw_chart_place(self.lab.name, self.view.show_figure)
         self._nudged.set()
         self._worker.shutdown(wait=False)
         self.view.close()
@@ -278,7 +278,7 @@ def _beside(widget: Any) -> Any:
     """At the right edge of JupyterLab's main area, over its whole height."""
     from IPython.display import display
 
-    from labhelpers.widgets.side_area import EdgeSidecar
+    from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 
     sidecar = EdgeSidecar(title=tr("Incidents"))
     with sidecar:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import BAD, FAINT, GOOD, LINE, MONO, MUTED, colour_of, escape
-from labhelpers.widgets.panel_model import Card, Clock, PanelState, Tile, clock_sentence
+from labhelpers.common.i18n import tr
+from labhelpers.jupyter.widgets.output import BAD, FAINT, GOOD, LINE, MONO, MUTED, colour_of, escape
+from labhelpers.jupyter.widgets.panel_model import Card, Clock, PanelState, Tile, clock_sentence
+from labhelpers.lab.nodes.topology import Topology
 
 STYLE = """
 <style>

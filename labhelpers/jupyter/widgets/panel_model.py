@@ -6,14 +6,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
+from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.incidents.catalogue import CATALOGUE, Kind, title_of
 from labhelpers.incidents.errors import IncidentNotPossible
 from labhelpers.incidents.journal import Incident, named
-from labhelpers.incidents.situation import Situation, choose
-from labhelpers.observe.outage import Outage
-from labhelpers.prediction import Prediction, Question, known
-from labhelpers.support.i18n import in_seconds, tr
-from labhelpers.widgets.output import escape
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.prediction import Prediction, Question, known
+from labhelpers.incidents.targets import choose
+from labhelpers.jupyter.widgets.output import escape
+from labhelpers.recording.outage import Outage
 
 FIRST_CARDS = 8
 """So many cards are always visible; the others are folded below."""

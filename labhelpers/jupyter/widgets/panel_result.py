@@ -6,12 +6,12 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.incidents.eventlog import say
-from labhelpers.incidents.situation import Situation
-from labhelpers.observe import latest_recording
-from labhelpers.observe.outage import AFTERMATH_SECONDS, Outage, measure_outage
-from labhelpers.support.i18n import in_seconds, tr
-from labhelpers.widgets.panel_model import Clock, clock, ended, latest
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.jupyter.widgets.panel_model import Clock, clock, ended, latest
+from labhelpers.recording.outage import AFTERMATH_SECONDS, Outage, measure_outage
+from labhelpers.recording.session import latest_session
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -28,7 +28,7 @@ class LatestOutage:
         self._told: str | None = None
 
     def update(self, situation: Situation, leaders: Sequence[tuple[float, str]]) -> Clock | None:
-        """The clock now; ``leaders`` as for :func:`labhelpers.widgets.panel_model.clock`."""
+        """The clock now; ``leaders`` as for :func:`labhelpers.jupyter.widgets.panel_model.clock`."""
         running = latest(situation)
         if running is not None:
             self._gone_at, self._final = None, False
@@ -47,7 +47,7 @@ class LatestOutage:
 
     def _outage(self, incident_id: str) -> Outage | None:
         """The outage in the recording; None if none was running when the incident began."""
-        session = latest_recording.latest_session(self._lab.name)
+        session = latest_session(self._lab.name)
         if session is None:
             return None
         recording = session.recording

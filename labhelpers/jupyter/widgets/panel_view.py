@@ -11,10 +11,10 @@ from typing import Any
 
 import ipywidgets as w
 
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.i18n import tr
-from labhelpers.widgets.panel_html import STYLE, card_html, clock_html, log_html, tiles_html
-from labhelpers.widgets.panel_model import FIRST_CARDS, Card, Clock, PanelState
+from labhelpers.common.i18n import tr
+from labhelpers.jupyter.widgets.panel_html import STYLE, card_html, clock_html, log_html, tiles_html
+from labhelpers.jupyter.widgets.panel_model import FIRST_CARDS, Card, Clock, PanelState
+from labhelpers.lab.nodes.topology import Topology
 
 
 class CardView:

@@ -19,26 +19,37 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from labhelpers import incidents
-from labhelpers.challenges.under_way import require_no_challenge
-from labhelpers.cluster.model import Cluster
-from labhelpers.course import experiment
-from labhelpers.course.comparison import Comparison
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import plural, tr
+from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents.journal import Group
-from labhelpers.incidents.situation import Situation
-from labhelpers.nodes.topology import Topology
-from labhelpers.observe.accounting import lost_commits
-from labhelpers.observe.outage import Outage, measure_outage
-from labhelpers.observe.recordings import Recording
-from labhelpers.prediction import Prediction, Timing, foresee
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import plural, tr
-from labhelpers.support.waiting import slowness, wait_until
-from labhelpers.widgets.nodemap import group_titles
-from labhelpers.widgets.output import BAD, FAINT, GOOD, LINE, MONO, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.prediction import Prediction, Timing, foresee
+from labhelpers.jupyter.widgets.nodemap import group_titles
+from labhelpers.jupyter.widgets.output import (
+    BAD,
+    FAINT,
+    GOOD,
+    LINE,
+    MONO,
+    MUTED,
+    NotebookCanvas,
+    card,
+    draw_widget,
+    escape,
+)
+from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.recording import experiment
+from labhelpers.recording.commit_audit import lost_commits
+from labhelpers.recording.comparison import Comparison
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import Outage, measure_outage
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-    from labhelpers.observe.session import Session
+    from labhelpers.recording.session import Session
 
 CLIENTS, REST = "clients", "rest"
 SIDES = "ABC"

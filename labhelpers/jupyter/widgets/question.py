@@ -15,10 +15,10 @@ from typing import Any
 
 import yaml
 
-from labhelpers.lab import ledger
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import decimal, tr
-from labhelpers.widgets.output import BAD, GOOD, LINE, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import decimal, tr
+from labhelpers.jupyter.widgets.output import BAD, GOOD, LINE, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.lab import progress_log
 
 YES, NO = ("true", "yes", "oui", "vrai"), ("false", "no", "non", "faux")
 
@@ -269,13 +269,13 @@ def outcome_text(asked: Question | None, measured: Any, unit: str = "", *, known
     )
 
 
-def to_ledger(asked: Question, measured: Any, unit: str = "") -> ledger.Answer | None:
+def to_ledger(asked: Question, measured: Any, unit: str = "") -> progress_log.Answer | None:
     """The entry for the trainee's ledger; None if nobody chose, or no answer fits."""
     right = asked.verdict(measured)
     if right is None or not asked.touched:
         return None
     off = asked.answers[asked.chosen].distance(measured) if unit else None
-    return ledger.Answer(asked.key, asked.label, measured_text(measured, unit), right, off, unit)
+    return progress_log.Answer(asked.key, asked.label, measured_text(measured, unit), right, off, unit)
 
 
 def ask(asked: Question) -> None:

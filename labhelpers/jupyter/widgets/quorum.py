@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.widgets.output import (
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.jupyter.widgets.output import (
     BAD,
     FAINT,
     GOOD,

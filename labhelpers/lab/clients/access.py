@@ -27,9 +27,9 @@ from urllib.parse import urlsplit
 import httpx
 import yaml
 
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import POSTGRES_PORT, Topology
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.lab.nodes.topology import POSTGRES_PORT, Topology
 
 PATRONI_PORT = 8008
 ETCD_PORT = 2379

@@ -15,11 +15,11 @@ from typing import Any
 
 import httpx
 
-from labhelpers.cluster.access import etcd_service, is_of_tls
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import EtcdRefused, EtcdUnreachable, LabError
-from labhelpers.support.i18n import in_seconds, tr
+from labhelpers.common.errors import EtcdRefused, EtcdUnreachable, LabError
+from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.lab.clients.access import etcd_service, is_of_tls
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.topology import Topology
 
 TIMEOUT = 1.5
 """Seconds for one answer; etcd answers in a millisecond or not at all."""

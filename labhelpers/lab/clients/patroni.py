@@ -12,9 +12,11 @@ from typing import Any, TypeVar
 
 import httpx
 
-from labhelpers.cluster.access import Service, is_of_tls, patroni_service
-from labhelpers.cluster.model import LEADER_ROLES, Cluster, Health, Member, health
-from labhelpers.cluster.patroni_answers import (
+from labhelpers.common.errors import LabError, PatroniRefused, PatroniUnreachable
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab.clients.access import Service, is_of_tls, patroni_service
+from labhelpers.lab.clients.patroni_answers import (
     BadAnswer,
     HistoryLine,
     read_cluster,
@@ -22,11 +24,9 @@ from labhelpers.cluster.patroni_answers import (
     read_history,
     read_status,
 )
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import LabError, PatroniRefused, PatroniUnreachable
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.lab.cluster_state import LEADER_ROLES, Cluster, Health, Member, health
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.topology import Topology
 
 T = TypeVar("T")
 

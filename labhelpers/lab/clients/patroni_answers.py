@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Any
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.lab.cluster_state import Cluster, Member
 
 
 class BadAnswer(ValueError):

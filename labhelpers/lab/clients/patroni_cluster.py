@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labhelpers.cluster.etcd import Etcd, LeaderKey
-from labhelpers.cluster.model import Cluster, Health
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.nodes.topology import Topology
+from labhelpers.lab.clients.etcd import Etcd, LeaderKey
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.cluster_state import Cluster, Health
+from labhelpers.lab.nodes.topology import Topology
 
 
 class PatroniCluster:

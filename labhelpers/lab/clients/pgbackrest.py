@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-from labhelpers.nodes.ssh import Nodes
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import CommandFailed, LabError
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import CommandFailed, LabError
+from labhelpers.common.i18n import tr
+from labhelpers.lab.nodes.ssh import Nodes
+from labhelpers.lab.nodes.topology import Topology
 
 USER = "postgres"
 STANZA = "main"

@@ -10,11 +10,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Literal
 
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.child_environment import LIBPQ, forget_libpq
-from labhelpers.support.errors import LabError, PostgresUnreachable
-from labhelpers.support.i18n import tr
+from labhelpers.common.child_environment import LIBPQ, forget_libpq
+from labhelpers.common.errors import LabError, PostgresUnreachable
+from labhelpers.common.i18n import tr
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.topology import Topology
 
 if TYPE_CHECKING:
     from collections.abc import Callable

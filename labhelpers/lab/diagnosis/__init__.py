@@ -18,13 +18,13 @@ examine          examines the whole cluster
 
 from __future__ import annotations
 
-from labhelpers.diagnosis.arbiters import rejoin, why_etcd_fails
-from labhelpers.diagnosis.examine import diagnose
-from labhelpers.diagnosis.members import why_not_following
-from labhelpers.diagnosis.new_connections import without_answer
-from labhelpers.diagnosis.no_leader import why_nobody_leads
-from labhelpers.diagnosis.node_reports import NodeReport
-from labhelpers.diagnosis.trouble import Trouble, listed
+from labhelpers.lab.diagnosis.etcd_members import rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis.examine import diagnose
+from labhelpers.lab.diagnosis.members import why_not_following
+from labhelpers.lab.diagnosis.new_connections import without_answer
+from labhelpers.lab.diagnosis.no_leader import why_nobody_leads
+from labhelpers.lab.diagnosis.node_reports import NodeReport
+from labhelpers.lab.diagnosis.problem import Trouble, listed
 
 __all__ = [
     "NodeReport",

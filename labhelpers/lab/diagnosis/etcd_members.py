@@ -14,13 +14,13 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.cluster.etcd import Etcd, EtcdMember, EtcdStatus
-from labhelpers.diagnosis.node_reports import Runs
-from labhelpers.diagnosis.trouble import Trouble, joined
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import EtcdRefused, EtcdUnreachable
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import EtcdRefused, EtcdUnreachable
+from labhelpers.common.i18n import tr
+from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
+from labhelpers.lab.diagnosis.node_reports import Runs
+from labhelpers.lab.diagnosis.problem import Trouble, joined
+from labhelpers.lab.nodes.topology import Topology
 
 DATA = "/var/lib/etcd/default/member"
 FILE = "/etc/default/etcd"

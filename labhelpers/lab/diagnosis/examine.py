@@ -7,22 +7,22 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from labhelpers.cluster.etcd import Etcd
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.cluster.patroni import Patroni
-from labhelpers.cluster.patroni_answers import HistoryLine, streamed_to
-from labhelpers.cluster.settings import TIMES, Settings, unreadable_times
-from labhelpers.diagnosis.arbiters import why_etcd_fails
-from labhelpers.diagnosis.log_lines import why_it_fails
-from labhelpers.diagnosis.members import why_not_following, why_not_listed
-from labhelpers.diagnosis.new_connections import without_answer
-from labhelpers.diagnosis.no_leader import paused, why_nobody_leads
-from labhelpers.diagnosis.node_reports import Runs, reports
-from labhelpers.diagnosis.replayed_wal import is_in_doubt, present_end, strayed
-from labhelpers.diagnosis.trouble import Trouble
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import LabError, letting_in
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import LabError, letting_in
+from labhelpers.common.i18n import tr
+from labhelpers.lab.clients.etcd import Etcd
+from labhelpers.lab.clients.patroni import Patroni
+from labhelpers.lab.clients.patroni_answers import HistoryLine, streamed_to
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.diagnosis.etcd_members import why_etcd_fails
+from labhelpers.lab.diagnosis.log_lines import why_it_fails
+from labhelpers.lab.diagnosis.members import why_not_following, why_not_listed
+from labhelpers.lab.diagnosis.new_connections import without_answer
+from labhelpers.lab.diagnosis.no_leader import paused, why_nobody_leads
+from labhelpers.lab.diagnosis.node_reports import Runs, reports
+from labhelpers.lab.diagnosis.problem import Trouble
+from labhelpers.lab.diagnosis.replayed_wal import is_in_doubt, present_end, strayed
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_times
 
 
 def diagnose(

@@ -13,11 +13,11 @@ import math
 import re
 from dataclasses import dataclass, replace
 
-from labhelpers.diagnosis.members import SAID_WITHIN_SECONDS, patroni_stopped
-from labhelpers.diagnosis.node_reports import LogLine, NodeReport
-from labhelpers.diagnosis.trouble import Trouble
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.lab.diagnosis.members import SAID_WITHIN_SECONDS, patroni_stopped
+from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
+from labhelpers.lab.diagnosis.problem import Trouble
+from labhelpers.lab.nodes.topology import Topology
 
 
 @dataclass(frozen=True, slots=True)

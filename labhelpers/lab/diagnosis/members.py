@@ -11,11 +11,11 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labhelpers.cluster.model import WRITABLE_ROLES, Member
-from labhelpers.cluster.patroni_answers import HistoryLine, integer
-from labhelpers.diagnosis.node_reports import LogLine, NodeReport
-from labhelpers.diagnosis.trouble import Trouble, lsn_text
-from labhelpers.support.i18n import Message, tr
+from labhelpers.common.i18n import Message, tr
+from labhelpers.lab.clients.patroni_answers import HistoryLine, integer
+from labhelpers.lab.cluster_state import WRITABLE_ROLES, Member
+from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
+from labhelpers.lab.diagnosis.problem import Trouble, lsn_text
 
 SAID_WITHIN_SECONDS = 25.0
 """PostgreSQL asks the leader again every 5 s (wal_retrieve_retry_interval), Patroni tries again at each loop, 10 s:

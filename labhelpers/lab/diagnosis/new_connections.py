@@ -7,12 +7,12 @@ from __future__ import annotations
 import socket
 from collections.abc import Sequence
 
-from labhelpers.diagnosis.node_reports import SECONDS, Runs
-from labhelpers.diagnosis.trouble import Trouble
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import slowness
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import slowness
+from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs
+from labhelpers.lab.diagnosis.problem import Trouble
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.topology import Topology
 
 CONNECT_SECONDS = 1.0
 ANSWER_SECONDS = 2.0

@@ -9,14 +9,14 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 
-from labhelpers.cluster.model import Cluster, Member
-from labhelpers.cluster.settings import Settings
-from labhelpers.diagnosis.members import NOT_STARTED, NOT_UP, SAID_WITHIN_SECONDS, STARTED_WITHIN_SECONDS
-from labhelpers.diagnosis.node_reports import LogLine, NodeReport
-from labhelpers.diagnosis.trouble import Trouble, joined
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.i18n import bytes_text, tr
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.i18n import bytes_text, tr
+from labhelpers.lab.cluster_state import Cluster, Member
+from labhelpers.lab.diagnosis.members import NOT_STARTED, NOT_UP, SAID_WITHIN_SECONDS, STARTED_WITHIN_SECONDS
+from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
+from labhelpers.lab.diagnosis.problem import Trouble, joined
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.simulation.patroni_settings import Settings
 
 _TOO_FAR_BEHIND = re.compile("My wal position exceeds maximum replication lag")
 _OLD_TIMELINE = re.compile(r"My timeline \d+ is behind last known cluster timeline|Can not figure out my timeline")

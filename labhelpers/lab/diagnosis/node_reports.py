@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Protocol
 
-from labhelpers.nodes.ssh import Result
-from labhelpers.nodes.topology import Topology
+from labhelpers.common.command_output import Result
+from labhelpers.lab.nodes.topology import Topology
 
 LINES = 200
 SECONDS = 10.0

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,10 +14,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.cluster.patroni_answers import HistoryLine, integer
-from labhelpers.diagnosis.node_reports import NodeReport, Runs, lsn
-from labhelpers.diagnosis.trouble import lsn_text
-from labhelpers.nodes.topology import Topology
+from labhelpers.lab.clients.patroni_answers import HistoryLine, integer
+from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, lsn
+from labhelpers.lab.diagnosis.problem import lsn_text
+from labhelpers.lab.nodes.topology import Topology
 
 SECONDS = 15.0
 PAGE = 8192

@@ -9,13 +9,13 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from labhelpers.nodes.container_states import State, find_cgroup, freezer_file, is_frozen
-from labhelpers.nodes.host import RootCommandFailed, as_root
-from labhelpers.nodes.topology import Topology
-from labhelpers.support.errors import HostProblem, LabAbsent
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import HostProblem, LabAbsent
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.container_states import State, find_cgroup, freezer_file, is_frozen
+from labhelpers.lab.nodes.host import RootCommandFailed, as_root
+from labhelpers.lab.nodes.topology import Topology
 
 
 class NodesRefused(HostProblem):

@@ -13,14 +13,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from labhelpers.support import selected_lab
-from labhelpers.support.child_environment import as_child
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import physical_wait
+from labhelpers.common import command_hints
+from labhelpers.common.child_environment import as_child
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import physical_wait
 
 if TYPE_CHECKING:
-    from labhelpers.nodes.topology import Topology
+    from labhelpers.lab.nodes.topology import Topology
 
 NETWORK_DEVICES = Path("/sys/class/net")
 ROUTES = Path("/proc/net/route")
@@ -148,7 +148,7 @@ def as_root(
         if bound is None and done.returncode in TIME_IS_UP:
             raise subprocess.TimeoutExpired(command, timeout)
     except subprocess.TimeoutExpired as error:
-        said, doctor = " ".join(argv[:6]), selected_lab.command("doctor")
+        said, doctor = " ".join(argv[:6]), command_hints.command("doctor")
         raise HostProblem(
             tr(
                 "`{said}` did not finish within {timeout:g} s on this machine. Check it: {doctor}",
@@ -162,7 +162,7 @@ def as_root(
             raise error.__context__ from None
         raise
     except FileNotFoundError as error:
-        doctor = selected_lab.command("doctor")
+        doctor = command_hints.command("doctor")
         raise HostProblem(
             tr("This machine has no {program}. See what is missing: {doctor}", program=argv[0], doctor=doctor)
         ) from error
@@ -182,7 +182,7 @@ def network_is_up(topology: Topology) -> bool:
     """Whether the lab's network was brought up since this machine started.
 
     The bridge alone does not tell: lxc-net makes the default lab's at each boot. So this looks for the route that
-    ``playbook/files/network.sh`` adds, one without an interface.
+    ``lab/playbook/files/network.sh`` adds, one without an interface.
     """
     subnet = int.from_bytes(topology.subnet.network_address.packed, sys.byteorder)
     routes = (line.split()[:2] for line in ROUTES.read_text(encoding="ascii").splitlines())

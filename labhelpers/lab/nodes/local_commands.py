@@ -10,7 +10,7 @@ from contextlib import suppress
 from io import BufferedReader
 from typing import Any
 
-from labhelpers.support.command_output import Stream, decoded
+from labhelpers.common.command_output import Stream, decoded
 
 TICK_SECONDS = 0.1
 LAST_WORDS_SECONDS = 2.0

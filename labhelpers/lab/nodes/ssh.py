@@ -19,21 +19,20 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.nodes.containers import Containers
-from labhelpers.nodes.host import bridge_is_up
-from labhelpers.nodes.remote_command import RemoteCommand, remote_command
-from labhelpers.nodes.topology import NodeSpec, Topology
-from labhelpers.support.child_environment import fabric_config
-from labhelpers.support.command_output import Stream, decoded
-from labhelpers.support.errors import CommandFailed, UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
-from labhelpers.support.waiting import bounded, physical_wait
+from labhelpers.common.child_environment import fabric_config
+from labhelpers.common.command_hints import command
+from labhelpers.common.command_output import Result, Stream, decoded
+from labhelpers.common.errors import CommandFailed, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.waiting import bounded, physical_wait
+from labhelpers.lab.nodes.containers import Containers
+from labhelpers.lab.nodes.host import bridge_is_up
+from labhelpers.lab.nodes.remote_command import RemoteCommand, remote_command
+from labhelpers.lab.nodes.topology import NodeSpec, Topology
 
 if TYPE_CHECKING:
     from fabric import Connection
@@ -57,31 +56,6 @@ LONGEST_PAUSE = 0.03
 
 OnLine = Callable[[str, str, str], None]
 """Called with the node, a line, and ``stdout`` or ``stderr``, from the thread of that node."""
-
-
-@dataclass(frozen=True, slots=True)
-class Result:
-    """What a command did on one node.
-
-    ``exited`` is its exit status; ``None`` if it did not run or did not end, and ``error`` says why. If lines were
-    passed on (``on_line``), ``stdout`` and ``stderr`` have only the end.
-    """
-
-    node: str
-    command: str
-    exited: int | None
-    stdout: str
-    stderr: str
-    seconds: float
-    error: str | None = None
-
-    @property
-    def ok(self) -> bool:
-        return self.exited == 0
-
-    @property
-    def failed(self) -> bool:
-        return not self.ok
 
 
 class Node:

@@ -14,11 +14,11 @@ from typing import Any, Literal, get_args
 
 import yaml
 
-from labhelpers.support.errors import LabError, UnknownNode, UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
-from labhelpers.support.selected_lab import MAIN, command, default_lab
-from labhelpers.support.state_files import StateFileDamaged, read, report_once
+from labhelpers.common.command_hints import MAIN, command, default_lab
+from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
+from labhelpers.common.state_files import StateFileDamaged, read, report_once
 
 Role = Literal["etcd", "postgres", "backup"]
 ROLES: tuple[Role, ...] = get_args(Role)
@@ -34,7 +34,7 @@ POSTGRES_PORT = 5432
 HOSTS = range(2, 255)
 """The host numbers that a node or the client may have; the machine itself is 1."""
 
-PLAYBOOK = Path(str(resources.files("labhelpers"))) / "playbook"
+PLAYBOOK = Path(str(resources.files("labhelpers.lab"))) / "playbook"
 INVENTORY = PLAYBOOK / "inventory.yml"
 
 

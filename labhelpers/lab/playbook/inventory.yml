@@ -8,12 +8,12 @@ all:
     client_host: 250             # the host number of the client whose link to the leader can be cut
     debian_suite: trixie
     # Another version needs an APT source that has it. The chapters say 17 in their text and commands: whoever changes
-    # it here changes them too (grep -rnw 17 notebooks/src labhelpers/checks tests benchmarks).
+    # it here changes them too (grep -rnw 17 notebooks/src labhelpers/course tests benchmarks).
     postgres_version: "17"
     apt_mirror: ""               # Debian's mirror; empty: the one that this machine uses, where it is a Debian
     apt_source: ""               # one more line of sources.list for the nodes, such as PGDG's
     state: /var/lib/patroni-workshop
-    # What follows from the above, as labhelpers/nodes/topology.py has it too, and all of it as the scripts read it.
+    # What follows from the above, as labhelpers/lab/nodes/topology.py has it too, and all of it as the scripts read it.
     prefix: "{{ 'w%02x%02x' | format(network.split('.')[1] | int, network.split('.')[2] | int) }}"
     bridge: "{{ 'lxcbr0' if lab == 'main' else prefix ~ '-br' }}"
     lxc_path: "{{ '/var/lib/lxc' if lab == 'main' else state ~ '/labs/' ~ lab ~ '/lxc' }}"

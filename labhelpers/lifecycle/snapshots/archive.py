@@ -2,8 +2,8 @@
 
 The file is a compressed tar: ``save.json``, then the layers with owners, extended attributes and the overlay's marks
 (a removed file is a character device 0:0). An import unpacks it as root into a closed directory and checks the result
-(:mod:`labhelpers.snapshots.disks.archive_check`): it may only contain a layer's files that belong to the nodes' own
-users.
+(:mod:`labhelpers.lifecycle.snapshots.disks.archive_check`): it may only contain a layer's files that belong to the
+nodes' own users.
 """
 
 from __future__ import annotations
@@ -18,20 +18,35 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.lab.lab_lock import locked, say_waiting
-from labhelpers.lab.provision import Report, silent
-from labhelpers.nodes.host import RootCommandFailed, as_root
-from labhelpers.snapshots.compatibility import FreeBytes, description, free_bytes, require_room, require_usable
-from labhelpers.snapshots.disks import DiskProblem, call
-from labhelpers.snapshots.disks.idshift import ID_RANGE
-from labhelpers.snapshots.disks.survey import IMPORT
-from labhelpers.snapshots.errors import BadArchive
-from labhelpers.snapshots.records import ID, NAME, Save, are_secrets, name_is_taken, new_id, read_saves, record_path
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import megabytes, tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
-from labhelpers.support.state_files import LARGEST_BYTES, decode, write
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import megabytes, tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import LARGEST_BYTES, decode, write
+from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lab.nodes.host import RootCommandFailed, as_root
+from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.snapshots.compatibility import (
+    FreeBytes,
+    description,
+    free_bytes,
+    require_room,
+    require_usable,
+)
+from labhelpers.lifecycle.snapshots.disks import DiskProblem, call
+from labhelpers.lifecycle.snapshots.disks.idshift import ID_RANGE
+from labhelpers.lifecycle.snapshots.disks.survey import IMPORT
+from labhelpers.lifecycle.snapshots.errors import BadArchive
+from labhelpers.lifecycle.snapshots.records import (
+    ID,
+    NAME,
+    Save,
+    are_secrets,
+    name_is_taken,
+    new_id,
+    read_saves,
+    record_path,
+)
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -17,14 +17,24 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.nodes.host import as_root
-from labhelpers.nodes.topology import Description, read_description
-from labhelpers.snapshots import generations
-from labhelpers.snapshots.records import FORMAT, FRESH, NOTHING_EXPECTED, Expected, Kind, Save, are_secrets, new_id, now
-from labhelpers.support.errors import LabAbsent, LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import STATE, LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabAbsent, LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import STATE, LabPaths
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lab.nodes.topology import Description, read_description
+from labhelpers.lifecycle.snapshots import generations
+from labhelpers.lifecycle.snapshots.records import (
+    FORMAT,
+    FRESH,
+    NOTHING_EXPECTED,
+    Expected,
+    Kind,
+    Save,
+    are_secrets,
+    new_id,
+    now,
+)
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

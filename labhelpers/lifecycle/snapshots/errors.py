@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labhelpers.support.errors import LabError, UsageProblem, did_you_mean
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.common.i18n import tr
 
 
 class DiskProblem(LabError):

@@ -18,10 +18,10 @@ import os
 import shutil
 from pathlib import Path
 
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.selected_lab import command
-from labhelpers.support.state_files import sync
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.state_files import sync
 
 
 def current(lab_dir: Path) -> str:

@@ -17,12 +17,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.cluster.model import health
-from labhelpers.snapshots.compatibility import present_layers
-from labhelpers.snapshots.disks import DiskProblem, call
-from labhelpers.snapshots.generations import is_from_earlier_version
-from labhelpers.snapshots.records import FRESH, Expected, read_position, read_saves
-from labhelpers.support.errors import EtcdUnreachable, LabError
+from labhelpers.common.errors import EtcdUnreachable, LabError
+from labhelpers.lab.cluster_state import health
+from labhelpers.lifecycle.snapshots.compatibility import present_layers
+from labhelpers.lifecycle.snapshots.disks import DiskProblem, call
+from labhelpers.lifecycle.snapshots.generations import is_from_earlier_version
+from labhelpers.lifecycle.snapshots.records import FRESH, Expected, read_position, read_saves
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

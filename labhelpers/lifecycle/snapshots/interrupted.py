@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from labhelpers.lab.lab_lock import is_held
-from labhelpers.snapshots.generations import is_from_earlier_version
-from labhelpers.snapshots.records import read_position
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command, program
+from labhelpers.common.command_hints import command, program
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.lock import is_held
+from labhelpers.lifecycle.snapshots.generations import is_from_earlier_version
+from labhelpers.lifecycle.snapshots.records import read_position
 
 
 def is_cut_off(paths: LabPaths) -> bool:

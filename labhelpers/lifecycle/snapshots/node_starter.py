@@ -10,11 +10,11 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Self
 
-from labhelpers.lab.provision import ssh_answers
-from labhelpers.nodes.containers import NodesRefused
-from labhelpers.nodes.host import RootCommandFailed
-from labhelpers.support.i18n import tr
-from labhelpers.support.waiting import wait_until
+from labhelpers.common.i18n import tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab.nodes.containers import NodesRefused
+from labhelpers.lab.nodes.host import RootCommandFailed
+from labhelpers.lifecycle.provision import ssh_answers
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

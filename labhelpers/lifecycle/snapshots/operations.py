@@ -3,9 +3,9 @@
     saves.save(lab, "before-my-idea")         # a clean stop, the disks become layers, and the nodes start again
     saves.goto(lab, "before-my-idea")         # return; the present state becomes an automatic save
 
-Nothing is copied (:mod:`labhelpers.snapshots.disks`). After an interruption at any moment, the lab is in the old state
-or in the new one. Every function first calls :func:`resume`, which starts the nodes again. How a lab goes
-from one state to another is in :mod:`labhelpers.snapshots.transition`.
+Nothing is copied (:mod:`labhelpers.lifecycle.snapshots.disks`). After an interruption at any moment, the lab is in the
+old state or in the new one. Every function first calls :func:`resume`, which starts the nodes again. How a lab goes
+from one state to another is in :mod:`labhelpers.lifecycle.snapshots.restore`.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from labhelpers.lab.lab_lock import locked, say_waiting
-from labhelpers.lab.provision import Report, is_up, silent
-from labhelpers.snapshots.arrival import Arrival
-from labhelpers.snapshots.compatibility import FreeBytes, free_bytes, fresh
-from labhelpers.snapshots.disks import call
-from labhelpers.snapshots.errors import UnknownSave
-from labhelpers.snapshots.inspection import is_kept
-from labhelpers.snapshots.records import (
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lifecycle.provision import Report, is_up, silent
+from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, fresh
+from labhelpers.lifecycle.snapshots.disks import call
+from labhelpers.lifecycle.snapshots.errors import UnknownSave
+from labhelpers.lifecycle.snapshots.inspection import is_kept
+from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     Save,
     automatic_name,
@@ -30,8 +30,8 @@ from labhelpers.snapshots.records import (
     read_saves,
     record_path,
 )
-from labhelpers.snapshots.transition import LONGEST_CHAIN, Transition
-from labhelpers.support.paths import LabPaths
+from labhelpers.lifecycle.snapshots.restore import LONGEST_CHAIN, Transition
+from labhelpers.lifecycle.snapshots.restore_result import Arrival
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from labhelpers.snapshots.generations import current
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import SECRET_NAME, LabPaths
-from labhelpers.support.selected_lab import command
-from labhelpers.support.state_files import try_read, write
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import SECRET_NAME, LabPaths
+from labhelpers.common.state_files import try_read, write
+from labhelpers.lifecycle.snapshots.generations import current
 
 FORMAT = 2
 """The format of a save; a higher one comes from a later version of the workshop and is refused. 2: its layers may have
@@ -76,7 +76,8 @@ class Save:
     expected: Expected
     secrets: dict[str, str]
     state: str | None = None
-    """For the state after a chapter: a digest of what it depends on (:mod:`labhelpers.course.chapter_states`)."""
+    """For the state after a chapter: a digest of what it depends on
+    (:mod:`labhelpers.course.execution.start_states`)."""
     before: str | None = None
     """For an automatic save: the target of the ``goto`` that made it."""
     id_base: int | None = None
@@ -99,7 +100,8 @@ class Position:
     settled: bool
     """Whether the nodes were healthy there."""
     fingerprint: str | None
-    """The lab's fingerprint there (:mod:`labhelpers.snapshots.inspection`); None: unknown, which counts as changed."""
+    """The lab's fingerprint there (:mod:`labhelpers.lifecycle.snapshots.inspection`); None: unknown, which counts as
+    changed."""
     expected: Expected
     command: str = "goto"
     """While the lab is not settled, what is under way, such as ``save mine``."""

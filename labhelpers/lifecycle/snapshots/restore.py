@@ -26,17 +26,20 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents
-from labhelpers.cluster.model import WRITABLE_ROLES
-from labhelpers.cluster.patroni_answers import streamed_to
-from labhelpers.lab.lab_lock import locked, say_waiting
-from labhelpers.lab.on_call import refuse_in_exam
-from labhelpers.lab.provision import Report, ensure_network, silent
-from labhelpers.nodes.host import RootCommandFailed, as_root
-from labhelpers.nodes.topology import PLAYBOOK
-from labhelpers.observe.early_end import end_recording
-from labhelpers.snapshots import generations
-from labhelpers.snapshots.arrival import Arrival, naming_kept_save, naming_left_state, tell
-from labhelpers.snapshots.compatibility import (
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.paths import STATE
+from labhelpers.common.state_files import write
+from labhelpers.common.waiting import wait_until
+from labhelpers.lab.clients.patroni_answers import streamed_to
+from labhelpers.lab.cluster_state import WRITABLE_ROLES
+from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lock import locked, say_waiting
+from labhelpers.lab.nodes.host import RootCommandFailed, as_root
+from labhelpers.lab.nodes.topology import PLAYBOOK
+from labhelpers.lifecycle.provision import Report, ensure_network, silent
+from labhelpers.lifecycle.snapshots import generations
+from labhelpers.lifecycle.snapshots.compatibility import (
     FreeBytes,
     description,
     free_bytes,
@@ -45,10 +48,10 @@ from labhelpers.snapshots.compatibility import (
     require_room,
     require_usable,
 )
-from labhelpers.snapshots.disks import call
-from labhelpers.snapshots.inspection import expectations, fingerprint, is_kept
-from labhelpers.snapshots.node_starter import READY_SECONDS, NodeStarter
-from labhelpers.snapshots.records import (
+from labhelpers.lifecycle.snapshots.disks import call
+from labhelpers.lifecycle.snapshots.inspection import expectations, fingerprint, is_kept
+from labhelpers.lifecycle.snapshots.node_starter import READY_SECONDS, NodeStarter
+from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     NOTHING_EXPECTED,
     Expected,
@@ -63,11 +66,8 @@ from labhelpers.snapshots.records import (
     record_path,
     write_position,
 )
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.paths import STATE
-from labhelpers.support.state_files import write
-from labhelpers.support.waiting import wait_until
+from labhelpers.lifecycle.snapshots.restore_result import Arrival, naming_kept_save, naming_left_state, tell
+from labhelpers.recording.recording_lock import end_recording
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from labhelpers.snapshots.generations import current
-from labhelpers.snapshots.records import FRESH, Save, read_position, record_path
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import in_seconds, tr
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import command
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.lifecycle.snapshots.generations import current
+from labhelpers.lifecycle.snapshots.records import FRESH, Save, read_position, record_path
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,12 +9,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.charts.axes import fits
-from labhelpers.charts.digest import Digest
-from labhelpers.charts.lanes import Stretch, words
-from labhelpers.charts.palette import CLEAR, FAINT, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
-from labhelpers.charts.thinning import scattered, thin
-from labhelpers.support.i18n import in_seconds, tr
+from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.recording.charts.axes import fits
+from labhelpers.recording.charts.chart_data import Digest
+from labhelpers.recording.charts.downsampling import scattered, thin
+from labhelpers.recording.charts.lanes import Stretch, words
+from labhelpers.recording.charts.palette import CLEAR, FAINT, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
 
 Arrays = dict[str, Any]
 LANE_WIDTH = 0.64

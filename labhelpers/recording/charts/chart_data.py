@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from labhelpers.charts.lanes import KeyLane, MemberLane, Stretch, Stretches
-from labhelpers.charts.thinning import Thinned
-from labhelpers.observe.outage import ACT_WITHIN_SECONDS
-from labhelpers.observe.records import (
+from labhelpers.recording.charts.downsampling import Thinned
+from labhelpers.recording.charts.lanes import KeyLane, MemberLane, Stretch, Stretches
+from labhelpers.recording.events import (
     Attempt,
     Awake,
     ClientEnd,
@@ -21,7 +20,8 @@ from labhelpers.observe.records import (
     NodeState,
     Record,
 )
-from labhelpers.observe.standstills import (
+from labhelpers.recording.outage import ACT_WITHIN_SECONDS
+from labhelpers.recording.stalls import (
     HOLE_SECONDS,
     Standstill,
     Standstills,

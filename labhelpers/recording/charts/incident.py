@@ -6,15 +6,15 @@ import textwrap
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.axes import byte_ticks, decades
-from labhelpers.charts.bands import Arrays, Window, empty_traces, trace_arrays
-from labhelpers.charts.digest import Digest, digest_of
-from labhelpers.charts.marks import band_annotations, labels, mark_words, place, shapes
-from labhelpers.charts.palette import CLEAR, GRID, TEXT, member_colour
-from labhelpers.observe.accounting import Account, lost_commits
-from labhelpers.observe.outage import Outage, find_fault
-from labhelpers.observe.recordings import Recording
-from labhelpers.support.i18n import bytes_text, number, plural, seconds, tr
+from labhelpers.common.i18n import bytes_text, number, plural, seconds, tr
+from labhelpers.recording.charts.axes import byte_ticks, decades
+from labhelpers.recording.charts.bands import Arrays, Window, empty_traces, trace_arrays
+from labhelpers.recording.charts.chart_data import Digest, digest_of
+from labhelpers.recording.charts.marks import band_annotations, labels, mark_words, place, shapes
+from labhelpers.recording.charts.palette import CLEAR, GRID, TEXT, member_colour
+from labhelpers.recording.commit_audit import Account, lost_commits
+from labhelpers.recording.history import Recording
+from labhelpers.recording.outage import Outage, find_fault
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure

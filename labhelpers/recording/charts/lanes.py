@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Literal, TypeAlias
 
-from labhelpers.observe.records import KeyEvent, MemberSample, NodeState
-from labhelpers.observe.standstills import HOLE_SECONDS
-from labhelpers.support.i18n import language, tr
+from labhelpers.common.i18n import language, tr
+from labhelpers.recording.events import KeyEvent, MemberSample, NodeState
+from labhelpers.recording.stalls import HOLE_SECONDS
 
 Phase: TypeAlias = Literal[
     "leader", "writable", "replica", "promoting", "starting", "down", "frozen", "stopped", "unreachable"

@@ -15,17 +15,24 @@ from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.bands import Window, trace_arrays
-from labhelpers.charts.digest import Digest
-from labhelpers.charts.incident import HEIGHT, assembled, incident_figure, moving_layout, put_all, title_layout
-from labhelpers.charts.static_figure import CONFIG, show_frozen
-from labhelpers.observe.interactive import in_batch
-from labhelpers.observe.latest_recording import chart_place_of
-from labhelpers.observe.recordings import Follower
-from labhelpers.support.i18n import seconds, tr
+from labhelpers.common.i18n import seconds, tr
+from labhelpers.common.interactive import in_batch
+from labhelpers.recording.chart_place import chart_place_of
+from labhelpers.recording.charts.bands import Window, trace_arrays
+from labhelpers.recording.charts.chart_data import Digest
+from labhelpers.recording.charts.incident import (
+    HEIGHT,
+    assembled,
+    incident_figure,
+    moving_layout,
+    put_all,
+    title_layout,
+)
+from labhelpers.recording.charts.static_figure import CONFIG, show_frozen
+from labhelpers.recording.history import Follower
 
 if TYPE_CHECKING:
-    from labhelpers.observe.session import Session
+    from labhelpers.recording.session import Session
 
 UPDATE_SECONDS = 0.25
 SHOWN_SECONDS = 180.0
@@ -56,7 +63,7 @@ class LiveFigure:
         every: float = UPDATE_SECONDS,
         drawn_within: float = DRAWN_WITHIN_SECONDS,
     ) -> None:
-        from labhelpers.charts.chart_widget import ChartWidget, Drawing
+        from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 
         self.digest = Digest(points=2 * POINTS, line_points=POINTS, kept_seconds=SHOWN_SECONDS)
         self._follower = Follower(path) if path is not None else None

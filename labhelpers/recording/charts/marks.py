@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.axes import PIXELS_A_CHARACTER
-from labhelpers.charts.bands import Window
-from labhelpers.charts.digest import Digest
-from labhelpers.charts.palette import FAINT, HATCH, PALE_SAND, RED, SAND_TEXT, SHADE, member_colour
-from labhelpers.observe.outage import Outage
-from labhelpers.observe.records import Mark
-from labhelpers.observe.standstills import Standstill, within
-from labhelpers.support.i18n import in_seconds, plural, tr
+from labhelpers.common.i18n import in_seconds, plural, tr
+from labhelpers.recording.charts.axes import PIXELS_A_CHARACTER
+from labhelpers.recording.charts.bands import Window
+from labhelpers.recording.charts.chart_data import Digest
+from labhelpers.recording.charts.palette import FAINT, HATCH, PALE_SAND, RED, SAND_TEXT, SHADE, member_colour
+from labhelpers.recording.events import Mark
+from labhelpers.recording.outage import Outage
+from labhelpers.recording.stalls import Standstill, within
 
 if TYPE_CHECKING:
     from labhelpers.incidents.catalogue import Kind

@@ -4,12 +4,23 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.axes import fits, second_ticks
-from labhelpers.charts.incident import FONT
-from labhelpers.charts.marks import DOT, predicted_words, run_ticks
-from labhelpers.charts.palette import BLUE, CLEAR, GRID, ORANGE, PALE_SAND, PURPLE, RED, SAND_TEXT, TEXT, VERMILION
-from labhelpers.observe.outage import Layer, Outage
-from labhelpers.support.i18n import in_seconds, seconds, tr
+from labhelpers.common.i18n import in_seconds, seconds, tr
+from labhelpers.recording.charts.axes import fits, second_ticks
+from labhelpers.recording.charts.incident import FONT
+from labhelpers.recording.charts.marks import DOT, predicted_words, run_ticks
+from labhelpers.recording.charts.palette import (
+    BLUE,
+    CLEAR,
+    GRID,
+    ORANGE,
+    PALE_SAND,
+    PURPLE,
+    RED,
+    SAND_TEXT,
+    TEXT,
+    VERMILION,
+)
+from labhelpers.recording.outage import Layer, Outage
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure

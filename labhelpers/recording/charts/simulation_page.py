@@ -6,17 +6,17 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from labhelpers.course.html_pages import environment
-from labhelpers.observe.records import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
-from labhelpers.rehearsal import words
-from labhelpers.rehearsal.corrections import Understood
-from labhelpers.rehearsal.description import Description
-from labhelpers.rehearsal.effects import Result, surprises
-from labhelpers.rehearsal.faults import Trouble
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.html_pages import environment
+from labhelpers.common.i18n import language, tr
+from labhelpers.recording.events import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Story
-from labhelpers.simulation.story import State
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import language, tr
+from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.clamped_settings import Understood
+from labhelpers.simulation.report.cluster_spec import Description
+from labhelpers.simulation.report.effects import Result, surprises
+from labhelpers.simulation.report.scenarios import Trouble
+from labhelpers.simulation.trace import State
 
 BEGIN = "<!doctype html>"
 STRIP_WIDTH = 180
@@ -42,9 +42,9 @@ def require_place(path: Path) -> None:
 
 def write_page(path: Path, described: Description, known: Understood, results: Sequence[Result]) -> None:
     longest = max((one.outage_seconds or 0.0 for result in results for one in result.outcomes), default=0.0)
-    template = environment(language(), "labhelpers.rehearsal").get_template("rehearsal.html.j2")
+    template = environment(language(), "labhelpers.recording.charts").get_template("simulation.html.j2")
     page = template.render(
-        described=described, known=known, results=results, words=words, strip_width=STRIP_WIDTH,
+        described=described, known=known, results=results, words=formatting, strip_width=STRIP_WIDTH,
         surprises=list(surprises(results, known.synchronous)), scale=STRIP_WIDTH / max(longest, 1.0), longest=longest,
         pictures={result.trouble.name: _picture(described, result.trouble, result.typical)
                   for result in results if result.typical},
@@ -54,10 +54,10 @@ def write_page(path: Path, described: Description, known: Understood, results: S
 
 def _picture(described: Description, trouble: Trouble, story: Story) -> str:
     """The typical run, as SVG."""
-    from labhelpers.charts.bands import Window, trace_arrays
-    from labhelpers.charts.digest import digest_of
-    from labhelpers.charts.incident import assembled, moving_layout, title_layout
-    from labhelpers.charts.svg import picture
+    from labhelpers.recording.charts.bands import Window, trace_arrays
+    from labhelpers.recording.charts.chart_data import digest_of
+    from labhelpers.recording.charts.incident import assembled, moving_layout, title_layout
+    from labhelpers.recording.charts.svg import picture
 
     digest = digest_of(recording_of(described, trouble, story))
     window = Window(0.0, digest.end - (digest.begin or 0.0))

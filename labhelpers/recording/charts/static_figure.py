@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from html import escape
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.svg import picture
+from labhelpers.recording.charts.svg import picture
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
@@ -60,7 +60,8 @@ def show_frozen(
     figure: Figure, summary: str, display_id: str | None = None, *, report: Mapping[str, Any] | None = None
 ) -> None:
     """Show the figure, or put it in the place of the output that has this ``display_id``. Outside a notebook, print the
-    summary. ``report`` is what a batch's report should know of it (see :func:`labhelpers.course.execute.findings`).
+    summary. ``report`` is what a batch's report should know of it (see
+    :func:`labhelpers.course.execution.execute.findings`).
     """
     from IPython.core.getipython import get_ipython
     from IPython.display import display, update_display

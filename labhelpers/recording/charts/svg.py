@@ -112,7 +112,7 @@ class _Picture:
                 if drawn.get("showgrid") is not False:
                     yield self._stroke(self.left, at, self.right, at, drawn["gridcolor"], 1)
                 yield self._text(self.left - 6, at + 4, str(word), "currentColor", "end")
-        from labhelpers.charts.axes import second_ticks
+        from labhelpers.recording.charts.axes import second_ticks
 
         for tick in second_ticks(self.x.low, self.x.high):
             at = self.x(tick)

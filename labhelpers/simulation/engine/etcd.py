@@ -17,8 +17,8 @@ from urllib.parse import urlparse
 
 import urllib3
 
-from labhelpers.simulation.kernel import Event, Kernel, Process
-from labhelpers.simulation.network import Network
+from labhelpers.simulation.engine.network import Network
+from labhelpers.simulation.engine.scheduler import Event, Kernel, Process
 
 ELECTION_SECONDS = (1.0, 2.2)
 """etcd's election timeout is 1 s; a candidate waits up to twice as long

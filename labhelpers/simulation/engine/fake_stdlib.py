@@ -25,8 +25,8 @@ from typing import Any
 import urllib3
 from greenlet import GreenletExit, getcurrent
 
-from labhelpers.simulation.kernel import OURS, START, Condition, Event, Fiber, Lock, Process
-from labhelpers.simulation.postgres import DATA, ConnectionLost, Said
+from labhelpers.simulation.engine.postgres import DATA, ConnectionLost, Said
+from labhelpers.simulation.engine.scheduler import OURS, START, Condition, Event, Fiber, Lock, Process
 
 
 def here() -> Process:

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from functools import partial
 
-from labhelpers.simulation.kernel import Process
-from labhelpers.simulation.member import Node
+from labhelpers.simulation.engine.member import Node
+from labhelpers.simulation.engine.scheduler import Process
+from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.model import SLOW_BYTES_PER_SECOND, Fault, Kind
-from labhelpers.simulation.world import World
 
 WAL_BYTES_PER_SECOND = 16_000_000
 """What the fault ``write-wal`` writes."""

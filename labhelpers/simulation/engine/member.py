@@ -14,11 +14,11 @@ from simulated_patroni.daemon import abstract_main
 from simulated_patroni.exceptions import PatroniFatalException
 from simulated_patroni.version import __version__
 
-from labhelpers.simulation import stand_ins
-from labhelpers.simulation.etcd import Etcd, Http, Reply
-from labhelpers.simulation.kernel import OURS, Fiber, Kernel, Process
-from labhelpers.simulation.network import Network, host
-from labhelpers.simulation.postgres import DATA, Server
+from labhelpers.simulation.engine import patroni_stubs
+from labhelpers.simulation.engine.etcd import Etcd, Http, Reply
+from labhelpers.simulation.engine.network import Network, host
+from labhelpers.simulation.engine.postgres import DATA, Server
+from labhelpers.simulation.engine.scheduler import OURS, Fiber, Kernel, Process
 
 SCOPE = "simulated"
 RESET_SECONDS = (30.0, 90.0)
@@ -26,7 +26,7 @@ RESET_SECONDS = (30.0, 90.0)
 LOAD_SECONDS = (0.5, 1.5)
 """Until Python has loaded Patroni."""
 
-stand_ins.put_in()
+patroni_stubs.put_in()
 
 
 class Node:
@@ -131,7 +131,7 @@ class Node:
         """What Patroni's own method of that name answers."""
         if self.api is self._former_api:  # this Patroni does not listen yet
             raise ConnectionRefusedError(f"{self.name} refused")
-        request = stand_ins.ApiRequest(self.api, data)
+        request = patroni_stubs.ApiRequest(self.api, data)
         try:
             getattr(request, name)()
         except OURS as error:  # whoever asks takes it for a member that does not answer

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 from urllib.parse import quote
 
-from labhelpers.simulation.kernel import Event, Kernel, Process
+from labhelpers.simulation.engine.scheduler import Event, Kernel, Process
 
 DELAY_SECONDS = (0.001, 0.008)
 """A request and its answer, on an ordinary network."""

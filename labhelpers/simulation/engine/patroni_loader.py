@@ -6,8 +6,8 @@ first copy for real (its settings, its validation). That one stays as it is, and
 
 Python's documented way to give a module other built-in functions is its global name ``__builtins__``
 (https://docs.python.org/3/library/functions.html#exec). So its ``import`` statements find the stand-ins of
-:mod:`labhelpers.simulation.outside`, and its ``open`` no real file. This needs no list of Patroni's modules, and
-therefore also holds for its next version.
+:mod:`labhelpers.simulation.engine.fake_stdlib`, and its ``open`` no real file. This needs no list of Patroni's modules,
+and therefore also holds for its next version.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ NAME = "simulated_patroni"
 
 def _import(name: str, globals_: Any = None, locals_: Any = None, wanted: Sequence[str] = (), level: int = 0) -> Any:
     """``__import__``, as the copy's modules see it. ``wanted``: the names in ``from … import …``."""
-    from labhelpers.simulation.outside import MODULES
+    from labhelpers.simulation.engine.fake_stdlib import MODULES
 
     if level == 0:
         top = name.partition(".")[0]
@@ -41,7 +41,7 @@ def _import(name: str, globals_: Any = None, locals_: Any = None, wanted: Sequen
 
 class _Loader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
-        from labhelpers.simulation.outside import open_file
+        from labhelpers.simulation.engine.fake_stdlib import open_file
 
         vars(module)["__builtins__"] = {**vars(builtins), "__import__": _import, "open": open_file}
         super().exec_module(module)

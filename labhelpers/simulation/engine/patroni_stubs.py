@@ -1,4 +1,4 @@
-"""Every part of Patroni that a simulation replaces, beside the modules of the outside world (:mod:`.outside`).
+"""Every part of Patroni that a simulation replaces, beside the modules of the outside world (:mod:`.fake_stdlib`).
 
 **The rule.** Replace what is outside Patroni, never a decision. Each line of :data:`REPLACED` is one more thing that a
 new version can break: :func:`put_in` then names it, and so does ``tests/simulation``.
@@ -15,10 +15,10 @@ from simulated_patroni.api import RestApiHandler, RestApiServer
 from simulated_patroni.postgresql.postmaster import PostmasterProcess
 from simulated_patroni.watchdog.base import NullWatchdog, WatchdogBase, WatchdogError
 
-from labhelpers.simulation.copy_of_patroni import NAME
-from labhelpers.simulation.etcd import Reply
-from labhelpers.simulation.outside import MODULES, here, nothing
-from labhelpers.simulation.postgres import VERSION, Server
+from labhelpers.simulation.engine.etcd import Reply
+from labhelpers.simulation.engine.fake_stdlib import MODULES, here, nothing
+from labhelpers.simulation.engine.patroni_loader import NAME
+from labhelpers.simulation.engine.postgres import VERSION, Server
 
 
 class StandInBroken(Exception):

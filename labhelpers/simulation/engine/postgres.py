@@ -13,8 +13,8 @@ from functools import cache, cached_property
 from types import SimpleNamespace
 from typing import Any
 
-from labhelpers.simulation.kernel import Kernel, Process
-from labhelpers.simulation.network import Network
+from labhelpers.simulation.engine.network import Network
+from labhelpers.simulation.engine.scheduler import Kernel, Process
 
 VERSION = 170000
 DATA = "/data"

@@ -8,14 +8,14 @@ from typing import Any
 
 from simulated_patroni.postgresql.sync import quote_standby_name
 
-from labhelpers.simulation.etcd import Etcd, decoded
-from labhelpers.simulation.kernel import START, Kernel
-from labhelpers.simulation.member import SCOPE, Node, member_data
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.engine.etcd import Etcd, decoded
+from labhelpers.simulation.engine.member import SCOPE, Node, member_data
+from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
+from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
+from labhelpers.simulation.engine.scheduler import START, Kernel
 from labhelpers.simulation.model import CLIENT, Cluster, ImpossibleSituation, Situation
-from labhelpers.simulation.network import DELAY_SECONDS, Network, address, host
-from labhelpers.simulation.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
-from labhelpers.simulation.story import decision
-from labhelpers.support.i18n import tr
+from labhelpers.simulation.trace import decision
 
 COMMIT_EVERY_SECONDS = 0.25
 """The pace of the clients, one for each member."""

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.cluster.settings import TIMES, dynamic_configuration, unreadable_times
-from labhelpers.rehearsal.description import Description
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration, unreadable_times
+from labhelpers.simulation.report.cluster_spec import Description
 
 _MODES = ("synchronous_mode", "synchronous_mode_strict", "failsafe_mode", "pause", "check_timeline")
 _NUMBERS = (

@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from labhelpers.cluster.settings import may_lead
-from labhelpers.rehearsal.sources import RestApi, read_file
+from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.common.i18n import tr
 from labhelpers.simulation import Cluster
-from labhelpers.simulation.selection import (
+from labhelpers.simulation.config_allowlist import (
     SHARED_PARAMETERS,
     chosen,
     not_simulated,
@@ -24,8 +24,8 @@ from labhelpers.simulation.selection import (
     section,
     settings_of,
 )
-from labhelpers.support.errors import UnknownNode, UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.simulation.patroni_settings import may_lead
+from labhelpers.simulation.report.config_reader import RestApi, read_file
 
 USUAL_NODES = 3
 _NAME = re.compile(r"\w[\w.-]{0,62}")

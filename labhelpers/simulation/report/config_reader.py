@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from labhelpers.support.errors import LabError, UsageProblem
-from labhelpers.support.i18n import bytes_text, tr
+from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.i18n import bytes_text, tr
 
 LARGEST_BYTES = 1_000_000
 ANSWER_SECONDS = 5.0

@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from labhelpers.rehearsal.faults import Trouble
-from labhelpers.simulation.story import Line, Outcome, OutcomeKind, Story
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.report.scenarios import Trouble
+from labhelpers.simulation.trace import Line, Outcome, OutcomeKind, Story
 
 NOTICED_SECONDS = 1.0
 """No person notices a shorter outage."""
@@ -48,8 +48,8 @@ def effects(outcomes: Sequence[Outcome]) -> tuple[Effect, ...]:
 
 
 def _effect(alike: Sequence[Outcome], share: float) -> Effect:
-    from labhelpers.simulation.forecasts import span
-    from labhelpers.simulation.world import COMMIT_EVERY_SECONDS
+    from labhelpers.simulation.engine.world import COMMIT_EVERY_SECONDS
+    from labhelpers.simulation.summary import span
 
     writers = Counter(name for outcome in alike for name in outcome.writers)
     order = sorted(writers, key=lambda name: (-writers[name], name))

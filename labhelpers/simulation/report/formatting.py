@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labhelpers.rehearsal.corrections import Understood
-from labhelpers.rehearsal.description import Description
-from labhelpers.rehearsal.effects import NOTICED_SECONDS, Effect, Result, Span
-from labhelpers.support.i18n import plural, tr
+from labhelpers.common.i18n import plural, tr
+from labhelpers.simulation.report.clamped_settings import Understood
+from labhelpers.simulation.report.cluster_spec import Description
+from labhelpers.simulation.report.effects import NOTICED_SECONDS, Effect, Result, Span
 
 SHOWN_NAMES = 2
 

@@ -10,12 +10,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from multiprocessing import get_context
 
-from labhelpers.rehearsal.description import Description
-from labhelpers.rehearsal.effects import Result, effects
-from labhelpers.rehearsal.faults import Trouble
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
 from labhelpers.simulation import Situation
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
+from labhelpers.simulation.report.cluster_spec import Description
+from labhelpers.simulation.report.effects import Result, effects
+from labhelpers.simulation.report.scenarios import Trouble
 
 MOST_PROCESSES = 8
 

@@ -6,10 +6,10 @@ import itertools
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from labhelpers.rehearsal.description import Description
+from labhelpers.common.errors import UsageProblem, did_you_mean
+from labhelpers.common.i18n import tr
 from labhelpers.simulation import Fault
-from labhelpers.support.errors import UsageProblem, did_you_mean
-from labhelpers.support.i18n import tr
+from labhelpers.simulation.report.cluster_spec import Description
 
 SECONDS_BETWEEN = 10.0
 """Between two losses: no time for the first one's lease to end, nor for another synchronous standby."""

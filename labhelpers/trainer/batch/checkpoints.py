@@ -1,4 +1,4 @@
-"""Prepares and keeps the lab's states for a batch, with :mod:`labhelpers.course.chapter_states`."""
+"""Prepares and keeps the lab's states for a batch, with :mod:`labhelpers.course.execution.start_states`."""
 
 from __future__ import annotations
 
@@ -6,20 +6,20 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from labhelpers.course import chapter_states
-from labhelpers.course.dependencies import all_chapter_code, required_chapters
-from labhelpers.course.source import Chapter
-from labhelpers.course.versions import lab_versions
+from labhelpers.common.errors import LabError
+from labhelpers.course.authoring.prerequisites import all_chapter_code, required_chapters
+from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
-from labhelpers.snapshots.arrival import Arrival
-from labhelpers.support.errors import LabError
+from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.trainer.batch.versions import lab_versions
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 Say = Callable[[str], None]
 Prepare = Callable[..., Arrival | None]
-"""As :func:`labhelpers.course.chapter_states.prepare`."""
+"""As :func:`labhelpers.course.execution.start_states.prepare`."""
 
 
 class LabCheckpoints:
@@ -30,7 +30,7 @@ class LabCheckpoints:
     """
 
     def __init__(
-        self, name: str, *, opened: Callable[[str], Lab] = open_lab, prepare: Prepare = chapter_states.prepare
+        self, name: str, *, opened: Callable[[str], Lab] = open_lab, prepare: Prepare = start_states.prepare
     ) -> None:
         self._name, self._opened, self._prepare = name, opened, prepare
         self._is_ours = False
@@ -40,7 +40,7 @@ class LabCheckpoints:
         there."""
         with closing(self._opened(self._name)) as lab:
             arrival = self._prepare(lab, chapter.number, progress=lambda step, nodes: say(step), keep=not self._is_ours)
-        if not chapter_states.starts_anywhere(chapter.number):
+        if not start_states.starts_anywhere(chapter.number):
             self._is_ours = True
         if arrival is None:
             return None
@@ -54,12 +54,12 @@ class LabCheckpoints:
         if this.needs_nothing:
             return True
         with closing(self._opened(self._name)) as lab:
-            return chapter_states.find_state(lab, required_chapters(this.number, course)) is not None
+            return start_states.find_state(lab, required_chapters(this.number, course)) is not None
 
     def remember(self, chapter: Chapter, say: Say) -> None:
         """Keep the state that the chapter leaves."""
         with closing(self._opened(self._name)) as lab:
-            chapter_states.remember(lab, chapter.number, progress=lambda step, nodes: say(step))
+            start_states.remember(lab, chapter.number, progress=lambda step, nodes: say(step))
 
     def versions(self) -> dict[str, str]:
         """The versions installed on the nodes; empty if the lab does not answer."""

@@ -1,6 +1,6 @@
 """Measures how long a batch takes beyond its waits for the lab.
 
-The lab's time is what :func:`labhelpers.support.waiting.physical_wait` accounts for, in the batch and in its kernels:
+The lab's time is what :func:`labhelpers.common.waiting.physical_wait` accounts for, in the batch and in its kernels:
 waits, and commands on the nodes and on this machine. The rest is overhead: starting kernels, imports, figures, saving
 notebooks.
 """
@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from labhelpers.support.waiting import WAITS
+from labhelpers.common.waiting import WAITS
 
 HIGHEST_OVERHEAD = 1.15
 """The longest time that a batch may take, as a multiple of its waits."""

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from labhelpers.course.errors import NotebooksMissing
-from labhelpers.nodes.topology import load_topology
-from labhelpers.observe.lease_settings import Lease, ordinary_client
-from labhelpers.support.errors import UsageProblem, did_you_mean
-from labhelpers.support.i18n import tr
+from labhelpers.common.errors import UsageProblem, did_you_mean
+from labhelpers.common.i18n import tr
+from labhelpers.course.authoring.errors import NotebooksMissing
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.recording.lease_settings import Lease, ordinary_client
 
 MOST_TTL_SECONDS = 60
 """The chapters wait at most 90 s, and after the lease's end ``loop_wait`` and a promotion may follow."""

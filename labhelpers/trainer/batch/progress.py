@@ -9,10 +9,10 @@ from contextlib import contextmanager
 
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
-from labhelpers.course.execute import CellStarted
-from labhelpers.course.records import MARKS, OUTCOMES, ChapterRecord
-from labhelpers.course.source import Chapter
-from labhelpers.support.i18n import duration, language, tr
+from labhelpers.common.i18n import duration, language, tr
+from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.execution.execute import CellStarted
+from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord
 
 
 def outcome_line(record: ChapterRecord) -> str:

@@ -13,26 +13,26 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from labhelpers.course import html_pages
-from labhelpers.course.overhead import HIGHEST_OVERHEAD
-from labhelpers.course.records import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
-from labhelpers.course.report_charts import charts_of, plotly_js
-from labhelpers.course.run_request import REPORT, RunRequest
-from labhelpers.support.i18n import Language
-from labhelpers.support.state_files import write, write_text
+from labhelpers.common import html_pages
+from labhelpers.common.i18n import Language
+from labhelpers.common.state_files import write, write_text
+from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
+from labhelpers.trainer.batch.overhead import HIGHEST_OVERHEAD
+from labhelpers.trainer.batch.report_charts import charts_of, plotly_js
+from labhelpers.trainer.batch.resume import REPORT, RunRequest
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
-    from labhelpers.course.repeated_runs import MachineOutages, Summary
+    from labhelpers.trainer.batch.statistics import MachineOutages, Summary
 
 LOG_CHARACTERS = 12_000
 """The page has the end of a failure's log; the file beside it has all of it."""
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """What the page needs of a check or an outage (:func:`labhelpers.course.execute.findings`). Durations are in
-    seconds."""
+    """What the page needs of a check or an outage (:func:`labhelpers.course.execution.execute.findings`). Durations are
+    in seconds."""
 
     title: str | None = None
     name: str | None = None
@@ -112,7 +112,7 @@ def _outcomes(language: Language) -> dict[Outcome, str]:
 
 @cache
 def _environment(language: Language) -> Environment:
-    made = html_pages.environment(language)
+    made = html_pages.environment(language, "labhelpers.trainer.batch")
     made.globals.update(
         outcomes=_outcomes(language),
         highest_overhead=HIGHEST_OVERHEAD,

@@ -13,12 +13,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
-from labhelpers.course.errors import NothingToResume
-from labhelpers.course.records import RunRecord
-from labhelpers.support.errors import Busy
-from labhelpers.support.i18n import Language, tr
-from labhelpers.support.locks import take
-from labhelpers.support.state_files import StateFileDamaged, read, report_once, write
+from labhelpers.common.errors import Busy
+from labhelpers.common.i18n import Language, tr
+from labhelpers.common.locks import take
+from labhelpers.common.state_files import StateFileDamaged, read, report_once, write
+from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.course.execution.results import RunRecord
 
 T = TypeVar("T")
 

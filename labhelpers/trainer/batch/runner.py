@@ -18,16 +18,16 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Protocol, TypeVar
 
-from labhelpers.course.chapters import ChapterFile
-from labhelpers.course.execute import CellStarted, execute_notebook, one_sentence
-from labhelpers.course.kernels import ensure_kernels, sweep_sockets
-from labhelpers.course.overhead import accounted, seconds_within, waits_in
-from labhelpers.course.parameters import parameters_of, require_known
-from labhelpers.course.records import ChapterRecord, Outcome, RunRecord
-from labhelpers.course.source import Chapter
-from labhelpers.course.versions import packages, versions
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import Language, tr
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import Language, tr
+from labhelpers.course.authoring.chapter_index import ChapterFile
+from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.execution.execute import CellStarted, execute_notebook, one_sentence
+from labhelpers.course.execution.kernels import ensure_kernels, sweep_sockets
+from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
+from labhelpers.trainer.batch.overhead import accounted, seconds_within, waits_in
+from labhelpers.trainer.batch.parameters import parameters_of, require_known
+from labhelpers.trainer.batch.versions import packages, versions
 
 WAITS_FILE = ".waits"
 

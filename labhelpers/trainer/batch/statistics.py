@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.course.records import ChapterRecord, RunRecord
+from labhelpers.course.execution.results import ChapterRecord, RunRecord
 
 NUMBERS = re.compile(r"\d+(?:[.,]\d+)?")
 

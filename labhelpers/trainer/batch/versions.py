@@ -8,9 +8,9 @@ import subprocess
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.course.chapters import clone_root
-from labhelpers.snapshots.compatibility import present_image
-from labhelpers.support.child_environment import for_child
+from labhelpers.common.child_environment import for_child
+from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.lifecycle.snapshots.compatibility import present_image
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

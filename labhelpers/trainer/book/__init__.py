@@ -5,6 +5,6 @@
 
 from __future__ import annotations
 
-from labhelpers.course.book.building import Book, build_book
+from labhelpers.trainer.book.build import Book, build_book
 
 __all__ = ["Book", "build_book"]

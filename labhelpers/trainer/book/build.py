@@ -16,16 +16,16 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.course.book import pyodide, simulator
-from labhelpers.course.book.chapter import render_chapter, terms_of
-from labhelpers.course.book.executed import Edition, editions, read_notebook
-from labhelpers.course.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
-from labhelpers.course.chapters import notebooks_directory, read_course
-from labhelpers.course.report_charts import plotly_js
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import LANGUAGES, tr
-from labhelpers.support.selected_lab import command
-from labhelpers.support.state_files import StateFileDamaged, read, write
+from labhelpers.common.command_hints import command
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import LANGUAGES, tr
+from labhelpers.common.state_files import StateFileDamaged, read, write
+from labhelpers.course.authoring.chapter_index import notebooks_directory, read_course
+from labhelpers.trainer.batch.report_charts import plotly_js
+from labhelpers.trainer.book import pyodide, simulator
+from labhelpers.trainer.book.chapter import render_chapter, terms_of
+from labhelpers.trainer.book.executed import Edition, editions, read_notebook
+from labhelpers.trainer.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
 
 ASSETS = Path(__file__).parent / "assets"
 PYODIDE = "assets/pyodide"

@@ -13,10 +13,10 @@ from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.static_figure import PLOTLY_MIME
-from labhelpers.course.book.listing import is_folded, listing
-from labhelpers.course.generate import other
-from labhelpers.support.i18n import Language, Message, translator
+from labhelpers.common.i18n import Language, Message, translator
+from labhelpers.course.authoring.generate import other
+from labhelpers.recording.charts.static_figure import PLOTLY_MIME
+from labhelpers.trainer.book.listing import is_folded, listing
 
 if TYPE_CHECKING:
     from bs4 import BeautifulSoup, Tag

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from labhelpers.course.source import Chapter
-from labhelpers.support.i18n import LANGUAGES, Language
+from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.course.authoring.source import Chapter
 
 State = Literal["unexecuted", "stopped", "executed"]
 ORDER: tuple[State, ...] = ("unexecuted", "stopped", "executed")

@@ -7,15 +7,15 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.charts.palette import ON_BACKGROUND
-from labhelpers.cluster.settings import TIMES
-from labhelpers.course import html_pages
-from labhelpers.course.book import simulator
-from labhelpers.course.book.chapter import ChapterHtml
-from labhelpers.course.book.executed import Edition
-from labhelpers.course.generate import other
-from labhelpers.course.kernels import KERNELS
-from labhelpers.support.i18n import Language
+from labhelpers.common import html_pages
+from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.generate import other
+from labhelpers.course.authoring.kernelspecs import KERNELS
+from labhelpers.recording.charts.palette import ON_BACKGROUND
+from labhelpers.simulation.patroni_settings import TIMES
+from labhelpers.trainer.book import simulator
+from labhelpers.trainer.book.chapter import ChapterHtml
+from labhelpers.trainer.book.executed import Edition
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -89,4 +89,4 @@ def _page(template: str, language: Language, **values: Any) -> str:
 
 @functools.cache
 def _environment(language: Language) -> Environment:
-    return html_pages.environment(language, "labhelpers.course.book")
+    return html_pages.environment(language, "labhelpers.trainer.book")

@@ -15,7 +15,7 @@ import zipfile
 from importlib.metadata import files
 from pathlib import Path
 
-from labhelpers.support.child_environment import PACKAGE_PARENT, for_kernel
+from labhelpers.common.child_environment import PACKAGE_PARENT, for_kernel
 
 PACKAGE = "pyodide@314.0.8"
 SHA512 = "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
@@ -23,7 +23,17 @@ SHA512 = "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0
 FILES = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json", "python_stdlib.zip", "package.json")
 FETCH_SECONDS = 120
 THEIRS = ("patroni", "python-etcd", "urllib3", "dnspython", "python-dateutil", "six", "pyyaml")
-OURS = ("__init__.py", "cluster/*.py", "prediction/*.py", "simulation/*.py", "support/*.py", "locale/*/*/*.mo")
+OURS = (
+    "__init__.py",
+    "common/*.py",
+    "incidents/prediction/*.py",
+    "lab/cluster_state.py",
+    "locale/*/*/*.mo",
+    "simulation/*.py",
+    "simulation/engine/*.py",
+    "trainer/book/simulator_backend.py",
+)
+"""Without ``incidents/__init__.py``, which imports the libraries of a real lab: there it is a namespace package."""
 IN_BROWSER = Path(__file__).with_name("in_browser")
 """Modules that only Pyodide imports."""
 

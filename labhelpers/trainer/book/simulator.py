@@ -13,15 +13,15 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
-from labhelpers.charts.palette import MEMBER_COLOURS
+from labhelpers.common.i18n import LANGUAGES, Language, speaking
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import named
-from labhelpers.incidents.situation import choose
-from labhelpers.incidents.usual import SETTINGS, TIMINGS, in_health
-from labhelpers.nodes.topology import load_topology
-from labhelpers.prediction import foresee
-from labhelpers.prediction.question import parts_of
-from labhelpers.support.i18n import LANGUAGES, Language, speaking
+from labhelpers.incidents.precompute import SETTINGS, TIMINGS, in_health
+from labhelpers.incidents.prediction import foresee
+from labhelpers.incidents.prediction.query import parts_of
+from labhelpers.incidents.targets import choose
+from labhelpers.lab.nodes.topology import load_topology
+from labhelpers.recording.charts.palette import MEMBER_COLOURS
 
 PAGE = "simulator.html"
 USUAL, QUICK = TIMINGS
@@ -60,8 +60,8 @@ def controls(language: Language) -> dict[str, Any]:
 
 def write_tables(assets: Path) -> None:
     """A script for each language that sets ``simulated``. It simulates a typical run for each row: some 15 s."""
-    from labhelpers.prediction.sketch import sketch
     from labhelpers.simulation import simulate
+    from labhelpers.trainer.book.simulator_backend import sketch
 
     rows = []
     for settings in SETTINGS:

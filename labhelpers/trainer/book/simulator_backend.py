@@ -10,14 +10,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple, replace
 from typing import Any
 
-from labhelpers.cluster.settings import TIMES, Settings
-from labhelpers.prediction.outcome import Prediction
-from labhelpers.prediction.question import Question, parts_of
-from labhelpers.prediction.runs import summed_up
-from labhelpers.prediction.state import DEBIANS, healthy
+from labhelpers.common.i18n import plural
+from labhelpers.incidents.prediction.from_lab import DEBIANS, healthy
+from labhelpers.incidents.prediction.outcome import Prediction
+from labhelpers.incidents.prediction.query import Question, parts_of
+from labhelpers.incidents.prediction.worker import summed_up
 from labhelpers.simulation import Fault, Story, simulate
 from labhelpers.simulation.model import RUNS
-from labhelpers.support.i18n import plural
+from labhelpers.simulation.patroni_settings import TIMES, Settings
 
 GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""

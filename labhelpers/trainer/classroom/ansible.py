@@ -18,14 +18,14 @@ from typing import Any
 
 import yaml
 
-from labhelpers.classroom.inventory import SSH_PORT, Classroom, Seat
-from labhelpers.classroom.login import ssh_line
-from labhelpers.classroom.selection import class_command
-from labhelpers.lab.provision import ansible_playbook
-from labhelpers.nodes.local_commands import run_streaming
-from labhelpers.support.command_output import Stream
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.i18n import language, tr
+from labhelpers.common.command_output import Stream
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.i18n import language, tr
+from labhelpers.lab.nodes.local_commands import run_streaming
+from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, Seat
+from labhelpers.trainer.classroom.login import ssh_line
+from labhelpers.trainer.classroom.selection import class_command
 
 PLAYBOOKS = Path(__file__).parent / "playbooks"
 

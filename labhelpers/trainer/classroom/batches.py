@@ -17,18 +17,18 @@ from typing import Any
 
 import msgspec
 
-from labhelpers.classroom.ansible import Answer, Report, play, silent
-from labhelpers.classroom.inventory import Classroom, Seat
-from labhelpers.classroom.selection import class_command
-from labhelpers.classroom.status import Lookout, without_answer
-from labhelpers.course.errors import NothingToResume
-from labhelpers.course.records import RunRecord
-from labhelpers.course.repeated_runs import MachineOutages, Summary, outage_statistics, summarise
-from labhelpers.course.report import report_html, summary_html
-from labhelpers.course.run_request import RunRequest, read_record
-from labhelpers.support import state_files
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import Language, megabytes, tr
+from labhelpers.common import state_files
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import Language, megabytes, tr
+from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.course.execution.results import RunRecord
+from labhelpers.trainer.batch.report import report_html, summary_html
+from labhelpers.trainer.batch.resume import RunRequest, read_record
+from labhelpers.trainer.batch.statistics import MachineOutages, Summary, outage_statistics, summarise
+from labhelpers.trainer.classroom.ansible import Answer, Report, play, silent
+from labhelpers.trainer.classroom.inventory import Classroom, Seat
+from labhelpers.trainer.classroom.selection import class_command
+from labhelpers.trainer.classroom.status import Lookout, without_answer
 
 UNREADABLE = (NothingToResume, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
 """What a damaged archive or report raises."""
@@ -47,7 +47,7 @@ INTERRUPTED = 130
 STATE = """
 cd ~/patroni-workshop && .venv/bin/python - {directory} <<'END'
 import json, pathlib, subprocess, sys
-from labhelpers.course.run_request import is_unfinished, read_request
+from labhelpers.trainer.batch.resume import is_unfinished, read_request
 directory = pathlib.Path(sys.argv[1])
 unit = subprocess.run(["systemctl", "is-active", "--quiet", "workshop-class"]).returncode == 0
 read = lambda name: (directory / name).read_text() if (directory / name).exists() else ""

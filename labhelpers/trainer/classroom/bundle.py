@@ -9,12 +9,12 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from labhelpers.course.chapters import clone_root
-from labhelpers.lab.provision import Report, silent, warm_up
-from labhelpers.nodes.host import as_root
-from labhelpers.support.child_environment import as_child
-from labhelpers.support.errors import HostProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.child_environment import as_child
+from labhelpers.common.errors import HostProblem
+from labhelpers.common.i18n import tr
+from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.lab.nodes.host import as_root
+from labhelpers.lifecycle.provision import Report, silent, warm_up
 
 PACK_SECONDS = 600
 

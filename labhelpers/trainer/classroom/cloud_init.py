@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 import yaml
 
-from labhelpers.classroom.login import CLONE
+from labhelpers.trainer.classroom.login import CLONE
 
 HEAD = "#cloud-config\n"
 """By this line cloud-init knows the format."""

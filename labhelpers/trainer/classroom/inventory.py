@@ -18,9 +18,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labhelpers.lab.provision import ansible_playbook
-from labhelpers.support.errors import UsageProblem, did_you_mean
-from labhelpers.support.i18n import LANGUAGES, Language, language, tr
+from labhelpers.common.errors import UsageProblem, did_you_mean
+from labhelpers.common.i18n import LANGUAGES, Language, language, tr
+from labhelpers.lifecycle.provision import ansible_playbook
 
 SSH_PORT = 22
 READ_SECONDS = 60

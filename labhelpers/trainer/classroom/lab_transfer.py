@@ -3,7 +3,8 @@
 They keep their addresses, so they need a lab with the same network: the trainer's own. Its state is saved before, and
 comes back when the trainee's lab is returned.
 
-The file comes from a trainee's machine. It is imported as any stranger's save is (:mod:`labhelpers.snapshots.archive`).
+The file comes from a trainee's machine. It is imported as any stranger's save is
+(:mod:`labhelpers.lifecycle.snapshots.archive`).
 """
 
 from __future__ import annotations
@@ -13,19 +14,19 @@ from pathlib import Path
 
 import msgspec
 
-from labhelpers.classroom import ansible
-from labhelpers.classroom.ansible import Answer
-from labhelpers.classroom.inventory import Classroom
-from labhelpers.classroom.selection import class_command
+from labhelpers.common import state_files
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import tr
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.provision import Report, silent
-from labhelpers.snapshots import archive, saves
-from labhelpers.snapshots.arrival import Arrival
-from labhelpers.snapshots.compatibility import present_layers
-from labhelpers.snapshots.records import read_saves
-from labhelpers.support import state_files
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
+from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.snapshots.compatibility import present_layers
+from labhelpers.lifecycle.snapshots.records import read_saves
+from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.trainer.classroom import ansible
+from labhelpers.trainer.classroom.ansible import Answer
+from labhelpers.trainer.classroom.inventory import Classroom
+from labhelpers.trainer.classroom.selection import class_command
 
 OWN = "before-helping"
 """The save of the trainer's own state, unless it is that of another save."""
@@ -66,18 +67,19 @@ def open_here(classroom: Classroom, lab: Lab, seat: str, file: Path, report: Rep
     """Put the trainer's lab into the state of that file, and remove the file.
 
     The trainer's own state stays as a save. If another trainee's lab stands there, that one becomes an automatic save.
-    Raises what :func:`labhelpers.snapshots.archive.take` and :func:`labhelpers.snapshots.saves.goto` do. After a
-    :class:`WaitTimeout`, :func:`guest` says whose lab did not get ready: the trainee's, which is here and as broken as
-    it was there, or the trainer's own, which could not be kept.
+    Raises what :func:`labhelpers.lifecycle.snapshots.archive.take` and
+    :func:`labhelpers.lifecycle.snapshots.operations.goto` do. After a :class:`WaitTimeout`, :func:`guest` says whose
+    lab did not get ready: the trainee's, which is here and as broken as it was there, or the trainer's own, which could
+    not be kept.
     """
     before = guest(classroom, lab)
-    own = before.own if before else saves.keep_to_return(lab, OWN, progress=report).name
+    own = before.own if before else operations.keep_to_return(lab, OWN, progress=report).name
     if any(save.name == FETCHED for save in read_saves(lab.paths)):
-        saves.delete(lab.name, FETCHED)
+        operations.delete(lab.name, FETCHED)
     save = archive.take(lab, file, progress=report)
     file.unlink()
     note_guest(classroom, Guest(seat, save.layers[0], own))
-    saves.goto(lab, FETCHED, progress=report)
+    operations.goto(lab, FETCHED, progress=report)
     note_guest(classroom, Guest(seat, present_layers(lab)[0], own))  # many layers are merged into a new one
 
 
@@ -125,8 +127,8 @@ def pack(classroom: Classroom, lab: Lab, seat: str, there: Answer, report: Repor
         known = {layer for save in msgspec.convert(there.document, _Saves).saves for layer in save.layers}
     except msgspec.ValidationError:
         known = set()  # another version of the course; the whole lab is sent
-    saves.save(lab, RETURNED, replace=True, progress=report)
-    save, file = saves.find(lab, RETURNED), _directory(classroom) / f"{seat}-returned.tar.gz"
+    operations.save(lab, RETURNED, replace=True, progress=report)
+    save, file = operations.find(lab, RETURNED), _directory(classroom) / f"{seat}-returned.tar.gz"
     note_guest(classroom, replace(whose, layer=present_layers(lab)[0]))
     return archive.export(save, lab.paths, file, without=known, progress=report)
 
@@ -144,9 +146,9 @@ def take_up_own(classroom: Classroom, lab: Lab, report: Report = silent) -> Arri
     """Put the lab back into the trainer's own state, and delete the trainee's, which was returned."""
     here = guest(classroom, lab)
     assert here is not None
-    arrival = saves.goto(lab, here.own, progress=report, keep=False)
+    arrival = operations.goto(lab, here.own, progress=report, keep=False)
     for name in (FETCHED, RETURNED):
-        saves.delete(lab.name, name)
+        operations.delete(lab.name, name)
     return arrival
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from labhelpers.classroom.inventory import SSH_PORT, Seat
+from labhelpers.trainer.classroom.inventory import SSH_PORT, Seat
 
 CLONE = "patroni-workshop"
 """The clone, in the home directory of the seat's user."""

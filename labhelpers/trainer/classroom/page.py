@@ -12,21 +12,21 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.charts.axes import second_ticks
-from labhelpers.checks import find_check
-from labhelpers.classroom import figures
-from labhelpers.classroom.inventory import Classroom
-from labhelpers.classroom.login import CLONE, ssh_line
-from labhelpers.classroom.selection import class_command
-from labhelpers.classroom.standing import STUCK_AFTER, standing
-from labhelpers.classroom.status import SeatStatus
-from labhelpers.course import html_pages
-from labhelpers.course.ledger_summary import calibration
-from labhelpers.course.repeated_runs import nearest_rank
-from labhelpers.course.titles import titles
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import Language, decimal, duration, language
-from labhelpers.support.state_files import write_text
+from labhelpers.common import html_pages
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.i18n import Language, decimal, duration, language
+from labhelpers.common.state_files import write_text
+from labhelpers.course.checks import find_check
+from labhelpers.recording.charts.axes import second_ticks
+from labhelpers.trainer.batch.statistics import nearest_rank
+from labhelpers.trainer.classroom import statistics
+from labhelpers.trainer.classroom.inventory import Classroom
+from labhelpers.trainer.classroom.login import CLONE, ssh_line
+from labhelpers.trainer.classroom.selection import class_command
+from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.trainer.classroom.trainee_progress import STUCK_AFTER, standing
+from labhelpers.trainer.progress_summary import calibration
+from labhelpers.trainer.titles import titles
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -50,9 +50,9 @@ def class_page(statuses: Sequence[SeatStatus], now: datetime.datetime, every_sec
     standings = [standing(status) for status in statuses]
     texts = titles(language())
     stuck = [(each, found) for each in standings if (found := each.stuck(now))]
-    progress = figures.progress(standings, texts)
-    experiments = figures.experiments(standings)
-    questions = figures.questions(standings, texts)
+    progress = statistics.progress(standings, texts)
+    experiments = statistics.experiments(standings)
+    questions = statistics.questions(standings, texts)
     answers = [answer for each in standings if each.tally for answer in each.tally.answers]
     most = max(progress, key=lambda chapter: chapter.here, default=None)
     return (
@@ -88,7 +88,7 @@ def _latest(chapters: Sequence[str], until: str) -> str:
 
 @cache
 def _environment(of: Language) -> Environment:
-    made = html_pages.environment(of, "labhelpers.classroom")
+    made = html_pages.environment(of, "labhelpers.trainer.classroom")
     made.globals.update(
         check_title=_check_title,
         ssh_line=ssh_line,

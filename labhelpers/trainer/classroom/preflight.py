@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 import msgspec
 
-from labhelpers.classroom.ansible import Answer
-from labhelpers.classroom.selection import class_command
-from labhelpers.lab.doctor import MEMORY_MB_NEEDED
-from labhelpers.playbook.files.preflight import COURSE_MEGABYTES, IMAGE_MEGABYTES, SAVE_MEGABYTES
-from labhelpers.support.i18n import duration, tr
+from labhelpers.common.i18n import duration, tr
+from labhelpers.lab.playbook.files.preflight import COURSE_MEGABYTES, IMAGE_MEGABYTES, SAVE_MEGABYTES
+from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED
+from labhelpers.trainer.classroom.ansible import Answer
+from labhelpers.trainer.classroom.selection import class_command
 
 RELEASES = ("12", "13")
 CLOCK_SECONDS = 60

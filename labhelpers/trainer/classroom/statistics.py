@@ -6,13 +6,13 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from labhelpers.classroom.inventory import Seat
-from labhelpers.classroom.standing import Standing
-from labhelpers.course.ledger_summary import Calibration, calibration
-from labhelpers.course.repeated_runs import nearest_rank
-from labhelpers.course.titles import Titles
-from labhelpers.lab.ledger import Answer, Outage
-from labhelpers.observe.findings import known_title
+from labhelpers.lab.progress_log import Answer, Outage
+from labhelpers.recording.findings import known_title
+from labhelpers.trainer.batch.statistics import nearest_rank
+from labhelpers.trainer.classroom.inventory import Seat
+from labhelpers.trainer.classroom.trainee_progress import Standing
+from labhelpers.trainer.progress_summary import Calibration, calibration
+from labhelpers.trainer.titles import Titles
 
 FAR_OUT = 3
 """An outage of more than so many third quartiles would press the others together: it stands beyond the axis."""

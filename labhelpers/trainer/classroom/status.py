@@ -19,10 +19,10 @@ from invoke import Result
 from invoke.exceptions import CommandTimedOut, Failure, WatcherError
 from invoke.watchers import StreamWatcher
 
-from labhelpers.classroom.ansible import no_course, why_unreachable
-from labhelpers.classroom.inventory import SSH_PORT, Seat
-from labhelpers.nodes.remote_command import behind, for_any_shell, new_mark
-from labhelpers.support.i18n import language, tr
+from labhelpers.common.i18n import language, tr
+from labhelpers.lab.nodes.remote_command import behind, for_any_shell, new_mark
+from labhelpers.trainer.classroom.ansible import no_course, why_unreachable
+from labhelpers.trainer.classroom.inventory import SSH_PORT, Seat
 
 if TYPE_CHECKING:
     from fabric import Connection, Group

@@ -13,11 +13,11 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from labhelpers.classroom.inventory import Seat
-from labhelpers.classroom.status import SeatStatus
-from labhelpers.course.ledger_summary import ChapterTally, Stuck, Tally
-from labhelpers.observe.findings import known_title
-from labhelpers.support.i18n import state_text, tr
+from labhelpers.common.i18n import state_text, tr
+from labhelpers.recording.findings import known_title
+from labhelpers.trainer.classroom.inventory import Seat
+from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.trainer.progress_summary import ChapterTally, Stuck, Tally
 
 T = TypeVar("T")
 

@@ -10,6 +10,6 @@ making   writes the decks
 
 from __future__ import annotations
 
-from labhelpers.course.slides.making import Decks, make_decks
+from labhelpers.trainer.slides.build import Decks, make_decks
 
 __all__ = ["Decks", "make_decks"]

@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.course.book.executed import Edition, editions, read_notebook
-from labhelpers.course.chapters import chapter_files, choose, notebooks_directory, read_course
-from labhelpers.course.html_pages import environment
-from labhelpers.course.slides.deck import slides_of
-from labhelpers.support.errors import UsageProblem
-from labhelpers.support.i18n import tr
-from labhelpers.support.state_files import write_text
+from labhelpers.common.errors import UsageProblem
+from labhelpers.common.html_pages import environment
+from labhelpers.common.i18n import tr
+from labhelpers.common.state_files import write_text
+from labhelpers.course.authoring.chapter_index import chapter_files, choose, notebooks_directory, read_course
+from labhelpers.trainer.book.executed import Edition, editions, read_notebook
+from labhelpers.trainer.slides.deck import slides_of
 
 ASSETS = Path(__file__).parent / "assets"
 
@@ -61,7 +61,7 @@ def make_decks(
 def _write(edition: Edition, output: Path) -> bool:
     """Write the deck; returns whether a slide lacks its chart."""
     slides = list(slides_of(edition.chapter, edition.language, read_notebook(edition.notebook)))
-    template = environment(edition.language, "labhelpers.course.slides").get_template("deck.html.j2")
+    template = environment(edition.language, "labhelpers.trainer.slides").get_template("deck.html.j2")
     page = template.render(edition=edition, slides=slides, asset=_asset)
     write_text(output / edition.language / edition.page, page)
     return any(slide.lacks_output for slide in slides)

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any
 
-from labhelpers.course.book.chapter import make_inert
-from labhelpers.course.source import Cell, Chapter
-from labhelpers.course.typography import french
-from labhelpers.support.i18n import Language
+from labhelpers.common.i18n import Language
+from labhelpers.common.typography import french
+from labhelpers.course.authoring.source import Cell, Chapter
+from labhelpers.trainer.book.chapter import make_inert
 
 INVERSION = re.compile(r"(?<=[a-zéè])-(?=(?:t-)?(?:ils?|elles?|on|ce|vous|la|le|en)\b)")
 

@@ -194,7 +194,7 @@ forget() {
   rm -f "$lab_dir"/{"saves/$(generation).json",lab.json,current} # these first, in case it is interrupted
   find "$lab_dir" -mindepth 1 -maxdepth 1 ! -name saves -exec rm -rf --one-file-system {} +
   if [ -d "$lab_dir/saves" ]; then
-    printf '{"lab_dir": "%s"}' "$lab_dir" | PYTHONPATH="$here/../../.." PYTHONDONTWRITEBYTECODE=1 "${PYTHON:-python3}" -P -s -m labhelpers.snapshots.disks named >/dev/null
+    printf '{"lab_dir": "%s"}' "$lab_dir" | PYTHONPATH="$here/../../../.." PYTHONDONTWRITEBYTECODE=1 "${PYTHON:-python3}" -P -s -m labhelpers.lifecycle.snapshots.disks named >/dev/null
     rm -f "$lab_dir/.disks.lock" # that program's own
   fi
   [ ! -d "$lab_dir" ] || rmdir --ignore-fail-on-non-empty "$lab_dir"

@@ -20,10 +20,10 @@ from typing import Any
 
 if not __package__:  # run as a script, as root, by any Python of this machine
     sys.dont_write_bytecode = True
-    sys.path[0] = str(Path(__file__).parents[3])
+    sys.path[0] = str(Path(__file__).parents[4])
 
-from labhelpers.playbook.files import kernel
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.lab.playbook.files import kernel
 
 IMAGE_MEGABYTES = 1100
 """For the image, if this machine has none yet."""

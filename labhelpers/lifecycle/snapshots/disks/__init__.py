@@ -14,15 +14,15 @@
   is being read. They must not be able to read, write or run anything on this machine. So their files are opened without
   following links (:mod:`.nofollow`), and a host key is used only if OpenSSH could use it (:mod:`.build`).
 - *Another user of this machine* could run a node's set-user-id files, and become root of all nodes. So ``nodes``,
-  ``saves`` and the images are closed to them (:mod:`labhelpers.lab.ownership`).
+  ``saves`` and the images are closed to them (:mod:`labhelpers.lifecycle.ownership`).
 - *A trainee of the same class* may hand out a save as a file. They control everything in it: record, names, owners,
   attributes. It is checked on the disk before any of it is used (:mod:`.archive_check`).
 
 The lab's own user can become root of this machine anyway. Only the form of their files is checked, in order that a
 damaged one does not block every command.
 
-A node's disk is an overlay (:mod:`labhelpers.snapshots.generations`). A layer may say that a directory had another
-place in the layers below (``redirect_dir``); what reads layers follows that as the kernel does
+A node's disk is an overlay (:mod:`labhelpers.lifecycle.snapshots.generations`). A layer may say that a directory had
+another place in the layers below (``redirect_dir``); what reads layers follows that as the kernel does
 (:mod:`.overlay`), and never out of them.
 
 >>> call(lab.paths, "sizes", {})
@@ -34,12 +34,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from labhelpers.nodes.host import RootCommandFailed, as_root
-from labhelpers.snapshots.errors import DiskProblem
-from labhelpers.support.child_environment import PYTHON, python_argv
-from labhelpers.support.i18n import language
-from labhelpers.support.paths import LabPaths
-from labhelpers.support.selected_lab import shell_lab
+from labhelpers.common.child_environment import PYTHON, python_argv
+from labhelpers.common.command_hints import shell_lab
+from labhelpers.common.i18n import language
+from labhelpers.common.paths import LabPaths
+from labhelpers.lab.nodes.host import RootCommandFailed, as_root
+from labhelpers.lifecycle.snapshots.errors import DiskProblem
 
 LONGEST_WORK_SECONDS = 240.0
 
@@ -50,7 +50,7 @@ def call(paths: LabPaths, verb: str, document: dict[str, Any]) -> dict[str, Any]
         **PYTHON, "PYTHONDONTWRITEBYTECODE": "1", "WORKSHOP_LANGUAGE": language(), "WORKSHOP_LAB": shell_lab(),
     }  # fmt: skip
     set_there = [f"{name}={value}" for name, value in settings.items()]  # by `env`, because sudo removes them
-    argv = ["env", *set_there, *python_argv("labhelpers.snapshots.disks", verb)]
+    argv = ["env", *set_there, *python_argv("labhelpers.lifecycle.snapshots.disks", verb)]
     whole = json.dumps({**document, "lab_dir": str(paths.root)})
     try:
         done = as_root(argv, input=whole, timeout=LONGEST_WORK_SECONDS)

@@ -1,4 +1,5 @@
-"""The entry point of the program that root runs.   python -m labhelpers.snapshots.disks VERB < document.json"""
+"""The entry point of the program that root runs.   python -m labhelpers.lifecycle.snapshots.disks VERB <
+document.json"""
 
 from __future__ import annotations
 
@@ -8,10 +9,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from labhelpers.snapshots.disks import LONGEST_WORK_SECONDS, archive_check, build, idshift, survey
-from labhelpers.support.errors import LabError
-from labhelpers.support.i18n import tr
-from labhelpers.support.locks import held
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.locks import held
+from labhelpers.lifecycle.snapshots.disks import LONGEST_WORK_SECONDS, archive_check, build, idshift, survey
 
 VERBS: dict[str, Callable[[Any], object]] = {
     "build": build.build,

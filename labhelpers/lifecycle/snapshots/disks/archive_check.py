@@ -12,10 +12,10 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from labhelpers.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT, ID_RANGE
-from labhelpers.snapshots.disks.overlay import OPAQUE, REDIRECT, is_redirect
-from labhelpers.snapshots.errors import DiskProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT, ID_RANGE
+from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT, is_redirect
+from labhelpers.lifecycle.snapshots.errors import DiskProblem
 
 OF_A_NODE = ("user.", "system.posix_acl_", "security.capability")
 """The prefixes of the extended attributes that a node's files may have."""

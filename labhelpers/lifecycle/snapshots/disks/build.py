@@ -8,14 +8,14 @@ import os
 from pathlib import Path
 from typing import Any, TypedDict
 
-from labhelpers.snapshots.disks.hardlinks import keep_together
-from labhelpers.snapshots.disks.merge import merge
-from labhelpers.snapshots.disks.nofollow import is_directory
-from labhelpers.snapshots.disks.overlay import shown
-from labhelpers.snapshots.errors import DiskProblem
-from labhelpers.snapshots.records import ID, are_secrets
-from labhelpers.support.i18n import tr
-from labhelpers.support.state_files import write_text
+from labhelpers.common.i18n import tr
+from labhelpers.common.state_files import write_text
+from labhelpers.lifecycle.snapshots.disks.hardlinks import keep_together
+from labhelpers.lifecycle.snapshots.disks.merge import merge
+from labhelpers.lifecycle.snapshots.disks.nofollow import is_directory
+from labhelpers.lifecycle.snapshots.disks.overlay import shown
+from labhelpers.lifecycle.snapshots.errors import DiskProblem
+from labhelpers.lifecycle.snapshots.records import ID, are_secrets
 
 AUTHORIZED = "root/.ssh/authorized_keys"
 

@@ -12,8 +12,8 @@ import subprocess
 from collections import defaultdict
 from pathlib import Path
 
-from labhelpers.snapshots.errors import DiskProblem
-from labhelpers.support.i18n import tr
+from labhelpers.common.i18n import tr
+from labhelpers.lifecycle.snapshots.errors import DiskProblem
 
 ATTRIBUTES = ["--xattrs", "--xattrs-include=*", "--xattrs-exclude=trusted.overlay.*", "--acls", "--numeric-owner"]
 

@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from labhelpers.snapshots.disks import nofollow
-from labhelpers.snapshots.disks.nofollow import remove
-from labhelpers.snapshots.disks.overlay import OPAQUE, REDIRECT
-from labhelpers.snapshots.generations import current
-from labhelpers.support.state_files import set_aside_of, try_read
+from labhelpers.common.state_files import set_aside_of, try_read
+from labhelpers.lifecycle.snapshots.disks import nofollow
+from labhelpers.lifecycle.snapshots.disks.nofollow import remove
+from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT
+from labhelpers.lifecycle.snapshots.generations import current
 
 Document = dict[str, Any]
 

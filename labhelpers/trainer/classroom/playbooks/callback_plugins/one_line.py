@@ -1,4 +1,5 @@
-"""Prints each event of a playbook as one line of JSON, as soon as it happens, for ``labhelpers.classroom.ansible``.
+"""Prints each event of a playbook as one line of JSON, as soon as it happens, for
+``labhelpers.trainer.classroom.ansible``.
 
 Ansible's own callbacks print for people. ``ansible.posix.jsonl`` would do, but is not part of ansible-core.
 """
@@ -14,7 +15,7 @@ DOCUMENTATION = """
 name: one_line
 type: stdout
 short_description: one line of JSON for each event
-description: [For labhelpers.classroom.ansible.]
+description: [For labhelpers.trainer.classroom.ansible.]
 """
 
 KEPT = ("stdout", "stderr", "msg", "rc")

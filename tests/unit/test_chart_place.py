@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from labhelpers.incidents.eventlog import tail
-from labhelpers.observe import latest_recording
-from labhelpers.observe.leader_key_watch import KeyLog
-from labhelpers.observe.records import KeyEvent
+from labhelpers.recording import chart_place
+from labhelpers.recording.events import KeyEvent
+from labhelpers.recording.leader_key_watch import KeyLog
 
 pytestmark = pytest.mark.usefixtures("english")
 
@@ -39,11 +39,11 @@ def test_key_that_nobody_could_read_for_a_while_is_no_event(tmp_path: Path) -> N
 def test_chart_goes_to_the_place_that_was_offered_last() -> None:
     first: list[object] = []
     second: list[object] = []
-    latest_recording.offer_chart_place("test-stage", first.append)
-    latest_recording.offer_chart_place("test-stage", second.append)
-    latest_recording.withdraw_chart_place("test-stage", first.append)
-    place = latest_recording.chart_place_of("test-stage")
+    chart_place.offer_chart_place("test-stage", first.append)
+    chart_place.offer_chart_place("test-stage", second.append)
+    chart_place.withdraw_chart_place("test-stage", first.append)
+    place = chart_place.chart_place_of("test-stage")
     assert place is not None
     place("chart")
-    latest_recording.withdraw_chart_place("test-stage", second.append)
-    assert (first, second, latest_recording.chart_place_of("test-stage")) == ([], ["chart"], None)
+    chart_place.withdraw_chart_place("test-stage", second.append)
+    assert (first, second, chart_place.chart_place_of("test-stage")) == ([], ["chart"], None)

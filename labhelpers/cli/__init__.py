@@ -1,0 +1,1 @@
+"""The command line, ``workshop COMMAND``; this file imports nothing, so that the help works before installation."""

@@ -1,0 +1,1 @@
+"""Reads the chapters' sources, and generates and installs their notebooks."""

@@ -1,0 +1,1 @@
+"""Executes notebooks, and builds the states from which chapters start."""

@@ -1,0 +1,1 @@
+"""Experiments that belong to one chapter each: client routing, alerts and logical slot failover."""

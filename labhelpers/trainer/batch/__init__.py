@@ -1,0 +1,1 @@
+"""Executes several chapters unattended (``workshop run``) and reports their results."""
