@@ -23,7 +23,7 @@ from pathlib import Path
 
 from labhelpers.lifecycle.provision import ansible_playbook
 from labhelpers.trainer.classroom.ansible import FORKS, SETTINGS
-from labhelpers.trainer.classroom.inventory import Classroom, Seat, read_class
+from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
 from labhelpers.trainer.classroom.status import Lookout
 
 ATTEMPTS = 20
@@ -72,7 +72,7 @@ def _by_ansible(classroom: Classroom, directory: Path) -> None:
     )  # fmt: skip
 
 
-def _ssh(seat: Seat, directory: str) -> list[str]:
+def _ssh(seat: TraineeHost, directory: str) -> list[str]:
     settings = [
         "StrictHostKeyChecking=accept-new",
         "ControlMaster=auto",
@@ -87,7 +87,7 @@ def _ssh(seat: Seat, directory: str) -> list[str]:
 
 
 def _by_openssh(classroom: Classroom, directory: str) -> None:
-    def look(seat: Seat) -> None:
+    def look(seat: TraineeHost) -> None:
         subprocess.run([*_ssh(seat, directory), seat.address, "true"], stdin=subprocess.DEVNULL, check=True)
 
     with ThreadPoolExecutor(FORKS) as pool:

@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from benchmarks.progress import say
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.container_states import CGROUPS
 from labhelpers.lab.nodes.host import as_root
@@ -45,7 +45,7 @@ class Together:
 
 
 def measure(count: int) -> Together:
-    """Bring them up at once, look, and take them down again. Raises :class:`HostProblem`."""
+    """Bring them up at once, look, and take them down again. Raises :class:`HostError`."""
     names = [f"{PREFIX}-{number}" for number in range(1, count + 1)]
     for name in names:
         destroy(name)
@@ -143,7 +143,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         say(f"{count} labs at once" if count > 1 else "one lab")
         try:
             rows.append(measure(count))
-        except HostProblem as problem:
+        except HostError as problem:
             failed = f"{count} labs at once did not come up: {problem}"
             break
         say(f"  up after {rows[-1].up_seconds:.1f} s")

@@ -25,7 +25,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labhelpers import incidents, recording
-from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.actions import Partition
 from labhelpers.lab.lab import Lab
@@ -94,13 +94,13 @@ def set_up(lab: Lab, mode: Mode) -> None:
     if any(lab.patroni.config().get(key) != value for key, value in changes.items()):
         lab.patroni.patch_config(changes)
     wait_until(
-        lambda: has_synchronous_standby(lab) == mode.synchronous, what=f"{mode.name} replication", within=60, every=0.5
+        lambda: has_synchronous_standby(lab) == mode.synchronous, what=f"{mode.name} replication", timeout=60, every=0.5
     )
 
 
 def has_synchronous_standby(lab: Lab) -> bool:
     """By the leader's own PostgreSQL: commits wait for somebody."""
-    leader = lab.patroni.wait_for_healthy(within=HEALED_WITHIN_SECONDS).leader
+    leader = lab.patroni.wait_for_healthy(timeout=HEALED_WITHIN_SECONDS).leader
     assert leader is not None
     _, rows = lab.postgres.query(leader.name, "select count(*) from pg_stat_replication where sync_state = 'sync'")
     return bool(rows[0][0])
@@ -109,18 +109,18 @@ def has_synchronous_standby(lab: Lab) -> bool:
 def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory: Path) -> Failover:
     """At least ``commits`` acknowledged commits, a power cut of the leader, and the account of every commit."""
     set_up(lab, mode)
-    leader = lab.patroni.wait_for_leader(within=30)
+    leader = lab.patroni.wait_for_leader(timeout=30)
     clients = [recording.ClientSpec(name=f"loss{number}", rate=RATE) for number in range(CLIENTS)]
-    with recording.recording(lab, "loss", clients, directory=directory) as session:
+    with recording.record(lab, "loss", clients, directory=directory) as session:
         wait_until(
             lambda: acknowledged(session) >= commits, what=f"{commits} acknowledged commits",
-            within=WRITING_WITHIN_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",
+            timeout=WRITING_WITHIN_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",
         )  # fmt: skip
         let_time_pass(dice.uniform(0, SETTINGS["loop_wait"]))
         with cut_power(lab, leader, cut_off=mode.cut_off) as cut:
             wait_until(
                 lambda: writes_elsewhere(session, leader, cut.since_monotonic),
-                what="commits on another leader", within=WRITES_BACK_WITHIN_SECONDS, every=0.5,
+                what="commits on another leader", timeout=WRITES_BACK_WITHIN_SECONDS, every=0.5,
             )  # fmt: skip
             session.stop()
             outage = session.outage()
@@ -151,7 +151,7 @@ def cut_power(lab: Lab, leader: str, *, cut_off: bool) -> Iterator[incidents.Inc
 
 def let_time_pass(seconds: float) -> None:
     end = time.monotonic() + seconds
-    wait_until(lambda: time.monotonic() >= end, what="the moment", within=seconds + 5, every=0.01)
+    wait_until(lambda: time.monotonic() >= end, what="the moment", timeout=seconds + 5, every=0.01)
 
 
 def acknowledged(session: recording.Session) -> int:
@@ -176,7 +176,7 @@ def heal(lab: Lab) -> None:
     if not report.ok:
         report = incidents.heal(lab)
     if not report.ok:
-        raise WaitTimeout("a healthy lab", HEALED_WITHIN_SECONDS, " ".join(report.sentences))
+        raise WaitTimeoutError("a healthy lab", HEALED_WITHIN_SECONDS, " ".join(report.sentences))
 
 
 def run_mode(lab: Lab, mode: Mode, count: int, commits: int, seed: int, directory: Path) -> Row:

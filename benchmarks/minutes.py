@@ -44,7 +44,7 @@ SAME_AGAIN = re.compile(r"<details><summary>(?:(?:In|Dans) \w+ termina\w+|Soluti
 QUESTION = re.compile(r"<details><summary>\d+\. ")
 """One of those at the end, with its answer folded."""
 SUMMARY = re.compile("^## (What you saw|Ce que vous avez vu)$", re.M)
-COMMISSION = re.compile("## A commission|## Une mission|%commission|<details><summary>(Afterwards|Après coup)")
+CASE_STUDY = re.compile("## A commission|## Une mission|%commission|<details><summary>(Afterwards|Après coup)")
 WORD = re.compile(r"\w[\w'’.-]*")
 
 
@@ -95,7 +95,7 @@ def idle_minutes(chapter: Chapter, language: Language) -> list[float]:
 
 
 def _cells(chapter: Chapter, language: Language) -> list[Cell]:
-    return [cell for cell in chapter.cells_in(language) if not COMMISSION.match(cell.text)]
+    return [cell for cell in chapter.cells_in(language) if not CASE_STUDY.match(cell.text)]
 
 
 def _is_run(cell: Cell) -> bool:

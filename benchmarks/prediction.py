@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.precompute import in_health
-from labhelpers.incidents.prediction import Foresight, Question, known
+from labhelpers.incidents.prediction import BackgroundPredictor, SimQuery, cached_prediction
 from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.lab.nodes.topology import load_topology
 
@@ -21,16 +21,16 @@ TARGET_SECONDS = 2.0
 
 def measured(ttl: int) -> tuple[float, float]:
     """The seconds until every card has an answer, and until each is from all runs."""
-    situation, foresight = in_health(load_topology("main"), {"ttl": ttl}), Foresight()
+    situation, foresight = in_health(load_topology("main"), {"ttl": ttl}), BackgroundPredictor()
     began = time.monotonic()
     questions = [card.question for card in panel_state(situation).cards]
     foresight.want(questions)
 
-    def until_all(answer: Callable[[Question | None], object]) -> float:
-        wait_until(lambda: all(map(answer, questions)), what="the predictions", within=600, every=0.05)
+    def until_all(answer: Callable[[SimQuery | None], object]) -> float:
+        wait_until(lambda: all(map(answer, questions)), what="the predictions", timeout=600, every=0.05)
         return time.monotonic() - began
 
-    return until_all(foresight.so_far), until_all(known)
+    return until_all(foresight.so_far), until_all(cached_prediction)
 
 
 def main() -> int:

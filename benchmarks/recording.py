@@ -92,7 +92,7 @@ def pairs(lab: Lab, leader: str, count: int, seconds: float) -> tuple[list[float
             if not watched:
                 latencies[False].append(pgbench_latency(lab, leader, seconds))
                 continue
-            with recording.recording(lab, "cost", []):
+            with recording.record(lab, "cost", []):
                 latencies[True].append(pgbench_latency(lab, leader, seconds))
     return latencies[True], latencies[False]
 
@@ -119,7 +119,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 def measure(lab: Lab, count: int, seconds: float) -> int:
     """Both measurements, and the table. Returns the exit status."""
-    leader = lab.patroni.wait_for_healthy(within=60).leader
+    leader = lab.patroni.wait_for_healthy(timeout=60).leader
     assert leader is not None
     say("the sampler's share of a core")
     share, made = sampler_share(lab, 4 * seconds)

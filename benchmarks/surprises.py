@@ -27,8 +27,8 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.progress import say
-from labhelpers.simulation import Cluster, Fault, Situation, Story, simulate
-from labhelpers.simulation.engine.world import SimulationFault
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster, Trace, simulate
+from labhelpers.simulation.engine.world import SimulationError
 from labhelpers.simulation.model import Kind
 
 MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
@@ -70,12 +70,12 @@ class Plot:
     def is_healed(self) -> bool:
         return all(fault.until is not None for fault in self.faults)
 
-    def story(self) -> Story:
-        """Raises :class:`SimulationFault`."""
+    def trace(self) -> Trace:
+        """Raises :class:`SimulationError`."""
         members = {name: {"tags": self.tags.get(name, {})} for name in MEMBERS}
         watch = max(fault.until or 0 for fault in self.faults) + RECOVERY_SECONDS if self.is_healed else None
-        cluster = Cluster(members, ARBITERS, {**ALWAYS, **self.settings})
-        return simulate(cluster, self.faults, Situation(MEMBERS[0]), self.seed, watch)
+        cluster = SimulatedCluster(members, ARBITERS, {**ALWAYS, **self.settings})
+        return simulate(cluster, self.faults, InitialState(MEMBERS[0]), self.seed, watch)
 
     def simpler(self) -> Iterator[Plot]:
         """The same without one fault, one setting or one member's tags."""
@@ -129,8 +129,8 @@ def _fault(dice: random.Random, at: float) -> Fault:
 def broken(plot: Plot) -> list[str]:
     """The invariants that do not hold in its story."""
     try:
-        story = plot.story()
-    except SimulationFault:
+        story = plot.trace()
+    except SimulationError:
         return [OURS]
     outcome, last = story.outcome, {state.member: state for state in story.states}.values()
     all_follow = all(state.role for state in last) and len({state.timeline for state in last}) == 1
@@ -189,7 +189,7 @@ def tell(seed: int) -> None:
     found = broken(drawn(seed))
     plot = reduced(seed, found[0]) if found else drawn(seed)
     print(plot, *found)
-    for line in plot.story().told:
+    for line in plot.trace().told:
         print(f"{line.at:7.2f} s  {line.member}  {line.source:18} {line.text}")
 
 

@@ -61,9 +61,9 @@ def measure(lab: Lab, record: Record) -> Record:
     """Do it again on a healthy cluster that has its settings; the fault stays. Raises :class:`LabError`."""
     timing = Timing.from_config(record.dynamic)
     _let_lead(lab, random.choice(lab.topology.etcd))
-    old = lab.patroni.wait_for_leader(within=60)
+    old = lab.patroni.wait_for_leader(timeout=60)
     with Writers(lab) as writers:
-        wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", within=30)
+        wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", timeout=30)
         time.sleep(random.uniform(0, timing.loop_wait_seconds))  # healing ends at much the same point of a round
         etcd_leader = lab.etcd.leader()
         *_, running = _inject(lab, record)
@@ -76,7 +76,7 @@ def measure(lab: Lab, record: Record) -> Record:
             has_resumed = found.kind == "resumed" and now - fault - (found.seconds or 0) > SETTLE_SECONDS
             return now >= fault + lasts or has_resumed or is_taken_over(writers.acknowledged, old, now)
 
-        wait_until(is_certain, what="the effect", within=lasts + 5, every=0.5)
+        wait_until(is_certain, what="the effect", timeout=lasts + 5, every=0.5)
         found = seen(old, writers.acknowledged, fault, time.monotonic())
     seconds = None if found.seconds is None or found.kind == "nobody" else round(found.seconds, 1)
     return replace(record, kind=found.kind, seconds=seconds, etcd_leader=etcd_leader)
@@ -88,7 +88,7 @@ def _let_lead(lab: Lab, arbiter: str) -> None:
             lab.nodes[leader].try_run(f"etcdctl move-leader {lab.etcd.status(arbiter).member_id}")
         return leader == arbiter
 
-    wait_until(leads, what=f"{arbiter} to be etcd's leader", within=60, every=0.5)
+    wait_until(leads, what=f"{arbiter} to be etcd's leader", timeout=60, every=0.5)
 
 
 def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:

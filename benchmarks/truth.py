@@ -27,13 +27,13 @@ from typing import Any
 from benchmarks.progress import say
 from labhelpers import incidents, recording
 from labhelpers.common.errors import LabError
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.jupyter.widgets.partition import sides_of
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.records import read_saves
+from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from labhelpers.recording import experiment
 from labhelpers.recording.invariants import dual_acknowledgement
@@ -144,11 +144,11 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
     probes = [
         recording.ClientSpec(pinned_to=node, rate=1 / EVERY_SECONDS, own_network=True) for node in lab.topology.postgres
     ]
-    with recording.recording(lab, "truth", [ordinary_client(), *probes], directory=directory) as session:
-        before = incidents.engine(lab).situation()
+    with recording.record(lab, "truth", [ordinary_client(), *probes], directory=directory) as session:
+        before = incidents.engine(lab).lab_state()
         assert before.cluster is not None and before.leader is not None
         old = before.leader
-        wait_until(lambda: _acknowledged(session)[old], what=f"commits on {old}", within=60)
+        wait_until(lambda: _acknowledged(session)[old], what=f"commits on {old}", timeout=60)
         groups = () if "clients" in case.cut.sides else sides_of(lab.topology, before.cluster, *case.cut.sides)
         with incidents.incident(lab, case.cut.kind, *groups) as running:
             fault = running.acted_monotonic or running.since_monotonic
@@ -158,7 +158,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
                 now = time.monotonic()
                 return now >= fault + lasts or is_taken_over(_acknowledged(session), old, now)
 
-            wait_until(is_certain, what="the effect", within=lasts + 5, every=0.5)
+            wait_until(is_certain, what="the effect", timeout=lasts + 5, every=0.5)
             end = time.monotonic()
             verdict = judge(running.prediction, old, _acknowledged(session, end), fault, end)
             outage = session.outage()
@@ -177,7 +177,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
 def certain_after_seconds(prediction: Prediction, timing: Timing) -> float:
     """How long a cut must last: also where nobody is to take over, somebody could until the lease has run out. A busy
     machine takes longer to promote."""
-    return max(prediction.high_seconds, timing.taken_over_seconds) + SETTLE_SECONDS * slowness()
+    return max(prediction.high_seconds, timing.taken_over_seconds) + SETTLE_SECONDS * timeout_factor()
 
 
 def is_taken_over(acknowledged: Mapping[str, Sequence[float]], old: str, now: float) -> bool:
@@ -239,7 +239,7 @@ def opened(name: str) -> Lab:
     """The lab with the save from which each cut begins; both are made if necessary."""
     ensure_up(name)
     lab = open_lab(name)
-    if START in (save.name for save in read_saves(lab.paths)):
+    if START in (save.name for save in read_snapshots(lab.paths)):
         return lab
     lab.close()
     lab = trial_lab(name)

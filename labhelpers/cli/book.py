@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import sources_option
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, tr
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ def _say_what_lacks(made: Book, language: Language) -> None:
         )
     if without:
         chapters = f"{without} " if any(edition.executed_at for edition in mine) else ""
-        run = command(f"run {chapters}--language {language}")
+        run = command_hint(f"run {chapters}--language {language}")
         click.echo(
             tr(
                 "In {spoken}, these chapters have no outputs: {without}. Execute them: {run}",

@@ -9,7 +9,7 @@ import click
 
 from labhelpers.cli.options import json_option, lab_option, tell_what_was_cut_off
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: st
 )
 def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bool) -> int:
     from labhelpers.course.authoring.chapter_index import chapter_numbers
-    from labhelpers.course.authoring.errors import UnknownChapter
+    from labhelpers.course.authoring.errors import UnknownChapterError
     from labhelpers.course.challenges.state import require_no_challenge
     from labhelpers.course.checks import chapters, nothing_to_check
     from labhelpers.lab import progress_log
@@ -54,9 +54,9 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     if only and only not in known:
         numbers = chapter_numbers()
         if only not in numbers:
-            raise UnknownChapter(str(chapter), numbers or known)
+            raise UnknownChapterError(str(chapter), numbers or known)
         if as_json:
-            json_output.print_document(json_output.Check(lab=lab, chapters=[{"chapter": only, "checks": []}]))
+            json_output.print_document(json_output.CheckJson(lab=lab, chapters=[{"chapter": only, "checks": []}]))
         else:
             click.echo(nothing_to_check(only))
         return 0
@@ -66,7 +66,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
         progress_log.begin()
     tell_what_was_cut_off(lab)
     require_no_challenge(opened)
-    checked: list[json_output.CheckedChapter] = []
+    checked: list[json_output.CheckedChapterJson] = []
     all_passed = True
     try:
         for number in [only] if only else known:
@@ -81,7 +81,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     finally:
         opened.close()
     if as_json:
-        json_output.print_document(json_output.Check(lab=lab, chapters=checked))
+        json_output.print_document(json_output.CheckJson(lab=lab, chapters=checked))
     return 0 if all_passed else 1
 
 
@@ -95,7 +95,7 @@ def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
         progress_log.write(lab.paths, result.to_ledger())
     failed = [result.check.name for result in results if not result.passed]
     if failed and level > 1:
-        progress_log.write(lab.paths, progress_log.Hint(failed[0], level, chapter=chapter))
+        progress_log.write(lab.paths, progress_log.HintEntry(failed[0], level, chapter=chapter))
     return results
 
 
@@ -114,11 +114,11 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
         if leaves_no_trace(chapter):
             click.echo(f"  {cannot_tell(chapter)}")
     elif level < SOLUTION:
-        more = command(f"check {'--solution' if level == HINT else '--hint'} {chapter}", lab)
+        more = command_hint(f"check {'--solution' if level == HINT else '--hint'} {chapter}", lab)
         click.echo(tr("More: {more}", more=more))
 
 
-def _document(result: CheckResult, level: int) -> json_output.CheckedStep:
+def _document(result: CheckResult, level: int) -> json_output.CheckedStepJson:
     return {
         "name": result.check.name,
         "title": str(result.check.title),

@@ -13,24 +13,24 @@ import click
 
 from labhelpers.cli.printing import print_table
 from labhelpers.common.errors import printable
-from labhelpers.common.i18n import Message, duration, tr
+from labhelpers.common.i18n import LazyText, duration, tr
 from labhelpers.trainer.classroom.selection import CLASS_FILE, VARIABLE, select
 
 if TYPE_CHECKING:
-    from labhelpers.trainer.classroom.ansible import Answer, Report
+    from labhelpers.trainer.classroom.ansible import HostProgressCallback, HostResult
     from labhelpers.trainer.classroom.inventory import Classroom
 
 ALL = "all"
 
 STEPS = {
-    "Install git": Message("Installing git"),
-    "Copy the course": Message("Copying the course"),
-    "Unpack the course": Message("Unpacking the course"),
-    "See whether the image is needed": Message("Looking at the image"),
-    "Copy the image": Message("Copying the image"),
-    "Unpack the image": Message("Unpacking the image"),
-    "Install the course": Message("Installing the course"),
-    "Start the lab": Message("Starting the lab"),
+    "Install git": LazyText("Installing git"),
+    "Copy the course": LazyText("Copying the course"),
+    "Unpack the course": LazyText("Unpacking the course"),
+    "See whether the image is needed": LazyText("Looking at the image"),
+    "Copy the image": LazyText("Copying the image"),
+    "Unpack the image": LazyText("Unpacking the image"),
+    "Install the course": LazyText("Installing the course"),
+    "Start the lab": LazyText("Starting the lab"),
 }
 """The steps of ``setup.yml``, as they are shown."""
 
@@ -42,7 +42,7 @@ def _read(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
     return read_class(value)
 
 
-def complete_seats(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+def complete_hosts(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The machines of the class; after a comma, the next one."""
     classroom = ctx.params.get("classroom")  # None: it can't be read, and a shell that completes has no place for it
     names = [seat.name for seat in classroom.seats] if classroom else []
@@ -80,30 +80,30 @@ def _names(ctx: click.Context, param: click.Parameter, value: str | None) -> lis
     return names
 
 
-seats_option = click.option(
+hosts_option = click.option(
     "--only",
     "seats",
     metavar="SEATS",
     callback=_names,
-    shell_complete=complete_seats,
+    shell_complete=complete_hosts,
     help=tr("Only these machines, such as ada,bob."),
 )
 
 
-def seats_argument(*, required: bool = True) -> Callable[[Callable[..., Any]], Any]:
+def hosts_argument(*, required: bool = True) -> Callable[[Callable[..., Any]], Any]:
     """``SEATS``: the names of machines, with commas, or ``all``; the command gets a list, which is empty for all."""
     return click.argument(
         "seats",
         metavar="SEATS" if required else "[SEATS]",
         required=required,
         callback=_names,
-        shell_complete=complete_seats,
+        shell_complete=complete_hosts,
         help=tr("Machines of the class, such as ada or ada,bob; or all."),
     )
 
 
 @contextmanager
-def seat_steps(names: Sequence[str], playbook: str) -> Iterator[Report]:
+def host_steps(names: Sequence[str], playbook: str) -> Iterator[HostProgressCallback]:
     """The function to which that playbook reports its steps. A terminal shows a bar for each machine, a log a
     line for each step."""
     if not sys.stderr.isatty():
@@ -147,7 +147,7 @@ def _shown(step: str) -> str:
     return str(STEPS.get(step, step))
 
 
-def print_answers(answers: Mapping[str, Answer]) -> int:
+def print_answers(answers: Mapping[str, HostResult]) -> int:
     """Print what each machine answered, and below it which failed and why. Returns the exit status: 1 if one failed."""
     good = [(name, (answer.text.splitlines() or [tr("done")])[-1]) for name, answer in answers.items() if answer.ok]
     if good:

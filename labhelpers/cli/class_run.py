@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.class_options import class_option, log_line, print_problems, seat_steps, seats_option
+from labhelpers.cli.class_options import class_option, host_steps, hosts_option, log_line, print_problems
 from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common.i18n import Language, duration, language, tr
@@ -29,7 +29,7 @@ the network away for a moment."""
 
 @click.command()
 @class_option
-@seats_option
+@hosts_option
 @chapters_argument
 @language_option
 @click.option(
@@ -77,7 +77,7 @@ def _carry_out(classroom: Classroom, batch: Batch) -> dict[str, str]:
     """Start the batch everywhere, await its end and fetch the reports. Returns the problems, by machine."""
     from labhelpers.trainer.classroom import batches
 
-    with seat_steps(batch.seats, "start_batch.yml") as told:
+    with host_steps(batch.seats, "start_batch.yml") as told:
         started = batches.start(classroom, batch, told)
     problems = {name: answer.problem for name, answer in started.items() if not answer.ok}
     going = [name for name in batch.seats if name not in problems]

@@ -6,37 +6,37 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.class_options import class_option, complete_seats, print_answers, print_problems, seat_steps
+from labhelpers.cli.class_options import class_option, complete_hosts, host_steps, print_answers, print_problems
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 from labhelpers.trainer.classroom.selection import inventory_option
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.inventory import Classroom
 
-seat_argument = click.argument("seat", shell_complete=complete_seats, help=tr("A machine of the class, such as ada."))
+host_argument = click.argument("seat", shell_complete=complete_hosts, help=tr("A machine of the class, such as ada."))
 
 
 @click.command()
 @class_option
 @lab_option
-@seat_argument
+@host_argument
 def fetch(classroom: Classroom, seat: str, lab: str) -> int:
-    from labhelpers.common.waiting import WaitTimeout
+    from labhelpers.common.waiting import WaitTimeoutError
     from labhelpers.lab.lab import open_lab
     from labhelpers.trainer.classroom import lab_transfer
 
     here = open_lab(lab)
-    with seat_steps([seat], "give_lab.yml") as told:
+    with host_steps([seat], "give_lab.yml") as told:
         answer, file = lab_transfer.fetch(classroom, seat, told)
     if not answer.ok:
         return print_problems({seat: answer.problem})
     try:
         with steps() as report:
             lab_transfer.open_here(classroom, here, seat, file, report)
-    except WaitTimeout as problem:
+    except WaitTimeoutError as problem:
         if lab_transfer.guest(classroom, here) is None:
             raise  # the trainer's own lab could not be kept, and is still here
         click.echo(tr("It is as broken here as it was there: {problem}", problem=problem))
@@ -46,8 +46,9 @@ def fetch(classroom: Classroom, seat: str, lab: str) -> int:
         tr(
             "The lab of {seat} stands here now; yours is kept. Look at it: {look}\nOnce it is repaired: {back}\n"
             "If there is nothing to return: {own}",
-            seat=seat, look=command("status", lab), back=command(f"class return {seat}{inventory_option()}", lab),
-            own=command(f"goto {guest.own}", lab),
+            seat=seat, look=command_hint("status", lab),
+            back=command_hint(f"class return {seat}{inventory_option()}", lab),
+            own=command_hint(f"goto {guest.own}", lab),
         )
     )  # fmt: skip
     return 0
@@ -56,7 +57,7 @@ def fetch(classroom: Classroom, seat: str, lab: str) -> int:
 @click.command("return")
 @class_option
 @lab_option
-@seat_argument
+@host_argument
 def return_(classroom: Classroom, seat: str, lab: str) -> int:
     from labhelpers.lab.lab import open_lab
     from labhelpers.trainer.classroom import lab_transfer
@@ -64,12 +65,12 @@ def return_(classroom: Classroom, seat: str, lab: str) -> int:
     classroom.chosen([seat])
     here = open_lab(lab)
     lab_transfer.require_guest(classroom, here, seat)
-    there = lab_transfer.saves_there(classroom, seat)
+    there = lab_transfer.snapshots_there(classroom, seat)
     if not there.ok:
         return print_problems({seat: there.problem})
     with steps() as report:
         file = lab_transfer.pack(classroom, here, seat, there, report)
-    with seat_steps([seat], "take_lab.yml") as told:
+    with host_steps([seat], "take_lab.yml") as told:
         answer = lab_transfer.give_back(classroom, seat, file, told)
     exited = print_answers({seat: answer})
     if answer.ok:

@@ -15,10 +15,10 @@ import click
 from labhelpers.cli import class_run, class_transfer
 from labhelpers.cli.class_options import (
     class_option,
+    host_steps,
+    hosts_argument,
     print_answers,
     print_problems,
-    seat_steps,
-    seats_argument,
 )
 from labhelpers.cli.help_texts import CLASS_COMMANDS
 from labhelpers.cli.printing import print_table, steps
@@ -27,7 +27,7 @@ from labhelpers.common.i18n import duration, megabytes, tr
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.inventory import Classroom
-    from labhelpers.trainer.classroom.status import SeatStatus
+    from labhelpers.trainer.classroom.status import HostStatus
 
 WATCH_SECONDS = 10
 
@@ -52,7 +52,7 @@ def class_() -> None:
 
 @class_.command()
 @class_option
-@seats_argument(required=False)
+@hosts_argument(required=False)
 def check(classroom: Classroom, seats: list[str]) -> int:
     from labhelpers.trainer.classroom.ansible import play
     from labhelpers.trainer.classroom.bundle import course_commit
@@ -74,7 +74,7 @@ def check(classroom: Classroom, seats: list[str]) -> int:
 
 @class_.command()
 @class_option
-@seats_argument(required=False)
+@hosts_argument(required=False)
 def setup(classroom: Classroom, seats: list[str]) -> int:
     from labhelpers.trainer.classroom.ansible import play
     from labhelpers.trainer.classroom.bundle import prepare
@@ -87,14 +87,14 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
         return print_problems(left_out)
     with steps() as report:
         shipment = prepare(classroom.directory, report)
-    with seat_steps(good, "setup.yml") as told:
+    with host_steps(good, "setup.yml") as told:
         answers = play(classroom, "setup.yml", shipment, only=good, report=told)
     return print_answers(answers) | print_problems(left_out)
 
 
 @class_.command()
 @class_option
-@seats_argument(required=False)
+@hosts_argument(required=False)
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
 def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
     from labhelpers.trainer.classroom.page import write_page
@@ -123,7 +123,7 @@ def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
             return exited  # this is how one stops watching: nothing is half done
 
 
-def _print_status(seen: list[SeatStatus]) -> int:
+def _print_status(seen: list[HostStatus]) -> int:
     from labhelpers.trainer.classroom.trainee_progress import standing
 
     now = datetime.datetime.now().astimezone()
@@ -159,14 +159,14 @@ def _everywhere(classroom: Classroom, seats: list[str], *words: str) -> int:
     from labhelpers.trainer.classroom.ansible import play
 
     names = [seat.name for seat in classroom.chosen(seats)]
-    with seat_steps(names, "command.yml") as told:
+    with host_steps(names, "command.yml") as told:
         answers = play(classroom, "command.yml", {"words": list(words)}, only=seats, report=told)
     return print_answers(answers)
 
 
 @class_.command()
 @class_option
-@seats_argument()
+@hosts_argument()
 @click.argument("target", metavar="CHAPTER|SAVE", help=tr("A chapter's number, a save's name, or fresh."))
 def goto(classroom: Classroom, seats: list[str], target: str) -> int:
     return _everywhere(classroom, seats, "goto", target)
@@ -174,14 +174,14 @@ def goto(classroom: Classroom, seats: list[str], target: str) -> int:
 
 @class_.command()
 @class_option
-@seats_argument()
+@hosts_argument()
 def heal(classroom: Classroom, seats: list[str]) -> int:
     return _everywhere(classroom, seats, "heal")
 
 
 @class_.command()
 @class_option
-@seats_argument()
+@hosts_argument()
 @click.option("--force", is_flag=True, help=tr("Replace a save of that name."))
 @click.argument("name", metavar="NAME", help=tr("Its name."))
 def save(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
@@ -190,7 +190,7 @@ def save(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
 
 @class_.command()
 @class_option
-@seats_argument()
+@hosts_argument()
 @click.option(
     "--seed",
     metavar="NUMBER",
@@ -209,7 +209,7 @@ def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> i
 
 @class_.command()
 @class_option
-@seats_argument()
+@hosts_argument()
 @shift_options
 def shift(
     classroom: Classroom, seats: list[str], minutes: int | None, seed: int | None, chapters: str | None, exam: bool
@@ -224,7 +224,7 @@ def shift(
 
 @class_.command()
 @class_option
-@seats_argument()
+@hosts_argument()
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
     from labhelpers.cli.lab import agreed

@@ -17,7 +17,7 @@ AS_IT_STANDS = "\b\n"
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class CommandHelp:
     """A command. Its help begins with ``summary``, which is also in the list of all commands. Then come ``more``, one
     string a paragraph, and ``examples``: what to type after ``workshop``, and what that does. ``code`` is the module of
     ``labhelpers.cli`` and the object in it.
@@ -41,9 +41,9 @@ class Command:
         return "\n\n".join((self.summary, *self.more, "\n".join((f"{AS_IT_STANDS}{heading}", *lines))))
 
 
-GROUPS: dict[str, dict[str, Command]] = {
+GROUPS: dict[str, dict[str, CommandHelp]] = {
     tr("Start"): {
-        "start": Command(
+        "start": CommandHelp(
             "start:start",
             tr("Build the lab and open the course in JupyterLab."),
             (tr("An existing lab is used as it is. JupyterLab listens on this machine only and asks for a token."),),
@@ -51,7 +51,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("start --no-browser", tr("on a server: print the address")),
              ("start --port 8889", tr("where 8888 is taken"))),
         ),
-        "doctor": Command(
+        "doctor": CommandHelp(
             "doctor:doctor",
             tr("Check this machine, and say how to fix what is missing."),
             (tr("Nothing is installed or changed."),),
@@ -59,27 +59,27 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("Lab"): {
-        "up": Command(
+        "up": CommandHelp(
             "lab:up",
             tr("Build the lab, or bring it back with its data."),
             (tr("It is done when SSH answers on every node."),),
             (("up", tr("after a reboot, too")),
              ("up --lab second", tr("another lab beside it"))),
         ),
-        "stop": Command(
+        "stop": CommandHelp(
             "lab:stop",
             tr("Stop the nodes and keep all their data."),
             (tr("An incident under way ends with it."),),
             (("stop", ""), ("up", tr("start them again"))),
         ),
-        "down": Command(
+        "down": CommandHelp(
             "lab:down",
             tr("Remove the lab; its named saves and the image stay."),
             (tr("In a terminal, it first says what will be lost, and asks for confirmation."),),
             (("down", ""),
              ("down --purge", tr("its saves too"))),
         ),
-        "status": Command(
+        "status": CommandHelp(
             "lab:status",
             tr("Show the nodes, the cluster and current incidents."),
             (tr(
@@ -88,20 +88,20 @@ GROUPS: dict[str, dict[str, Command]] = {
             ),),
             (("status", ""), ("status --json", tr("for a program"))),
         ),
-        "labs": Command(
+        "labs": CommandHelp(
             "lab:labs",
             tr("List this machine's labs, with their state and size."),
             (),
             (("labs", ""),),
         ),
-        "ssh": Command(
+        "ssh": CommandHelp(
             "ssh:ssh",
             tr("Open a shell on a node, or run a command there."),
             (tr("Everything after NODE is passed through unchanged; the exit status is the command's."),),
             (("ssh pg-1", ""),
              ("ssh pg-1 sudo -u postgres psql", tr("one command"))),
         ),
-        "ssh-config": Command(
+        "ssh-config": CommandHelp(
             "ssh:ssh_config",
             tr("Print an OpenSSH configuration for the nodes."),
             (),
@@ -109,7 +109,7 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("Course"): {
-        "check": Command(
+        "check": CommandHelp(
             "check:check",
             tr("Check the steps of a chapter."),
             (tr(
@@ -120,7 +120,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("check 03 --hint", tr("with the next hint")),
              ("check 03 --solution", tr("with the command to type"))),
         ),
-        "challenge": Command(
+        "challenge": CommandHelp(
             "challenge:challenge",
             tr("Find and repair a fault from its symptom."),
             (tr(
@@ -133,7 +133,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("challenge --hint", tr("a hint for the present one")),
              ("challenge --give-up", tr("put the lab back"))),
         ),
-        "commission": Command(
+        "commission": CommandHelp(
             "challenge:commission",
             tr("Set the cluster up as a customer asks, and have it tested."),
             (tr("You choose the settings. The lab then breaks the cluster in three ways, and counts what clients "
@@ -142,7 +142,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("commission 11 --test", tr("have your settings tested")),
              ("commission --reset", tr("back to the course's settings"))),
         ),
-        "shift": Command(
+        "shift": CommandHelp(
             "shift:shift",
             tr("Be on call: answer the pager, find the cause, repair it."),
             (tr("The present state is saved first. A shop writes all the time, and faults come at drawn moments. The "
@@ -153,13 +153,13 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("shift --cause network", tr("say what it was")),
              ("shift --give-up", tr("put the lab back"))),
         ),
-        "packages": Command(
+        "packages": CommandHelp(
             "lab:packages",
             tr("Fetch the packages that chapters 19 and 20 install."),
             (tr("They come from other releases of Debian. Only the first call needs a network."),),
             (("packages", ""),),
         ),
-        "progress": Command(
+        "progress": CommandHelp(
             "progress:progress",
             tr("Show what you have done and how good your predictions were."),
             (tr(
@@ -172,7 +172,7 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("States of the lab"): {
-        "goto": Command(
+        "goto": CommandHelp(
             "snapshots:goto",
             tr("Go to where a chapter starts, or back to a save."),
             (tr("The present state is first kept as an automatic save; the last five of these stay."),),
@@ -180,14 +180,14 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("goto before-lunch", tr("a save of yours")),
              ("goto fresh", tr("new nodes"))),
         ),
-        "save": Command(
+        "save": CommandHelp(
             "snapshots:save",
             tr("Keep the lab's present state under a name."),
             (tr("The nodes stop for a few seconds, then continue."),),
             (("save before-lunch", ""),
              ("goto before-lunch", tr("return to it"))),
         ),
-        "saves": Command(
+        "saves": CommandHelp(
             "snapshots:list_saves",
             tr("List the saves; delete, export or import one."),
             (),
@@ -197,7 +197,7 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("Incidents"): {
-        "break": Command(
+        "break": CommandHelp(
             "incident:break_",
             tr("Cause an incident."),
             (tr(
@@ -208,7 +208,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("break primary-frozen --minutes 1", ""),
              ("break partition pg-1,e1 pg-2,pg-3,e2,e3", tr("pg-1 in the minority")))
         ),
-        "heal": Command(
+        "heal": CommandHelp(
             "incident:heal",
             tr("Undo all incidents, and wait until the lab is healthy."),
             (tr("It also repairs what was frozen or stopped by hand. Settings that you changed stay."),
@@ -217,7 +217,7 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("Your own cluster"): {
-        "rehearse": Command(
+        "rehearse": CommandHelp(
             "simulate:rehearse",
             tr("Say what your own Patroni cluster will do after each fault."),
             (tr(
@@ -233,13 +233,13 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("Trainers"): {
-        "warmup": Command(
+        "warmup": CommandHelp(
             "lab:warmup",
             tr("Build the nodes' image, so that a class can start offline."),
             (),
             (("warmup", tr("on each machine, the day before")),),
         ),
-        "run": Command(
+        "run": CommandHelp(
             "run:run",
             tr("Run the course as a batch, and write a report."),
             (tr(
@@ -255,7 +255,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("run 06 07 --repeat 20", tr("twenty runs and their summary")),
              ("run --resume", tr("continue after an interruption"))),
         ),
-        "class": Command(
+        "class": CommandHelp(
             "classroom:class_",
             tr("Teach a class, with a machine for each trainee."),
             (tr("The machines are in an Ansible inventory, class.yml. docs/trainers.md goes through a whole class."),),
@@ -265,7 +265,7 @@ GROUPS: dict[str, dict[str, Command]] = {
              ("class goto all 07", ""),
              ("class fetch ada", tr("a trainee's lab, opened here"))),
         ),
-        "book": Command(
+        "book": CommandHelp(
             "book:book",
             tr("Make the reading edition: HTML pages in both languages."),
             (tr(
@@ -275,7 +275,7 @@ GROUPS: dict[str, dict[str, Command]] = {
             ),),
             (("run --language en", ""), ("run --language fr", ""), ("book", "")),
         ),
-        "slides": Command(
+        "slides": CommandHelp(
             "slides:slides",
             tr("Make the slides of a class, one page a chapter and language."),
             (tr(
@@ -286,13 +286,13 @@ GROUPS: dict[str, dict[str, Command]] = {
         ),
     },
     tr("Maintenance"): {
-        "notebooks": Command(
+        "notebooks": CommandHelp(
             "notebooks:notebooks",
             tr("Generate the notebooks from notebooks/src."),
             (),
             (("notebooks", ""),),
         ),
-        "test": Command(
+        "test": CommandHelp(
             "testing:test",
             tr("Run the tests."),
             (tr("WHAT is a part, that is a folder of tests/: static, fuzz, processes, simulation and unit need no lab; "
@@ -309,14 +309,14 @@ GROUPS: dict[str, dict[str, Command]] = {
 }  # fmt: skip
 """The commands by group, in the order in which the help lists them."""
 
-CLASS_COMMANDS: dict[str, Command] = {
-    "check": Command(
+CLASS_COMMANDS: dict[str, CommandHelp] = {
+    "check": CommandHelp(
         "classroom:check",
         tr("Check whether the machines will do, before anything is installed."),
         (),
         (("class check", ""),),
     ),
-    "setup": Command(
+    "setup": CommandHelp(
         "classroom:setup",
         tr("Put this course and a running lab on each machine."),
         (tr(
@@ -326,53 +326,53 @@ CLASS_COMMANDS: dict[str, Command] = {
         (("class setup", ""),
          ("class setup ada,bob", tr("only these"))),
     ),
-    "cards": Command(
+    "cards": CommandHelp(
         "classroom:cards",
         tr("Make a page of login cards to print, one for each trainee."),
         (),
         (("class cards", ""),),
     ),
-    "status": Command(
+    "status": CommandHelp(
         "classroom:status",
         tr("Show each lab, how far its trainee is, and who is stuck."),
         (tr("It also writes class.html, a page with charts that needs no server."),),
         (("class status", ""),
          ("class status --watch", tr("all day; the page renews itself"))),
     ),
-    "goto": Command(
+    "goto": CommandHelp(
         "classroom:goto",
         tr("Put labs in the state that a chapter starts from."),
         (tr("The present state of each is first kept as an automatic save."),),
         (("class goto all 07", ""),
          ("class goto ada,bob 05", "")),
     ),
-    "heal": Command(
+    "heal": CommandHelp(
         "classroom:heal",
         tr("Undo all incidents on these machines."),
         (),
         (("class heal ada", ""),),
     ),
-    "save": Command(
+    "save": CommandHelp(
         "classroom:save",
         tr("Keep the present state of these labs under a name."),
         (),
         (("class save all before-lunch", ""),
          ("class goto all before-lunch", tr("return to it"))),
     ),
-    "challenge": Command(
+    "challenge": CommandHelp(
         "classroom:challenge",
         tr("Put the same fault into these labs."),
         (tr("Each trainee reads the symptom and goes on with `{program} challenge`.", program=program()),),
         (("class challenge all noon-reboot", ""),),
     ),
-    "shift": Command(
+    "shift": CommandHelp(
         "classroom:shift",
         tr("Begin the same shift on call in these labs."),
         (tr("Each trainee gets the pages with `{program} shift`. The results are on the page of `class status`.",
             program=program()),),
         (("class shift all --exam --chapters 03-09", ""),),
     ),
-    "run": Command(
+    "run": CommandHelp(
         "classroom:run",
         tr("Run chapters as a batch on each machine, and write one report."),
         (tr(
@@ -383,7 +383,7 @@ CLASS_COMMANDS: dict[str, Command] = {
          ("class run 06 07 --repeat 20", tr("twenty runs on each machine")),
          ("class run --resume", tr("the last one, continued"))),
     ),
-    "fetch": Command(
+    "fetch": CommandHelp(
         "classroom:fetch",
         tr("Open a trainee's lab here, as it stands."),
         (tr(
@@ -393,19 +393,19 @@ CLASS_COMMANDS: dict[str, Command] = {
         (("class fetch ada", ""),
          ("class return ada", tr("send it back, repaired"))),
     ),
-    "return": Command(
+    "return": CommandHelp(
         "classroom:return",
         tr("Send a lab that was fetched back to its trainee."),
         (tr("The trainee's present state is first kept as an automatic save."),),
         (("class return ada", ""),),
     ),
-    "cloud-init": Command(
+    "cloud-init": CommandHelp(
         "classroom:cloud_init",
         tr("Print user data for machines that set themselves up."),
         (),
         (("class cloud-init --repository URL --key ~/.ssh/id_ed25519.pub > user-data", ""),),
     ),
-    "down": Command(
+    "down": CommandHelp(
         "classroom:down",
         tr("Remove the labs; named saves and reports stay."),
         (),

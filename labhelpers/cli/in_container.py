@@ -20,7 +20,7 @@ from pathlib import Path
 
 from labhelpers.cli.main import run_guarded, speak_in_any_locale
 from labhelpers.common.child_environment import as_child, python_argv
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import take
 from labhelpers.common.paths import STATE
@@ -35,11 +35,11 @@ USER = "trainee"
 
 
 def main(options: Sequence[str]) -> int:
-    """Run the course until it ends or the container is stopped. Raises :class:`HostProblem`."""
+    """Run the course until it ends or the container is stopped. Raises :class:`HostError`."""
     require_container()
     lock = take(STATE / ".container", "the course")
     if lock is None:
-        raise HostProblem(tr("another container runs the lab in this volume. Stop that one first"))
+        raise HostError(tr("another container runs the lab in this volume. Stop that one first"))
     with lock:
         renew_boot_id()
         owner = prepare_folders()
@@ -47,18 +47,16 @@ def main(options: Sequence[str]) -> int:
 
 
 def require_container() -> None:
-    """Raises :class:`HostProblem` if the container may not do what the lab needs, or has no volume."""
+    """Raises :class:`HostError` if the container may not do what the lab needs, or has no volume."""
     tried = subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False, **as_child())
     if tried.returncode:
-        raise HostProblem(
-            tr("this container may not make networks and disks for the nodes. Start it with  --privileged")
-        )
+        raise HostError(tr("this container may not make networks and disks for the nodes. Start it with  --privileged"))
     if Path("/proc/self/uid_map").read_text(encoding="ascii").split() != ["0", "0", str(2**32 - 1)]:
-        raise HostProblem(
+        raise HostError(
             tr("root of this container is an ordinary user outside, who can't run the nodes. Start it as root: sudo …")
         )
     if not STATE.is_mount():
-        raise HostProblem(tr("the lab needs a volume. Add  -v patroni-workshop:{directory}", directory=STATE))
+        raise HostError(tr("the lab needs a volume. Add  -v patroni-workshop:{directory}", directory=STATE))
 
 
 def renew_boot_id() -> None:

@@ -8,7 +8,7 @@ from click.shell_completion import CompletionItem
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, tell_what_was_cut_off
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 
 
@@ -60,7 +60,7 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
     tell_what_was_cut_off(lab)
     _say(str(kind.title))
     running = incidents.inject(opened, incident, *nodes, minutes=minutes, owned=False)
-    where, undo, prediction = running.where, command("heal", lab), running.prediction
+    where, undo, prediction = running.where, command_hint("heal", lab), running.prediction
     click.echo(tr("{title}: {where}. Undone in {minutes:g} min, or by: {undo}", title=kind.title, where=where,
                   minutes=minutes, undo=undo))  # fmt: skip
     click.echo(tr("Predicted: {prediction}", prediction=prediction.sentence()))
@@ -75,14 +75,14 @@ def _say(sentence: str) -> None:
 
 def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
-    from labhelpers.incidents.targets import AIMS
+    from labhelpers.incidents.targets import TARGETS
 
-    targets = {aim: str(target.words) for aim, target in AIMS.items()} | {"groups": tr("two groups")}
+    targets = {aim: str(target.words) for aim, target in TARGETS.items()} | {"groups": tr("two groups")}
     print_table(
         (tr("Incident"), tr("What it does"), tr("Where")),
-        [(name, str(kind.title), targets[kind.aim]) for name, kind in CATALOGUE.items()],
+        [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()],
     )
-    one = command(f"break {next(iter(CATALOGUE))}")
+    one = command_hint(f"break {next(iter(CATALOGUE))}")
     click.echo(tr("\nInject one: {one}", one=one))
 
 
@@ -102,7 +102,7 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     ensure_up_after_reboot(opened, _say)
     report = incidents.heal(opened, wait=not no_wait, progress=_say)
     if as_json:
-        json_output.print_document(json_output.Heal(
+        json_output.print_document(json_output.HealJson(
             lab=lab, undone=report.undone, repaired=report.repaired, unresolved=report.unresolved, notes=report.notes,
             healthy=report.healthy, cluster=report.cluster, seconds=round(report.seconds, 1),
         ))  # fmt: skip

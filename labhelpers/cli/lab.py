@@ -12,7 +12,7 @@ import click
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command, program
+from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
 
@@ -42,7 +42,7 @@ def up(lab: str, as_json: bool) -> None:
 
 
 def ensure_up(lab: str, *, as_json: bool = False) -> None:
-    """Build the lab or bring it back, with progress on the terminal. Raises :class:`HostProblem`."""
+    """Build the lab or bring it back, with progress on the terminal. Raises :class:`HostError`."""
     from labhelpers.lab.lock import say_waiting
     from labhelpers.lifecycle import up
 
@@ -52,7 +52,7 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
     seconds = time.monotonic() - started
     took = duration(seconds)
     if as_json:
-        json_output.print_document(json_output.Up(lab=lab, changed=changed, seconds=round(seconds, 1)))
+        json_output.print_document(json_output.UpJson(lab=lab, changed=changed, seconds=round(seconds, 1)))
     elif changed:
         click.echo(tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=took))
     else:
@@ -96,9 +96,9 @@ def agreed(question: str) -> bool:
 
 def _what_is_lost(lab: str, purge: bool) -> str:
     from labhelpers.common.paths import LabPaths
-    from labhelpers.lifecycle.snapshots.records import read_saves
+    from labhelpers.lifecycle.snapshots.records import read_snapshots
 
-    saves = read_saves(LabPaths(lab))
+    saves = read_snapshots(LabPaths(lab))
     named = [save.name for save in saves if save.kind == "named"]
     made = len(saves) - len(named)
     said = tr("All data on the nodes of the lab {lab!r} will be lost", lab=lab)
@@ -134,7 +134,7 @@ def stop(lab: str) -> None:
     started = time.monotonic()
     with steps() as report:
         changed = stop(open_lab(lab), report)
-    took, up_again = duration(time.monotonic() - started), command("up", lab)
+    took, up_again = duration(time.monotonic() - started), command_hint("up", lab)
     if changed:
         click.echo(
             tr("The lab {lab!r} is stopped ({took}). Start it again: {up_again}", lab=lab, took=took, up_again=up_again)
@@ -150,7 +150,7 @@ def labs(as_json: bool) -> None:
 
     found = on_this_machine.labs()
     if as_json:
-        json_output.print_document(json_output.Labs(labs=found))
+        json_output.print_document(json_output.LabsJson(labs=found))
         return
     if not found:
         build = f"{program()} up"
@@ -197,13 +197,13 @@ def status(lab: str, as_json: bool) -> None:
         json_output.print_document(seen.to_json(unfinished))
         return
     if seen.is_absent:
-        build = command("up", lab)
+        build = command_hint("up", lab)
         click.echo(tr("The lab {lab!r} does not exist. Build it: {build}", lab=lab, build=build))
         return
     challenge = reminder(Lab(topology))
     _print_tables(seen, causes=challenge is None)
     if not any(node.state in ("running", "frozen") for node in seen.nodes):
-        again = command("up", lab)
+        again = command_hint("up", lab)
         click.echo(tr("All nodes are stopped. Start them again: {again}", again=again))
     for told in (unfinished, challenge):
         if told:
@@ -235,7 +235,7 @@ def _print_tables(seen: LabStatus, *, causes: bool) -> None:
             lag = "" if member.is_leader else "?" if member.lag_bytes is None else bytes_text(member.lag_bytes)
             members.add_row(member.name, member.role, member.state, str(member.timeline or "?"), lag)
         console.print(members)
-    for sentence in listed(seen.troubles) if causes else ():
+    for sentence in listed(seen.problems) if causes else ():
         console.print(sentence, soft_wrap=True, markup=False, highlight=False)
     for each in seen.incidents if causes else ():
         console.print(incident_text(each, seen.lab), soft_wrap=True, markup=False, highlight=False)
@@ -245,7 +245,7 @@ def incident_text(incident: Incident, lab: str) -> str:
     """An incident of the status, with local times."""
     from labhelpers.incidents.catalogue import title_of
 
-    title, where, undo = title_of(incident.kind), incident.where, command("heal", lab)
+    title, where, undo = title_of(incident.kind), incident.where, command_hint("heal", lab)
     since = incident.since.astimezone().strftime("%H:%M:%S")
     left = duration(max(0.0, incident.remaining_seconds))
     return tr("{title}: {where}, since {since}. It is undone in {left}, or at once by: {undo}", title=title,

@@ -21,8 +21,8 @@ import click
 
 from labhelpers.cli.help_texts import COMMANDS, GROUPS, NAMES_WIDTH, introduction
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import HostProblem, LabError, did_you_mean, printable
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import HostError, LabError, did_you_mean, printable
 from labhelpers.common.i18n import LOCALE, language, megabytes, tr
 from labhelpers.common.paths import STATE
 from labhelpers.common.typography import NO_BREAK_SPACE, french
@@ -125,7 +125,7 @@ def let_click_speak_french() -> None:
 
 
 def require_memory() -> None:
-    """Raises :class:`HostProblem` where this shell allows a process too little memory to import what it needs."""
+    """Raises :class:`HostError` where this shell allows a process too little memory to import what it needs."""
     try:
         import resource
     except ImportError:  # Windows has no such limit
@@ -137,7 +137,7 @@ def require_memory() -> None:
         resource.setrlimit(resource.RLIMIT_AS, (hard, hard))
         return
     allowed, least = megabytes(hard), megabytes(LEAST_ADDRESS_SPACE)
-    raise HostProblem(
+    raise HostError(
         tr(
             "This shell limits a process to {allowed} of address space (`ulimit -v`), and the workshop needs "
             "{least}. Open another shell without that limit.",
@@ -152,7 +152,7 @@ def _not_permitted(error: PermissionError) -> str:
         return str(error.strerror or error)
     if not str(error.filename).startswith(f"{STATE}/"):
         return f"{error.filename}: {error.strerror}"
-    up = command("up", _lab_of(Path(error.filename)))
+    up = command_hint("up", _lab_of(Path(error.filename)))
     return tr(
         "{file} is not yours: another user created this lab, or its set-up did not finish. Make it yours: {up}",
         file=error.filename,
@@ -207,6 +207,6 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
 def _complain(sentence: str, *, as_json: bool) -> None:
     sentence = printable(sentence)  # a file's name may be anything
     if as_json:
-        json_output.print_document(json_output.Problem(error=sentence))
+        json_output.print_document(json_output.ErrorJson(error=sentence))
     else:
         click.echo(f"workshop: {sentence}", err=True)

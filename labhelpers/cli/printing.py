@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from rich.live import Live
     from rich.text import Text
 
-    from labhelpers.lifecycle.provision import Report
+    from labhelpers.lifecycle.provision import ProgressCallback
 
 WIDEST = 1_000
 """Characters of a table's row."""
@@ -71,7 +71,7 @@ def _live(render: Callable[[], Text]) -> Live:
 
 
 @contextmanager
-def steps() -> Iterator[Report]:
+def steps() -> Iterator[ProgressCallback]:
     """The function to which long work reports its steps and each node's state."""
     reported = Steps()
     try:

@@ -13,7 +13,7 @@ from labhelpers.common import json_output
 from labhelpers.common.i18n import duration, number, tr
 
 if TYPE_CHECKING:
-    from labhelpers.lab.progress_log import Challenge, Outage
+    from labhelpers.lab.progress_log import ChallengeEntry, OutageEntry
     from labhelpers.trainer.progress_summary import Calibration, ChapterTally, Tally
 
 SHOWN_OUTAGES = 20
@@ -26,14 +26,14 @@ SHOWN_OUTAGES = 20
 def progress(lab: str, as_json: bool) -> None:
     import msgspec
 
-    from labhelpers.common.errors import LabAbsent
+    from labhelpers.common.errors import LabNotFoundError
     from labhelpers.common.paths import LabPaths
     from labhelpers.lab import progress_log
     from labhelpers.trainer.progress_summary import tally
 
     paths = LabPaths(lab)
     if not paths.exists:
-        raise LabAbsent(lab)
+        raise LabNotFoundError(lab)
     lines = progress_log.read(paths)
     counted = tally(lines)
     if as_json:
@@ -77,7 +77,7 @@ def _chapter_row(of: ChapterTally) -> tuple[str, ...]:
     return of.chapter, f"{of.passed}/{of.checks}", *counts, _moment(of.last)
 
 
-def _outage_row(outage: Outage) -> tuple[str, ...]:
+def _outage_row(outage: OutageEntry) -> tuple[str, ...]:
     from labhelpers.recording.findings import known_title
 
     waited = tr("not over") if outage.seconds is None else duration(outage.seconds)
@@ -85,7 +85,7 @@ def _outage_row(outage: Outage) -> tuple[str, ...]:
     return known_title(outage.fault) or outage.fault, outage.chapter or "", waited, lost, _moment(outage.at)
 
 
-def _challenge_row(challenge: Challenge) -> tuple[str, ...]:
+def _challenge_row(challenge: ChallengeEntry) -> tuple[str, ...]:
     solved = tr("yes") if challenge.solved else tr("no")
     took, waited = (
         "" if seconds is None else duration(seconds) for seconds in (challenge.seconds, challenge.outage_seconds)

@@ -13,7 +13,7 @@ import click
 
 from labhelpers.cli.options import chapters_argument, lab_option, language_option
 from labhelpers.common.command_hints import program, selecting
-from labhelpers.common.i18n import Language, Message, duration, language, tr
+from labhelpers.common.i18n import Language, LazyText, duration, language, tr
 from labhelpers.course.authoring.chapter_index import PATHS
 
 if TYPE_CHECKING:
@@ -196,20 +196,20 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     from labhelpers.trainer.batch.report import counts
 
     table = Table(box=None, pad_edge=False, header_style="bold")
-    table.add_column(Message("Chapter").told(record.language))
-    table.add_column(Message("Result").told(record.language))
-    table.add_column(Message("Cells").told(record.language), justify="right")
-    table.add_column(Message("Duration").told(record.language), justify="right")
+    table.add_column(LazyText("Chapter").translate(record.language))
+    table.add_column(LazyText("Result").translate(record.language))
+    table.add_column(LazyText("Cells").translate(record.language), justify="right")
+    table.add_column(LazyText("Duration").translate(record.language), justify="right")
     for chapter in record.chapters:
         passed = sum(cell.outcome == "passed" for cell in chapter.cells)
         table.add_row(
             f"{chapter.number} {chapter.title}",
-            OUTCOMES[chapter.outcome].told(record.language),
+            OUTCOMES[chapter.outcome].translate(record.language),
             f"{passed}/{len(chapter.cells)}" if chapter.cells else "",
             duration(chapter.seconds, record.language) if chapter.started_at else "",
         )
     console = Console(highlight=False, soft_wrap=True)
     console.print()
     console.print(table)
-    took, report = duration(record.seconds, record.language), Message("Report").told(record.language)
+    took, report = duration(record.seconds, record.language), LazyText("Report").translate(record.language)
     console.print(f"\n{counts(record)}, {took}. {report}: {directory}/report.html")

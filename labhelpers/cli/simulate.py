@@ -9,7 +9,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from labhelpers.cli.options import json_option
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
 
@@ -18,14 +18,14 @@ MOST_RUNS = 200
 
 def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Those that a usual cluster has."""
-    from labhelpers.simulation import Cluster
-    from labhelpers.simulation.report.cluster_spec import Description
-    from labhelpers.simulation.report.scenarios import troubles_of
+    from labhelpers.simulation import SimulatedCluster
+    from labhelpers.simulation.report.cluster_spec import ClusterSpec
+    from labhelpers.simulation.report.scenarios import scenarios_for
 
-    usual = Description(Cluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
+    usual = ClusterSpec(SimulatedCluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
     return [
         CompletionItem(trouble.name, help=trouble.title)
-        for trouble in troubles_of(usual)
+        for trouble in scenarios_for(usual)
         if trouble.name.startswith(incomplete)
     ]
 
@@ -36,11 +36,11 @@ def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> 
         name, _, nodes = each.partition("=")
         machines = tuple(filter(None, (node.strip() for node in nodes.split(","))))
         if not name.isidentifier() or name in sites or not machines:
-            raise UsageProblem(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=each))
+            raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=each))
         sites[name] = machines
     twice = {node for site in sites.values() for node in site if sum(node in other for other in sites.values()) > 1}
     if twice:
-        raise UsageProblem(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(twice))))
+        raise UsageError(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(twice))))
     return sites
 
 
@@ -83,21 +83,21 @@ def rehearse(
 ) -> None:  # fmt: skip
     from labhelpers.cli import simulate_output as printing
     from labhelpers.recording.charts.simulation_page import require_place, write_page
-    from labhelpers.simulation.report.clamped_settings import understood
+    from labhelpers.simulation.report.clamped_settings import effective_settings
     from labhelpers.simulation.report.cluster_spec import Wishes, describe, describe_other
-    from labhelpers.simulation.report.pool import Rehearsal, require_all, results
-    from labhelpers.simulation.report.scenarios import trouble_named, troubles_of
+    from labhelpers.simulation.report.pool import SimulationJob, require_all, results
+    from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
 
     if against and (tell or page):
-        raise UsageProblem(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
+        raise UsageError(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
     if page:
         require_place(page)
     wishes = Wishes(members, etcd, leader, sites, etcd_two_names)
     described = describe(sources, wishes)
     both = (described, describe_other(against, wishes, described)) if against else (described,)
-    troubles = (trouble_named(described, tell),) if tell else troubles_of(described)
-    with results([Rehearsal(each, trouble, runs) for trouble in troubles for each in both]) as found:
-        known = [understood(each) for each in both]  # while the first results are under way
+    troubles = (scenario_named(described, tell),) if tell else scenarios_for(described)
+    with results([SimulationJob(each, trouble, runs) for trouble in troubles for each in both]) as found:
+        known = [effective_settings(each) for each in both]  # while the first results are under way
         if as_json:
             told = printing.print_document(described, known, found, tells=tell is not None)
         elif against:
@@ -105,7 +105,7 @@ def rehearse(
             return
         elif tell:
             told = [next(found)]
-            printing.print_story(described, told[0])
+            printing.print_trace(described, told[0])
         else:
             told = printing.print_table(described, known[0], found)
     if page:

@@ -13,9 +13,9 @@ from labhelpers.common import json_output
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting
-from labhelpers.simulation.report.clamped_settings import Understood
-from labhelpers.simulation.report.cluster_spec import Description
-from labhelpers.simulation.report.effects import Effect, Result, differ, surprises
+from labhelpers.simulation.report.clamped_settings import EffectiveSettings
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.effects import OutcomeSummary, ScenarioResult, differ, surprises
 
 NAME, WHO, OUTAGE = 25, 23, 8
 """Characters for the fault, who writes, and the outage. With what is lost, a row has less than 80."""
@@ -25,7 +25,7 @@ BAD = "bold red"
 class Sheet:
     """The terminal, or a file in which nothing is coloured or cut."""
 
-    def __init__(self, described: Description) -> None:
+    def __init__(self, described: ClusterSpec) -> None:
         self._who = max(WHO, 2 * max(map(len, described.cluster.members)) + len(tr(" and ")))
         self._console = Console(highlight=False, soft_wrap=True, emoji=False)
         self.width = self._console.width
@@ -52,13 +52,15 @@ class Sheet:
         line = f"{begin}{fault:{NAME}}  {who:{self._who}}  {outage:{self._outage}}  {tr('Lost commits')}"
         self.line((line, "bold"))
 
-    def row(self, result: Result, leader: str, synchronous: bool, begin: str = "", name_too: bool = True) -> None:
+    def row(
+        self, result: ScenarioResult, leader: str, synchronous: bool, begin: str = "", name_too: bool = True
+    ) -> None:
         """A line for each kind of outcome; the first one has the fault's name."""
         if not result.effects:
-            self.line(begin, ("? ", BAD), f"{result.trouble.name:{NAME}}  ", tr("not known"))
+            self.line(begin, ("? ", BAD), f"{result.scenario.name:{NAME}}  ", tr("not known"))
         for number, effect in enumerate(result.effects):
             style = BAD if effect.is_bad(synchronous) else ""
-            fault = result.trouble.name if name_too and not number else ""
+            fault = result.scenario.name if name_too and not number else ""
             who, outage = formatting.who_writes(effect, leader), formatting.outage_text(effect)
             self.line(
                 begin, ("! " if style else "  ", style), f"{fault:{NAME}}  ",
@@ -67,7 +69,9 @@ class Sheet:
             )  # fmt: skip
 
 
-def print_table(described: Description, known: Understood, found: Iterable[Result]) -> list[Result]:
+def print_table(
+    described: ClusterSpec, known: EffectiveSettings, found: Iterable[ScenarioResult]
+) -> list[ScenarioResult]:
     """All faults, and below them what should surprise nobody."""
     sheet = Sheet(described)
     for line in formatting.cluster_text(described, known).splitlines():
@@ -85,18 +89,21 @@ def print_table(described: Description, known: Understood, found: Iterable[Resul
         sheet.paragraph(sentence, "! ")
     for sentence in formatting.limits_text(described):
         sheet.paragraph(sentence, style="dim")
-    bad = (one.trouble.name for one in results if any(effect.is_bad(known.synchronous) for effect in one.effects))
-    sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=next(bad, results[0].trouble.name)))
+    bad = (one.scenario.name for one in results if any(effect.is_bad(known.synchronous) for effect in one.effects))
+    sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=next(bad, results[0].scenario.name)))
     return results
 
 
-def differing(found: Iterator[Result]) -> Iterator[tuple[Result, Result]]:
+def differing(found: Iterator[ScenarioResult]) -> Iterator[tuple[ScenarioResult, ScenarioResult]]:
     """The pairs, one result from each configuration, that end differently."""
     return ((one, other) for one, other in zip(found, found, strict=True) if differ(one.effects, other.effects))
 
 
 def print_differences(
-    described: Description, known: Sequence[Understood], pairs: Iterable[tuple[Result, Result]], names: Sequence[str]
+    described: ClusterSpec,
+    known: Sequence[EffectiveSettings],
+    pairs: Iterable[tuple[ScenarioResult, ScenarioResult]],
+    names: Sequence[str],
 ) -> None:
     """The settings and the faults in which two configurations differ."""
     sheet = Sheet(described)
@@ -117,10 +124,10 @@ def print_differences(
         sheet.line(tr("Every fault ends as before."))
 
 
-def print_story(described: Description, result: Result) -> None:
+def print_trace(described: ClusterSpec, result: ScenarioResult) -> None:
     """A typical run, as its members' Patroni has logged it. What a member repeats is told once."""
     sheet = Sheet(described)
-    sheet.line((f"{result.trouble.name}{tr(':')} {result.trouble.title}", "bold"))
+    sheet.line((f"{result.scenario.name}{tr(':')} {result.scenario.title}", "bold"))
     lines = result.told
     member, source = (max((len(getattr(line, part)) for line in lines), default=0) for part in ("member", "source"))
     for line in lines:
@@ -133,13 +140,13 @@ def print_story(described: Description, result: Result) -> None:
 
 
 def print_document(
-    described: Description, known: Sequence[Understood], found: Iterator[Result], tells: bool
-) -> list[Result]:
+    described: ClusterSpec, known: Sequence[EffectiveSettings], found: Iterator[ScenarioResult], tells: bool
+) -> list[ScenarioResult]:
     """Print what a program gets, and return the results with the first configuration."""
     pairs = list(differing(found)) if len(known) > 1 else None
     results = list(found) if pairs is None else [one for one, _ in pairs]
     cluster = described.cluster
-    document: json_output.Rehearse = {
+    document: json_output.SimulateJson = {
         "patroni": version("patroni"),
         "members": list(cluster.members), "etcd": list(cluster.etcd), "leader": described.leader,
         "settings": dict(known[0].settings),
@@ -159,15 +166,15 @@ def print_document(
     return results
 
 
-def _faults(results: Iterable[Result]) -> list[json_output.RehearsedFault]:
+def _faults(results: Iterable[ScenarioResult]) -> list[json_output.ScenarioJson]:
     """Their part of the document."""
     return [
-        {"name": each.trouble.name, "title": each.trouble.title, "effects": [_effect(one) for one in each.effects]}
+        {"name": each.scenario.name, "title": each.scenario.title, "effects": [_effect(one) for one in each.effects]}
         for each in results
     ]
 
 
-def _effect(effect: Effect) -> json_output.Effect:
+def _effect(effect: OutcomeSummary) -> json_output.OutcomeSummaryJson:
     return {
         "kind": effect.kind, "share": effect.share, "writers": list(effect.writers),
         "outage_seconds": None if effect.outage is None else [round(seconds, 1) for seconds in effect.outage],

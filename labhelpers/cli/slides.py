@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.options import chapters_argument, sources_option
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, tr
 
 if TYPE_CHECKING:
@@ -40,5 +40,5 @@ def _say_what_lacks(made: Decks) -> None:
     for language in LANGUAGES:
         numbers = " ".join(deck.chapter.number for deck in made.without_outputs if deck.language == language)
         if numbers:
-            run = command(f"run {numbers} --language {language}")
+            run = command_hint(f"run {numbers} --language {language}")
             click.echo(tr("Some charts are missing. Execute their chapters: {run}", run=run), err=True)

@@ -11,20 +11,20 @@ import click
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command, default_lab
+from labhelpers.common.command_hints import command_hint, default_lab
 from labhelpers.common.i18n import duration, megabytes, tr
 
 if TYPE_CHECKING:
-    from labhelpers.lifecycle.snapshots.records import Save
+    from labhelpers.lifecycle.snapshots.records import Snapshot
 
 
 def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The chapters' numbers and the saves' names that begin with what is typed."""
     from labhelpers.common.paths import LabPaths
     from labhelpers.course.authoring.chapter_index import chapter_numbers
-    from labhelpers.lifecycle.snapshots.records import FRESH, read_saves
+    from labhelpers.lifecycle.snapshots.records import FRESH, read_snapshots
 
-    names = [save.name for save in read_saves(LabPaths(ctx.params.get("lab") or default_lab()))]
+    names = [save.name for save in read_snapshots(LabPaths(ctx.params.get("lab") or default_lab()))]
     chapters = [*chapter_numbers(), FRESH] if param.name == "target" else []
     return [name for name in (*chapters, *names) if name.startswith(incomplete)]
 
@@ -45,7 +45,7 @@ def goto(lab: str, target: str, as_json: bool) -> None:
     with steps() as report:
         arrival = start_states.goto(open_lab(lab), target, progress=report)
     if as_json:
-        json_output.print_document(json_output.Goto(
+        json_output.print_document(json_output.GotoJson(
             lab=lab, save=arrival.save.name if arrival.save else None,
             kept=arrival.automatic.name if arrival.automatic else None, seconds=round(arrival.ready_seconds, 1),
         ))  # fmt: skip
@@ -63,7 +63,7 @@ def save(lab: str, name: str, force: bool) -> None:
 
     with steps() as report:
         arrival = operations.save(open_lab(lab), name, replace=force, progress=report)
-    took, back = duration(arrival.ready_seconds), command(f"goto {name}", lab)
+    took, back = duration(arrival.ready_seconds), command_hint(f"goto {name}", lab)
     click.echo(
         tr(
             "Saved as {name!r}; the lab is running again ({took}). Return to this save: {back}",
@@ -101,12 +101,12 @@ def save(lab: str, name: str, force: bool) -> None:
 def list_saves(
     lab: str, deleted: str | None, exported: tuple[str, str] | None, imported: Path | None, as_json: bool
 ) -> None:
-    from labhelpers.common.errors import LabAbsent
+    from labhelpers.common.errors import LabNotFoundError
     from labhelpers.common.paths import LabPaths
     from labhelpers.lifecycle.snapshots import archive, operations
-    from labhelpers.lifecycle.snapshots.records import read_saves
+    from labhelpers.lifecycle.snapshots.records import read_snapshots
 
-    paths, done = LabPaths(lab), json_output.Saves(saves=[])
+    paths, done = LabPaths(lab), json_output.SnapshotsJson(saves=[])
     if deleted:
         operations.find_in(paths, deleted)
         with steps() as report:
@@ -125,14 +125,14 @@ def list_saves(
 
         with steps() as report:
             taken = archive.take(open_lab(lab), imported, progress=report)
-        go = command(f"goto {taken.name}", lab)
+        go = command_hint(f"goto {taken.name}", lab)
         click.echo(tr("The save {taken!r} is imported. Go to it: {go}", taken=taken.name, go=go), err=as_json)
         done["imported"] = taken.name
     if (deleted or exported or imported) and not as_json:
         return
-    found = read_saves(paths)
+    found = read_snapshots(paths)
     if not (found or paths.exists or as_json):
-        raise LabAbsent(lab)
+        raise LabNotFoundError(lab)
     sizes = operations.sizes(paths)
     done["saves"] = [_row(save, found, sizes) for save in found]
     if as_json:
@@ -141,9 +141,9 @@ def list_saves(
         _print(done["saves"])
 
 
-def _print(rows: list[json_output.Save]) -> None:
+def _print(rows: list[json_output.SnapshotJson]) -> None:
     if not rows:
-        keep = command(tr("save NAME"))
+        keep = command_hint(tr("save NAME"))
         click.echo(tr("There are no saves yet. Keep the present state: {keep}", keep=keep))
         return
     kinds = {
@@ -161,7 +161,7 @@ def _print(rows: list[json_output.Save]) -> None:
     print_table(headings, lines, right=(3, 4))
 
 
-def _row(save: Save, others: list[Save], sizes: dict[str, int]) -> json_output.Save:
+def _row(save: Snapshot, others: list[Snapshot], sizes: dict[str, int]) -> json_output.SnapshotJson:
     """``own_bytes`` are in no other save: deleting this one frees them unless the lab itself uses it."""
     elsewhere = {layer for other in others if other.id != save.id for layer in other.layers}
     return {

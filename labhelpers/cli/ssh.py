@@ -9,7 +9,7 @@ import click
 
 from labhelpers.cli.options import complete_nodes, lab_option, tell_what_was_cut_off
 from labhelpers.common import command_hints
-from labhelpers.common.errors import HostProblem, LabAbsent, LabError
+from labhelpers.common.errors import HostError, LabError, LabNotFoundError
 from labhelpers.common.i18n import state_text, tr
 
 
@@ -34,16 +34,16 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     paths = LabPaths(lab)
     state = Containers(topology).state(name)
     if not paths.exists or state == "absent" or not bridge_is_up(topology):
-        raise LabAbsent(lab)
+        raise LabNotFoundError(lab)
     if state != "running":
-        heal = command_hints.command("heal", lab)
+        heal = command_hints.command_hint("heal", lab)
         if exam_mode.holder(paths):  # a shift is practice for a place that has no `heal`
             heal = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
         raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=heal))
     tell_what_was_cut_off(lab)
     client = shutil.which("ssh")
     if client is None:
-        raise HostProblem(tr("This machine has no ssh. Install it: sudo apt install openssh-client"))
+        raise HostError(tr("This machine has no ssh. Install it: sudo apt install openssh-client"))
     os.execv(client, [client, "-F", str(paths.ssh_config), name, *command])
 
 
@@ -55,5 +55,5 @@ def ssh_config(lab: str) -> None:
     from labhelpers.lifecycle import ownership
 
     if not LabPaths(lab).exists:
-        raise LabAbsent(lab)
+        raise LabNotFoundError(lab)
     click.echo(ownership.ssh_config(load_topology(lab)), nl=False)

@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from labhelpers.cli.options import lab_option
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, Language, tr
 
 SERVER = "server.pid"
@@ -97,7 +97,7 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
         LabApp.launch_instance(argv=argv)
     except SystemExit as end:
         if end.code not in (None, 0):
-            another = command("start --port 8889")
+            another = command_hint("start --port 8889")
             raise LabError(
                 tr(
                     "JupyterLab could not start; its messages are above. If the port is taken, choose another: "

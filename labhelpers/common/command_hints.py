@@ -3,7 +3,7 @@
 People copy the command at the end of a message, so it must reach the lab that the message is about. It has ``--lab``
 only if the person's shell or notebook would otherwise select another lab.
 
->>> command("heal", "scratch")
+>>> command_hint("heal", "scratch")
 './workshop heal --lab scratch'
 """
 
@@ -53,7 +53,7 @@ def shell_lab() -> str:
     return _selection.shell_lab if _selection else os.environ.get("WORKSHOP_LAB") or MAIN
 
 
-def command(words: str, lab: str | None = None) -> str:
+def command_hint(words: str, lab: str | None = None) -> str:
     """The command to type for that lab, by default for :func:`default_lab`.
 
     Only for commands that have ``--lab``. For the others, use :func:`program`.

@@ -39,7 +39,7 @@ def shortened(text: str, longest: int) -> str:
     return text if more <= 0 else text[:longest] + tr("… (characters left out: {more})", more=more)
 
 
-class Stream:
+class OutputStream:
     """One stream of a command's output. At its end, ``text`` holds it.
 
     With ``on_line``, each line is passed on as soon as it is complete, without its line feed. With ``after``, the
@@ -119,7 +119,7 @@ def _last_drawing(line: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class CommandResult:
     """What a command did on one node.
 
     ``exited`` is its exit status; ``None`` if it did not run or did not end, and ``error`` says why. If lines were

@@ -4,28 +4,28 @@ The sentence stands at the ``raise``. A class of its own is for an error that a 
 modules raise. Below each class, by folder, those that are derived from it:
 
 LabError: what a person can cause or meet
-    support     Busy CommandFailed CommandSucceeded HostProblem LabAbsent LockHeld
-                ServiceUnreachable StateFileDamaged StateFileTooNew UsageProblem WaitTimeout
-    simulation  ImpossibleSituation NotSimulated
-    nodes       DescriptionDamaged
-    cluster     BackupInfoUnreadable SqlError
-    incidents   AutoUndoAbsent HealIncomplete IncidentNotPossible JournalUnwritable
-    snapshots   BadArchive DiskProblem
-    checks      CheckFailed
-    course      NotebooksMissing SourceError SourceErrors
-    magics      Interrupted WrongState
-HostProblem: this machine lacks something
-    nodes       NodesRefused RootCommandFailed RootNeedsPassword
-ServiceUnreachable: etcd, Patroni or PostgreSQL does not answer
-    support     EtcdUnreachable PatroniUnreachable PostgresUnreachable
-UsageProblem: wrong input; exit status 2
-    support     UnknownNode
-    snapshots   UnknownSave
-    course      NothingToResume UnknownChapter
-EtcdUnreachable
-    support     EtcdRefused
-PatroniUnreachable
-    support     PatroniRefused
+    support     Busy CommandFailedError CommandSucceededError HostError LabNotFoundError LockHeldError
+                ServiceUnreachableError StateFileDamagedError StateFileTooNewError UsageError WaitTimeoutError
+    simulation  ImpossibleStateError NotSimulatedError
+    nodes       LabConfigDamagedError
+    cluster     BackupInfoUnreadableError SqlError
+    incidents   AutoUndoNotRunningError HealIncompleteError IncidentNotPossibleError JournalUnwritableError
+    snapshots   BadArchiveError DiskError
+    checks      CheckFailedError
+    course      NotebooksMissingError SourceError InvalidSourcesError
+    magics      Interrupted WrongStateError
+HostError: this machine lacks something
+    nodes       NodesRefusedError RootCommandFailedError RootNeedsPasswordError
+ServiceUnreachableError: etcd, Patroni or PostgreSQL does not answer
+    support     EtcdUnreachableError PatroniUnreachableError PostgresUnreachableError
+UsageError: wrong input; exit status 2
+    support     UnknownNodeError
+    snapshots   UnknownSnapshotError
+    course      NothingToResumeError UnknownChapterError
+EtcdUnreachableError
+    support     EtcdRefusedError
+PatroniUnreachableError
+    support     PatroniRefusedError
 """
 
 from __future__ import annotations
@@ -34,8 +34,8 @@ import difflib
 from collections.abc import Iterable, Sequence
 from unicodedata import category
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.command_output import Result, shortened
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.command_output import CommandResult, shortened
 from labhelpers.common.i18n import tr
 
 STDERR_LINES = 5
@@ -73,17 +73,17 @@ class LabError(Exception):
         return [f"{type(self).__name__}: {self}"]
 
 
-class Busy(LabError):
+class BusyError(LabError):
     """Something else is at work: the same command succeeds once that has ended."""
 
 
-class UsageProblem(LabError):
+class UsageError(LabError):
     """Wrong input: what exists, or the rule."""
 
     exit_code = 2
 
 
-class UnknownNode(UsageProblem):
+class UnknownNodeError(UsageError):
     def __init__(self, name: str, known: Iterable[str]) -> None:
         self.name, self.known = name, tuple(known)
         listed = ", ".join(self.known)
@@ -93,18 +93,18 @@ class UnknownNode(UsageProblem):
         )
 
 
-class LabAbsent(LabError):
+class LabNotFoundError(LabError):
     def __init__(self, lab: str) -> None:
         self.lab = lab
-        up = command("up", lab)
+        up = command_hint("up", lab)
         super().__init__(tr("The lab {lab!r} does not exist. Build it: {up}", lab=lab, up=up))
 
 
-class HostProblem(LabError):
+class HostError(LabError):
     """This machine lacks something; the sentence says what to do."""
 
 
-def _describe(result: Result) -> str:
+def _describe(result: CommandResult) -> str:
     if result.exited is None:
         return f"{result.node}: {result.error}"
     sentence = tr("{node}: exit status {exited}", node=result.node, exited=result.exited)
@@ -112,11 +112,11 @@ def _describe(result: Result) -> str:
     return sentence + (" — " + "\n".join(shortened(line, LONGEST_QUOTE) for line in last) if last else "")
 
 
-class CommandFailed(LabError):
+class CommandFailedError(LabError):
     """A command failed on at least one node. ``results`` has the results of all nodes, including the successful
     ones."""
 
-    def __init__(self, results: Sequence[Result]) -> None:
+    def __init__(self, results: Sequence[CommandResult]) -> None:
         self.results = tuple(results)
         self.failed = tuple(result for result in results if result.failed)
         nodes = ", ".join(result.node for result in self.failed)
@@ -124,7 +124,7 @@ class CommandFailed(LabError):
         super().__init__(tr("The command failed on {nodes}. {details}", nodes=nodes, details=details))
 
 
-class CommandSucceeded(LabError):
+class CommandSucceededError(LabError):
     """A command succeeded although the lesson needs it to fail."""
 
     def __init__(self, nodes: Iterable[str]) -> None:
@@ -139,44 +139,44 @@ class CommandSucceeded(LabError):
         )
 
 
-class WaitTimeout(LabError):
+class WaitTimeoutError(LabError):
     """What was awaited did not come in time; the sentence repeats the limit (seconds) and what was seen last."""
 
-    def __init__(self, what: str, within: float, last_seen: str) -> None:
-        self.what, self.within, self.last_seen = what, within, last_seen
+    def __init__(self, what: str, timeout: float, last_seen: str) -> None:
+        self.what, self.timeout, self.last_seen = what, timeout, last_seen
         super().__init__(
             tr(
                 "Waited {within:g} s for {what}, in vain. Last seen: {last_seen}.",
-                within=within,
+                within=timeout,
                 what=what,
                 last_seen=last_seen,
             )
         )
 
 
-class ServiceUnreachable(LabError):
+class ServiceUnreachableError(LabError):
     """A service does not answer: where it was asked, and why it did not."""
 
     service = ""
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         self.node, self.reason = node, reason
-        status = command("status", lab)
+        status = command_hint("status", lab)
         super().__init__(
             tr("{service} does not answer on {node} ({reason}). See what runs: {status}", service=self.service,
                node=node, reason=reason, status=status)
         )  # fmt: skip
 
 
-class EtcdUnreachable(ServiceUnreachable):
+class EtcdUnreachableError(ServiceUnreachableError):
     service = "etcd"
 
 
-class EtcdRefused(EtcdUnreachable):
+class EtcdRefusedError(EtcdUnreachableError):
     """It answers, but only with this reason for not answering."""
 
 
-class PatroniUnreachable(ServiceUnreachable):
+class PatroniUnreachableError(ServiceUnreachableError):
     """``status``: the HTTP status, if it answered."""
 
     service = "Patroni"
@@ -186,7 +186,7 @@ class PatroniUnreachable(ServiceUnreachable):
         self.status = status
 
 
-class PatroniRefused(PatroniUnreachable):
+class PatroniRefusedError(PatroniUnreachableError):
     """Its REST API wants another password, certificate or address than the node's own file names."""
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
@@ -212,5 +212,5 @@ def letting_in() -> str:
     )
 
 
-class PostgresUnreachable(ServiceUnreachable):
+class PostgresUnreachableError(ServiceUnreachableError):
     service = "PostgreSQL"

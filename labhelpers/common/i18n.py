@@ -66,15 +66,15 @@ def plural(one: str, many: str, count: int, /, **fields: object) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Message:
+class LazyText:
     """A message that is declared before anybody reads it: it is translated each time it is shown."""
 
     english: str
 
     def __str__(self) -> str:
-        return self.told()
+        return self.translate()
 
-    def told(self, of: Language | None = None, /, **fields: object) -> str:
+    def translate(self, of: Language | None = None, /, **fields: object) -> str:
         """In the reader's language, or in the language ``of``."""
         return _told(_catalogue(of or language()).gettext(self.english), fields)
 
@@ -144,7 +144,7 @@ def megabytes(size: int) -> str:
     return f"{size / 1e6:.0f} M{tr('B')}"
 
 
-STATES = {"running": Message("running"), "frozen": Message("frozen"), "stopped": Message("stopped")}
+STATES = {"running": LazyText("running"), "frozen": LazyText("frozen"), "stopped": LazyText("stopped")}
 
 
 def state_text(state: str) -> str:

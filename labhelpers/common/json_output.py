@@ -7,7 +7,7 @@ reader's language; names and kinds are the same in each.
 Where the program's own model says the same, it is printed as it is, and the field's docstring names its class.
 ``progress`` prints ``lab`` and the fields of :class:`labhelpers.trainer.progress_summary.Tally`.
 
-The exit status is the same as without ``--json``. A command that fails prints a :class:`Problem`.
+The exit status is the same as without ``--json``. A command that fails prints a :class:`ErrorJson`.
 
 This module needs only Python's standard library, as ``doctor`` does.
 """
@@ -25,14 +25,14 @@ def print_document(document: Mapping[str, object]) -> None:
     print(json.dumps(document, indent=2, default=asdict))
 
 
-class Problem(TypedDict):
+class ErrorJson(TypedDict):
     """Any command that fails."""
 
     error: str
     """The sentence that is otherwise on standard error."""
 
 
-class Up(TypedDict):
+class UpJson(TypedDict):
     """``up``"""
 
     lab: str
@@ -41,7 +41,7 @@ class Up(TypedDict):
     seconds: float
 
 
-class Goto(TypedDict):
+class GotoJson(TypedDict):
     """``goto``"""
 
     lab: str
@@ -52,7 +52,7 @@ class Goto(TypedDict):
     seconds: float
 
 
-class Heal(TypedDict):
+class HealJson(TypedDict):
     """``heal``. The exit status is 1 if something is unresolved."""
 
     lab: str
@@ -70,27 +70,27 @@ class Heal(TypedDict):
     seconds: float
 
 
-class Check(TypedDict):
+class CheckJson(TypedDict):
     """``check``. The exit status is 1 if a check failed."""
 
     lab: str
-    chapters: list[CheckedChapter]
+    chapters: list[CheckedChapterJson]
     """The chapter that was asked for, or all up to the first with a step that is not done."""
 
 
-class CheckedChapter(TypedDict):
+class CheckedChapterJson(TypedDict):
     chapter: str
-    checks: list[CheckedStep]
+    checks: list[CheckedStepJson]
 
 
-class CheckedStep(TypedDict):
+class CheckedStepJson(TypedDict):
     name: str
     title: str
     passed: bool
-    findings: list[Finding]
+    findings: list[FindingJson]
 
 
-class Finding(TypedDict):
+class FindingJson(TypedDict):
     """Something that is not as it should be."""
 
     key: str
@@ -104,7 +104,7 @@ class Finding(TypedDict):
     """What to type, with ``--solution``."""
 
 
-class Doctor(TypedDict):
+class DoctorJson(TypedDict):
     """``doctor``. The exit status is 1 if something needs repair."""
 
     lab: str
@@ -112,30 +112,30 @@ class Doctor(TypedDict):
     """:class:`labhelpers.lifecycle.doctor.MachineFact`"""
 
 
-class Status(TypedDict):
+class StatusJson(TypedDict):
     """``status``"""
 
     lab: str
     subnet: str
     nodes: Sequence[object]
     """:class:`labhelpers.lifecycle.status.NodeStatus`"""
-    cluster: Cluster | None
+    cluster: ClusterJson | None
     """None: Patroni does not answer."""
-    other_clusters: NotRequired[dict[str, Cluster]]
+    other_clusters: NotRequired[dict[str, ClusterJson]]
     """By their scope. Earlier versions do not tell them."""
-    incidents: list[Incident]
+    incidents: list[IncidentJson]
     troubles: Sequence[object]
-    """What keeps the cluster from being whole: :class:`labhelpers.lab.diagnosis.Trouble`"""
+    """What keeps the cluster from being whole: :class:`labhelpers.lab.diagnosis.Problem`"""
     unfinished: str | None
     """A ``goto`` or ``save`` that is under way or was interrupted, in words."""
 
 
-class Cluster(TypedDict):
+class ClusterJson(TypedDict):
     leader: str | None
-    members: list[Member]
+    members: list[MemberJson]
 
 
-class Member(TypedDict):
+class MemberJson(TypedDict):
     name: str
     role: str
     state: str
@@ -143,7 +143,7 @@ class Member(TypedDict):
     lag_bytes: int | None
 
 
-class Incident(TypedDict):
+class IncidentJson(TypedDict):
     id: str
     kind: str
     nodes: list[str]
@@ -152,24 +152,24 @@ class Incident(TypedDict):
     """Until it undoes itself."""
 
 
-class Labs(TypedDict):
+class LabsJson(TypedDict):
     """``labs``"""
 
     labs: Sequence[object]
     """:class:`labhelpers.lifecycle.list_labs.LabOnMachine`"""
 
 
-class Saves(TypedDict):
+class SnapshotsJson(TypedDict):
     """``saves``: those that there are after a deletion, an export or an import."""
 
-    saves: list[Save]
+    saves: list[SnapshotJson]
     exported: NotRequired[str]
     """The file that ``--export`` wrote."""
     imported: NotRequired[str]
     """The name of the save that ``--import`` took."""
 
 
-class Save(TypedDict):
+class SnapshotJson(TypedDict):
     name: str
     kind: str
     """``named``, ``automatic`` or ``state`` (where a chapter starts)."""
@@ -181,7 +181,7 @@ class Save(TypedDict):
     """What it is made of. Saves have layers in common, also on two machines."""
 
 
-class Rehearse(TypedDict):
+class SimulateJson(TypedDict):
     """``rehearse``"""
 
     patroni: str
@@ -195,24 +195,24 @@ class Rehearse(TypedDict):
     corrections: Sequence[object]
     """:class:`labhelpers.simulation.report.clamped_settings.Correction`"""
     not_simulated: list[str]
-    faults: list[RehearsedFault]
+    faults: list[ScenarioJson]
     """With ``--against``, only those that end differently."""
     surprises: Sequence[object]
     """:class:`labhelpers.simulation.report.effects.Surprise`"""
-    against: NotRequired[list[RehearsedFault]]
+    against: NotRequired[list[ScenarioJson]]
     """The same faults with the other configuration."""
-    told: NotRequired[list[LogLine]]
+    told: NotRequired[list[LogLineJson]]
     """With ``--tell``: a typical run."""
 
 
-class RehearsedFault(TypedDict):
+class ScenarioJson(TypedDict):
     name: str
     title: str
-    effects: list[Effect]
+    effects: list[OutcomeSummaryJson]
     """One for each kind of outcome, the most frequent first; none: the simulation itself has failed."""
 
 
-class Effect(TypedDict):
+class OutcomeSummaryJson(TypedDict):
     kind: str
     """``steady``, ``resumed``, ``another`` (leader), ``both`` (write), ``read-only`` (after a while) or ``nobody``."""
     share: float
@@ -227,7 +227,7 @@ class Effect(TypedDict):
     """For how long two members accepted writes at once, at worst."""
 
 
-class LogLine(TypedDict):
+class LogLineJson(TypedDict):
     """What a member's Patroni has logged."""
 
     seconds: float

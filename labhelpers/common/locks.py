@@ -4,7 +4,7 @@ Whoever can open a lock's file can hold it. So only its owner and root can open 
 directory even if root made it, and others may not write into a directory with locks. The file names its holder, by
 more than the process number, because others may be told to end that process.
 
->>> with held(journal / "journal.lock", "healing", within=30):
+>>> with held(journal / "journal.lock", "healing", timeout=30):
 ...     ...
 """
 
@@ -23,7 +23,7 @@ from tempfile import NamedTemporaryFile
 from typing import IO
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import wait_until
@@ -44,7 +44,7 @@ class Holder:
         return f"{self.doing}, pid {self.process.pid}"
 
 
-class LockHeld(LabError):
+class LockHeldError(LabError):
     """Another process holds the lock. ``holder`` is None if the lock does not name it."""
 
     def __init__(self, path: Path, holder: Holder | None) -> None:
@@ -74,12 +74,12 @@ def take(path: Path, doing: str = "") -> IO[bytes] | None:
 
 
 @contextmanager
-def held(path: Path, doing: str = "", *, within: float = 0.0) -> Iterator[None]:
-    """Hold the lock, or raise :class:`LockHeld` after ``within`` seconds."""
+def held(path: Path, doing: str = "", *, timeout: float = 0.0) -> Iterator[None]:
+    """Hold the lock, or raise :class:`LockHeldError` after ``timeout`` seconds."""
     try:
-        lock = wait_until(lambda: take(path, doing), what=str(path), within=within, every=LOOK_AGAIN_SECONDS)
-    except WaitTimeout as problem:
-        raise LockHeld(path, holder_of(path)) from problem
+        lock = wait_until(lambda: take(path, doing), what=str(path), timeout=timeout, every=LOOK_AGAIN_SECONDS)
+    except WaitTimeoutError as problem:
+        raise LockHeldError(path, holder_of(path)) from problem
     with lock:
         yield
 

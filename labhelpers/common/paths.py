@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 
 STATE = Path(os.environ.get("WORKSHOP_STATE") or "/var/lib/patroni-workshop")
@@ -29,9 +29,9 @@ def is_lab_name(name: str) -> bool:
 
 
 def validate_lab_name(name: str) -> str:
-    """Return the name if it is valid. Raises :class:`UsageProblem`."""
+    """Return the name if it is valid. Raises :class:`UsageError`."""
     if not is_lab_name(name):
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
                 " at most {longest} characters, such as 'scratch'.",
@@ -46,7 +46,7 @@ def validate_lab_name(name: str) -> str:
 class LabPaths:
     """The files of one lab. Those below ``nodes`` and ``lxc`` belong to root, the others to the lab's user.
 
-    Raises :class:`UsageProblem`: so no file is ever read, created or locked for an invalid name.
+    Raises :class:`UsageError`: so no file is ever read, created or locked for an invalid name.
     """
 
     lab: str
@@ -88,7 +88,7 @@ class LabPaths:
         return self.root / "journal"
 
     @property
-    def saves(self) -> Path:
+    def snapshots(self) -> Path:
         return self.root / "saves"
 
     @property

@@ -41,7 +41,7 @@ _named: set[tuple[Path, str]] = set()
 """What this process has already reported."""
 
 
-class StateFileDamaged(LabError):
+class StateFileDamagedError(LabError):
     """A file of state that can't be used. ``why`` says it in words. ``aside`` is its new place, or None if it was not
     moved."""
 
@@ -54,7 +54,7 @@ class StateFileDamaged(LabError):
         )
 
 
-class StateFileTooNew(LabError):
+class StateFileTooNewError(LabError):
     """A file that a later version of the workshop has written, and that this one can't read."""
 
     def __init__(self, path: Path, its: int, known: int) -> None:
@@ -69,7 +69,7 @@ def read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T:
     """The value in that file, at most ``largest`` bytes; the file stays as it is.
 
     With ``dict`` as the type, any object is read, and Debian's own Python is enough. Raises
-    :class:`StateFileDamaged`, :class:`StateFileTooNew`, ``FileNotFoundError`` and ``PermissionError``.
+    :class:`StateFileDamagedError`, :class:`StateFileTooNewError`, ``FileNotFoundError`` and ``PermissionError``.
     """
     content, seen = read_bytes(path, largest=largest)
     try:
@@ -77,8 +77,8 @@ def read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T:
     except ValueError as problem:
         its, known = _format_in(content), _format_of(kind)
         if its > known:
-            raise StateFileTooNew(path, its, known) from problem
-        raise StateFileDamaged(path, str(problem), seen) from problem
+            raise StateFileTooNewError(path, its, known) from problem
+        raise StateFileDamagedError(path, str(problem), seen) from problem
 
 
 def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | None:
@@ -90,9 +90,9 @@ def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | 
         return read(path, kind, largest=largest)
     except (FileNotFoundError, NotADirectoryError):
         return None
-    except StateFileDamaged as problem:
+    except StateFileDamagedError as problem:
         report_once(set_aside(problem))
-    except StateFileTooNew as problem:
+    except StateFileTooNewError as problem:
         report_once(problem)
     except PermissionError as problem:
         report_once(LabError(_not_permitted(path, problem)))
@@ -126,7 +126,7 @@ def _decode(content: str, kind: type[T]) -> T:
     return msgspec.json.decode(content, type=kind)
 
 
-def set_aside(problem: StateFileDamaged) -> StateFileDamaged:
+def set_aside(problem: StateFileDamagedError) -> StateFileDamagedError:
     """Rename the damaged file, without replacing another one; returns the problem with the new name.
 
     Nothing is changed if this user may not do so, or if another file has taken its place meanwhile.
@@ -141,7 +141,7 @@ def set_aside(problem: StateFileDamaged) -> StateFileDamaged:
         with contextlib.suppress(OSError):
             sync(path.parent)
         _keep_few(path)
-        return StateFileDamaged(path, problem.why, problem.seen, aside)
+        return StateFileDamagedError(path, problem.why, problem.seen, aside)
     return problem
 
 
@@ -229,15 +229,15 @@ def read_bytes(path: Path, *, largest: int = LARGEST_BYTES) -> tuple[bytes, os.s
     """The file's bytes, and its identity. Raises what :func:`read` does."""
     seen = path.lstat()
     if not stat.S_ISREG(seen.st_mode):
-        raise StateFileDamaged(path, tr("not a regular file"), seen)
+        raise StateFileDamagedError(path, tr("not a regular file"), seen)
     if seen.st_size > largest:
-        raise StateFileDamaged(path, tr("larger than {largest}", largest=megabytes(largest)), seen)
+        raise StateFileDamagedError(path, tr("larger than {largest}", largest=megabytes(largest)), seen)
     try:
         return path.read_bytes(), seen
     except (FileNotFoundError, PermissionError):
         raise
     except OSError as problem:  # a disk that fails
-        raise StateFileDamaged(path, problem.strerror or str(problem), seen) from problem
+        raise StateFileDamagedError(path, problem.strerror or str(problem), seen) from problem
 
 
 def _not_permitted(path: Path, problem: OSError) -> str:

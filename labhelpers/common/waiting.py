@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
-from labhelpers.common.errors import UsageProblem, WaitTimeout
+from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 
 T = TypeVar("T")
@@ -68,23 +68,23 @@ def physical_wait() -> Iterator[None]:
 
 
 def bounded(seconds: float) -> float:
-    """Return the seconds. Raises :class:`UsageProblem` if they are not a usable limit."""
+    """Return the seconds. Raises :class:`UsageError` if they are not a usable limit."""
     if not math.isfinite(seconds):
-        raise UsageProblem(tr("A wait needs a limit: a finite number of seconds, not {seconds}.", seconds=seconds))
+        raise UsageError(tr("A wait needs a limit: a finite number of seconds, not {seconds}.", seconds=seconds))
     return seconds
 
 
-def slowness() -> float:
+def timeout_factor() -> float:
     """The factor by which the limits of waits for a state are stretched: ``WORKSHOP_SLOWNESS``, else 1.
 
-    Raises :class:`UsageProblem` where it is no positive number.
+    Raises :class:`UsageError` where it is no positive number.
     """
     given = os.environ.get("WORKSHOP_SLOWNESS") or "1"
     with suppress(ValueError):
         factor = float(given)
         if math.isfinite(factor) and factor > 0:
             return factor
-    raise UsageProblem(tr("WORKSHOP_SLOWNESS is a positive number, such as 2, not {given!r}.", given=given))
+    raise UsageError(tr("WORKSHOP_SLOWNESS is a positive number, such as 2, not {given!r}.", given=given))
 
 
 @physical_wait()
@@ -92,16 +92,16 @@ def wait_until(
     condition: Callable[[], T | None],
     *,
     what: str,
-    within: float,
+    timeout: float,
     every: float = 0.2,
     seen: Callable[[], str] | None = None,
 ) -> T:
     """Call ``condition`` every ``every`` seconds until it is true, and return what it returned.
 
-    ``seen`` describes the last state, for the error. Raises :class:`WaitTimeout` after ``within`` seconds
-    (times :func:`slowness`); what ``condition`` raises passes through.
+    ``seen`` describes the last state, for the error. Raises :class:`WaitTimeoutError` after ``timeout`` seconds
+    (times :func:`timeout_factor`); what ``condition`` raises passes through.
     """
-    bound = bounded(within) * slowness()
+    bound = bounded(timeout) * timeout_factor()
     deadline = time.monotonic() + bound
     while True:
         value = condition()
@@ -109,5 +109,5 @@ def wait_until(
             return value
         remaining = deadline - time.monotonic()
         if remaining <= 0:
-            raise WaitTimeout(what, bound, seen() if seen else repr(value))
+            raise WaitTimeoutError(what, bound, seen() if seen else repr(value))
         time.sleep(min(every, remaining))

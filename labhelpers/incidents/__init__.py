@@ -45,14 +45,19 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import Busy
+from labhelpers.common.errors import BusyError
 from labhelpers.common.i18n import tr
 from labhelpers.common.process_identity import Owner
 from labhelpers.incidents import auto_undo
-from labhelpers.incidents.catalogue import CATALOGUE, Kind, kind_of, label_of
+from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, kind_of, label_of
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
-from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
-from labhelpers.incidents.heal import HealReport, Residue, find_residues
+from labhelpers.incidents.errors import (
+    AutoUndoNotRunningError,
+    HealIncompleteError,
+    IncidentNotPossibleError,
+    JournalUnwritableError,
+)
+from labhelpers.incidents.heal import HealReport, Leftover, find_leftovers
 from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
@@ -95,9 +100,9 @@ def inject(
 
 
 def _refuse_while_busy(lab: Lab) -> None:
-    """Raise :class:`Busy` while the lab's nodes are being replaced."""
+    """Raise :class:`BusyError` while the lab's nodes are being replaced."""
     if is_held(lab.name):
-        raise Busy(
+        raise BusyError(
             tr(
                 "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again.",
                 lab=lab.name,
@@ -109,7 +114,7 @@ def _refuse_while_busy(lab: Lab) -> None:
 def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MINUTES) -> Iterator[Incident]:
     """Inject an incident for at most ``minutes``, and always undo it at the end of the block.
 
-    Raises what :func:`inject` raises, and :class:`HealIncomplete` on exit.
+    Raises what :func:`inject` raises, and :class:`HealIncompleteError` on exit.
     """
     running = inject(lab, kind, *nodes, minutes=minutes)
     try:
@@ -137,7 +142,7 @@ def heal(
     """Undo one incident or everything. The latter also repairs what was done by hand, and waits until the lab is
     healthy.
 
-    Raises :class:`Busy`, and for one incident :class:`HealIncomplete`; for everything, the
+    Raises :class:`BusyError`, and for one incident :class:`HealIncompleteError`; for everything, the
     report has what could not be undone.
     """
     _refuse_while_busy(lab)
@@ -156,22 +161,22 @@ def active(lab: Lab) -> list[Incident]:
     return Journal(lab.paths.journal).entries()
 
 
-def residues(lab: Lab) -> list[Residue]:
+def leftovers(lab: Lab) -> list[Leftover]:
     """Everything that differs from a healed lab; empty if there is nothing to repair."""
-    return find_residues(engine(lab).driver, [incident.id for incident in active(lab)])
+    return find_leftovers(engine(lab).driver, [incident.id for incident in active(lab)])
 
 
 __all__ = [
     "CATALOGUE",
     "DEFAULT_MINUTES",
-    "AutoUndoAbsent",
-    "HealIncomplete",
+    "AutoUndoNotRunningError",
+    "HealIncompleteError",
     "HealReport",
     "Incident",
-    "IncidentNotPossible",
-    "JournalUnwritable",
-    "Kind",
-    "Residue",
+    "IncidentNotPossibleError",
+    "IncidentSpec",
+    "JournalUnwritableError",
+    "Leftover",
     "active",
     "auto_undo",
     "engine",
@@ -180,5 +185,5 @@ __all__ = [
     "incident",
     "inject",
     "kind_of",
-    "residues",
+    "leftovers",
 ]

@@ -20,8 +20,8 @@ from typing import ClassVar, TypeAlias, cast
 
 import msgspec
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import CommandFailed
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import CommandFailedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_driver import LabDriver
@@ -42,7 +42,7 @@ SLOW_KILOBITS_PER_SECOND = 256
 
 
 def run_on(nodes: Nodes, node: str, script: str) -> None:
-    """Run a short script on a node. Raises :class:`CommandFailed`, also after its time limit."""
+    """Run a short script on a node. Raises :class:`CommandFailedError`, also after its time limit."""
     nodes.run([node], script, timeout=SCRIPT_SECONDS)
 
 
@@ -61,18 +61,18 @@ def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
 
 def wait_until_reachable(nodes: Nodes, *names: str) -> None:
     """Wait until the nodes accept commands, all in parallel and with one time limit."""
-    silent: list[Result] = []
+    silent: list[CommandResult] = []
 
     def answer() -> bool:
         silent[:] = [result for result in nodes.try_run(names, "true", timeout=3) if not result.ok]
         return not silent
 
     listed = " ".join(names)
-    wait_until(answer, what=tr("{listed} to answer", listed=listed), within=REACH_SECONDS,
+    wait_until(answer, what=tr("{listed} to answer", listed=listed), timeout=REACH_SECONDS,
                every=0.3, seen=lambda: "; ".join(f"{at.node}: {at.error or at.stderr}" for at in silent))  # fmt: skip
 
 
-class _Act(msgspec.Struct, frozen=True, tag_field="do"):
+class _Action(msgspec.Struct, frozen=True, tag_field="do"):
     """One change and its inverse, as data. The tag ``do`` identifies the class in the journal.
 
     The methods' argument ``tag`` is the incident's id. ``holds_data``: data of the node's PostgreSQL is in memory until
@@ -96,7 +96,7 @@ class _Act(msgspec.Struct, frozen=True, tag_field="do"):
         return self.fault
 
 
-class _NodeAct(_Act, frozen=True):
+class _NodeAction(_Action, frozen=True):
     """An act on one node. Its tag is the name of its fault."""
 
     node: str
@@ -110,7 +110,7 @@ class _NodeAct(_Act, frozen=True):
         return Fault(cast(Kind, self.__struct_config__.tag), self.nodes)
 
 
-class Freeze(_Act, frozen=True, tag="freeze"):
+class Freeze(_Action, frozen=True, tag="freeze"):
     """Freeze nodes: processes stop between two instructions, TCP sessions stay open, and the kernel still accepts
     connections."""
 
@@ -131,7 +131,7 @@ class Freeze(_Act, frozen=True, tag="freeze"):
         return all(states.get(node) != "frozen" for node in self.nodes)
 
 
-class PowerCut(_NodeAct, frozen=True, tag="power-cut"):
+class PowerCut(_NodeAction, frozen=True, tag="power-cut"):
     """Cut a node's power. Its link is cut first, because killed processes would still close their sockets, which a
     power cut does not do."""
 
@@ -149,20 +149,20 @@ class PowerCut(_NodeAct, frozen=True, tag="power-cut"):
         return driver.containers.states().get(self.node) == "running" and driver.network.is_up(self.node) is not False
 
 
-class Shutdown(_NodeAct, frozen=True, tag="shutdown"):
+class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
     """Shut a node down with ``systemctl poweroff``: services stop in order and the leader key is released."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         [answer] = driver.nodes.try_run([self.node], "systemctl poweroff --no-block", timeout=5)
         if not answer.ok and answer.exited is not None:
-            raise CommandFailed([answer])  # without any answer, the node went down before it could reply
+            raise CommandFailedError([answer])  # without any answer, the node went down before it could reply
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         if driver.containers.states().get(self.node) == "running" and self._going_down(driver):
             wait_until(
                 lambda: driver.containers.states().get(self.node) != "running",
                 what=tr("{node} to power off", node=self.node),
-                within=POWEROFF_SECONDS,
+                timeout=POWEROFF_SECONDS,
             )
         start_or_thaw(driver, self.nodes)
         wait_until_reachable(driver.nodes, self.node)
@@ -172,7 +172,7 @@ class Shutdown(_NodeAct, frozen=True, tag="shutdown"):
         return answer.exited is None or answer.stdout.strip() == "stopping"
 
 
-class _ServiceAct(_NodeAct, frozen=True):
+class _ServiceAction(_NodeAction, frozen=True):
     def _ready(self, driver: LabDriver) -> None:
         """Bring the node back first, because it may be frozen or stopped by now."""
         if driver.containers.states().get(self.node) != "running":
@@ -180,7 +180,7 @@ class _ServiceAct(_NodeAct, frozen=True):
             wait_until_reachable(driver.nodes, self.node)
 
 
-class CrashPostgres(_ServiceAct, frozen=True, tag="crash-postgres"):
+class CrashPostgres(_ServiceAction, frozen=True, tag="crash-postgres"):
     """Kill the postmaster with SIGKILL. Patroni restarts it, so there is nothing to undo."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
@@ -207,7 +207,7 @@ pkill -{signal} -P "$pid" || true
 """
 
 
-class HangPostgres(_ServiceAct, frozen=True, tag="hang-postgres"):
+class HangPostgres(_ServiceAction, frozen=True, tag="hang-postgres"):
     """Suspend the postmaster and its children with SIGSTOP, as a disk does that no longer answers."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
@@ -226,7 +226,7 @@ RESTARTED_AFTER_SIGKILL = frozenset({"always", "on-failure", "on-abnormal", "on-
 """The values of ``Restart=`` with which systemd starts a killed service again (systemd.service(5))."""
 
 
-class CrashPatroni(_ServiceAct, frozen=True, tag="crash-patroni"):
+class CrashPatroni(_ServiceAction, frozen=True, tag="crash-patroni"):
     """Kill only Patroni with SIGKILL. Debian's unit has ``Restart=no`` and ``KillMode=process``, so PostgreSQL
     continues."""
 
@@ -246,7 +246,7 @@ class CrashPatroni(_ServiceAct, frozen=True, tag="crash-patroni"):
         run_on(driver.nodes, self.node, f"systemctl is-active -q {unit} || systemctl restart --no-block {unit}")
 
 
-class StopPatroni(_ServiceAct, frozen=True, tag="stop-patroni"):
+class StopPatroni(_ServiceAction, frozen=True, tag="stop-patroni"):
     """Suspend only Patroni with SIGSTOP: it loses its lease without noticing."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
@@ -297,7 +297,7 @@ sql 'select pg_wal_replay_resume()' >/dev/null
 """If the node is leader by now, or its PostgreSQL is down, nothing is paused."""
 
 
-class PauseReplay(_ServiceAct, frozen=True, tag="pause-replay"):
+class PauseReplay(_ServiceAction, frozen=True, tag="pause-replay"):
     """Make a replica receive WAL without replaying it.
 
     A pause alone does not last: Patroni 4 resumes it in its next loop (``handle_parameter_change``, PostgreSQL 14 and
@@ -377,7 +377,7 @@ def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:
     )
 
 
-class SmallDisk(_ServiceAct, frozen=True, tag="small-disk"):
+class SmallDisk(_ServiceAction, frozen=True, tag="small-disk"):
     """Give PostgreSQL's WAL a disk of its own, and a small one: a tmpfs on ``pg_wal``.
 
     PostgreSQL is stopped cleanly for it, and Patroni starts it again. A node that loses its power loses this WAL too.
@@ -408,7 +408,7 @@ systemd-run -q --collect --unit={WAL_WRITER} --uid=postgres -E PGPORT=$port bash
 _STOP_WAL_WRITER = f"! systemctl is-active -q {WAL_WRITER} || systemctl stop {WAL_WRITER}"
 
 
-class WriteWal(_ServiceAct, frozen=True, tag="write-wal"):
+class WriteWal(_ServiceAction, frozen=True, tag="write-wal"):
     """Write WAL without end, one file and one checkpoint a second, and no row. It ends by itself with PostgreSQL.
 
     On a full disk a checkpoint fails before PostgreSQL does, so its failure ends nothing.
@@ -426,7 +426,7 @@ class WriteWal(_ServiceAct, frozen=True, tag="write-wal"):
         return answer.exited is not None and answer.stdout.strip() in ("inactive", "failed")
 
 
-class SlowLink(_NodeAct, frozen=True, tag="slow-link"):
+class SlowLink(_NodeAction, frozen=True, tag="slow-link"):
     """Slow down the traffic to a node with a token bucket (tc tbf)."""
 
     kilobits_per_second: int = SLOW_KILOBITS_PER_SECOND
@@ -438,7 +438,7 @@ class SlowLink(_NodeAct, frozen=True, tag="slow-link"):
         driver.network.unslow(self.node)
 
 
-class Partition(_Act, frozen=True, tag="partition"):
+class Partition(_Action, frozen=True, tag="partition"):
     """Cut the network between groups of nodes. A node in no group still reaches all others.
 
     ``one_way``: a group's messages do not reach the groups after it, but theirs still arrive.
@@ -461,7 +461,7 @@ class Partition(_Act, frozen=True, tag="partition"):
         driver.network.join(tag)
 
 
-Act: TypeAlias = (
+Action: TypeAlias = (
     Freeze | PowerCut | Shutdown | CrashPostgres | CrashPatroni | StopPatroni | PauseReplay | SmallDisk
     | HangPostgres | WriteWal | SlowLink | Partition
 )  # fmt: skip

@@ -26,13 +26,13 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
 from labhelpers.common.child_environment import as_child, for_python, python_argv
-from labhelpers.common.errors import Busy, LabError, WaitTimeout
+from labhelpers.common.errors import BusyError, LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import holder_of, is_locked, take
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete
+from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.access import ANYBODY
@@ -100,7 +100,7 @@ class AutoUndo:
             step()
         except Exception as problem:
             self._not_before[key] = self.clock() + RETRY_SECONDS
-            if not isinstance(problem, HealIncomplete):  # the engine has reported it
+            if not isinstance(problem, HealIncompleteError):  # the engine has reported it
                 reason = str(problem) if isinstance(problem, LabError) else f"{type(problem).__name__}: {problem}"
                 again = f"{RETRY_SECONDS:g} s"
                 self.engine.say(tr("The automatic undo tries again in {again}: {reason}", again=again, reason=reason))
@@ -146,17 +146,18 @@ def ensure(lab: Lab, kernel_pid: int | None = None) -> None:
 
 
 def ensure_running(lab: Lab, within_seconds: float = START_SECONDS) -> None:
-    """Ensure that the lab's automatic undo is watching. Raises :class:`AutoUndoAbsent` after ``within_seconds``."""
+    """Ensure that the lab's automatic undo is watching. Raises :class:`AutoUndoNotRunningError` after
+    ``within_seconds``."""
     ensure(lab)
     try:
         wait_until(
             lambda: is_running(lab),
             what=tr("the automatic undo"),
-            within=within_seconds,
+            timeout=within_seconds,
             every=0.1,
         )
-    except WaitTimeout as problem:
-        raise AutoUndoAbsent(within_seconds, lab.paths.log / LOG) from problem
+    except WaitTimeoutError as problem:
+        raise AutoUndoNotRunningError(within_seconds, lab.paths.log / LOG) from problem
 
 
 def start(lab: str, log: Path) -> None:
@@ -191,7 +192,7 @@ def _pid(lock: Path) -> int | None:
 
 
 def stop(lab: Lab, within_seconds: float = 10) -> None:
-    """End the automatic undo because the lab is being removed. This may be repeated. Raises ``WaitTimeout`` after
+    """End the automatic undo because the lab is being removed. This may be repeated. Raises ``WaitTimeoutError`` after
     ``within_seconds``.
 
     One that can't be identified for certain is left alone: it ends by itself when the lab is gone.
@@ -207,7 +208,7 @@ def stop(lab: Lab, within_seconds: float = 10) -> None:
     except PermissionError:  # another user's process
         as_root(["kill", "-TERM", str(number)], check=False)
     ended = tr("the end of the automatic undo")
-    wait_until(lambda: not is_locked(lock), what=ended, within=within_seconds)
+    wait_until(lambda: not is_locked(lock), what=ended, timeout=within_seconds)
 
 
 def watch(auto_undo: AutoUndo, journal: Journal) -> None:
@@ -225,7 +226,7 @@ def watch(auto_undo: AutoUndo, journal: Journal) -> None:
             if not auto_undo.look():
                 if not auto_undo.lab_exists():
                     return
-                with suppress(Busy, OSError), journal.locked("auto_undo"):  # otherwise it continues
+                with suppress(BusyError, OSError), journal.locked("auto_undo"):  # otherwise it continues
                     if not journal.entries() and not journal.notebooks():
                         duty.close()
                         return
@@ -243,8 +244,8 @@ def _take_lock(path: Path) -> IO[bytes] | None:
         return (lock,) if lock is not None or watches else None
 
     try:
-        [lock] = wait_until(settled, what=str(path), within=SECOND_ONE_SECONDS, every=0.05)
-    except WaitTimeout:
+        [lock] = wait_until(settled, what=str(path), timeout=SECOND_ONE_SECONDS, every=0.05)
+    except WaitTimeoutError:
         return None
     return lock
 

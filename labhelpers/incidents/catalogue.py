@@ -11,44 +11,44 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Literal, TypeAlias
 
-from labhelpers.common.errors import UsageProblem, did_you_mean
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.errors import UsageError, did_you_mean
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.incidents import actions
-from labhelpers.incidents.actions import Act
+from labhelpers.incidents.actions import Action
 from labhelpers.incidents.journal import Group, Incident
-from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.network import CLIENT
-from labhelpers.incidents.prediction import Question
+from labhelpers.incidents.prediction import SimQuery
 from labhelpers.lab.nodes.topology import Topology
 
-Aim: TypeAlias = Literal[
+TargetKind: TypeAlias = Literal[
     "leader", "replica", "postgres", "etcd-all", "etcd-majority", "etcd-follower", "etcd-leader", "groups"
 ]
 """The possible targets of an incident. ``postgres``: any member, by default the leader. ``groups``: the sides of a
 partition."""
 
 _WATCH = {
-    "leader-key": Message("the leader key"),
-    "leader": Message("who is the leader"),
-    "timeline": Message("the timeline"),
-    "members": Message("the members' states"),
-    "etcd": Message("etcd's members"),
-    "lag": Message("the replicas' lag"),
-    "client": Message("the client's writes"),
+    "leader-key": LazyText("the leader key"),
+    "leader": LazyText("who is the leader"),
+    "timeline": LazyText("the timeline"),
+    "members": LazyText("the members' states"),
+    "etcd": LazyText("etcd's members"),
+    "lag": LazyText("the replicas' lag"),
+    "client": LazyText("the client's writes"),
 }
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
+class IncidentSpec:
     """One incident of the catalogue. In its messages, ``{nodes}`` stands for the target."""
 
     id: str
-    title: Message
-    explanation: Message
-    button: Message
-    undo_button: Message
-    aim: Aim
-    act: Callable[..., Act]  # of the topology and of each group of nodes
+    title: LazyText
+    explanation: LazyText
+    button: LazyText
+    undo_button: LazyText
+    target: TargetKind
+    act: Callable[..., Action]  # of the topology and of each group of nodes
     watch: tuple[str, ...]  # what to look at, keys of _WATCH
 
     @property
@@ -61,191 +61,191 @@ class Kind:
         """What to look at, in words."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)
 
-    def question(self, before: Situation, *groups: Group) -> Question | None:
+    def question(self, before: LabState, *groups: Group) -> SimQuery | None:
         """What does it do if it strikes these nodes in that situation?"""
         return before.as_predicted_from().ask(self.act(before.topology, *groups).fault)
 
 
-def _freeze(_: Topology, nodes: Group) -> Act:
+def _freeze(_: Topology, nodes: Group) -> Action:
     return actions.Freeze(nodes)
 
 
-def _on_node(act: Callable[[str], Act]) -> Callable[[Topology, Group], Act]:
+def _on_node(act: Callable[[str], Action]) -> Callable[[Topology, Group], Action]:
     return lambda _, nodes: act(*nodes)
 
 
-def _cut_from_etcd(topology: Topology, leader: Group) -> Act:
+def _cut_from_etcd(topology: Topology, leader: Group) -> Action:
     return actions.Partition((leader, topology.etcd))
 
 
-def _cut_from_replicas(topology: Topology, leader: Group) -> Act:
+def _cut_from_replicas(topology: Topology, leader: Group) -> Action:
     return actions.Partition((leader, tuple(topology.replicas(*leader))))
 
 
-def _cut_from_client(_: Topology, leader: Group) -> Act:
+def _cut_from_client(_: Topology, leader: Group) -> Action:
     return actions.Partition(((CLIENT,), leader))
 
 
-def _partition(_: Topology, *groups: Group) -> Act:
+def _partition(_: Topology, *groups: Group) -> Action:
     return actions.Partition(groups)
 
 
-def _one_way_partition(_: Topology, *groups: Group) -> Act:
+def _one_way_partition(_: Topology, *groups: Group) -> Action:
     return actions.Partition(groups, one_way=True)
 
 
-_FREEZE = Message("Freeze {nodes}")
-_THAW = Message("Thaw {nodes}")
-_RESTORE_POWER = Message("Restore {nodes}")
-_JOIN = Message("Join {nodes} again")
+_FREEZE = LazyText("Freeze {nodes}")
+_THAW = LazyText("Thaw {nodes}")
+_RESTORE_POWER = LazyText("Restore {nodes}")
+_JOIN = LazyText("Join {nodes} again")
 _KINDS = (
-    Kind(
+    IncidentSpec(
         "primary-frozen",
-        Message("Freeze the primary"),
-        Message("{nodes} stops between two instructions: its TCP sessions stay open and nobody answers."),
+        LazyText("Freeze the primary"),
+        LazyText("{nodes} stops between two instructions: its TCP sessions stay open and nobody answers."),
         _FREEZE, _THAW, "leader", _freeze, ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "primary-power-cut",
-        Message("Power cut"),
-        Message("The leader's node loses its power: {nodes}."),
-        Message("Cut {nodes}"), _RESTORE_POWER,
+        LazyText("Power cut"),
+        LazyText("The leader's node loses its power: {nodes}."),
+        LazyText("Cut {nodes}"), _RESTORE_POWER,
         "leader", _on_node(actions.PowerCut), ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "postgres-crash",
-        Message("PostgreSQL crash"),
-        Message("SIGKILL of the postmaster on the leader, {nodes}."),
-        Message("Crash {nodes}"), Message("Close"),
+        LazyText("PostgreSQL crash"),
+        LazyText("SIGKILL of the postmaster on the leader, {nodes}."),
+        LazyText("Crash {nodes}"), LazyText("Close"),
         "leader", _on_node(actions.CrashPostgres), ("members", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "primary-cut-from-etcd",
-        Message("Cut off from etcd"),
-        Message("The leader, {nodes}, no longer reaches etcd."),
-        Message("Cut {nodes} off"), _JOIN,
+        LazyText("Cut off from etcd"),
+        LazyText("The leader, {nodes}, no longer reaches etcd."),
+        LazyText("Cut {nodes} off"), _JOIN,
         "leader", _cut_from_etcd, ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "dcs-lost",
-        Message("Lose the whole DCS"),
-        Message("{nodes} frozen: nobody can be leader."),
-        Message("Freeze 3 nodes"), Message("Thaw etcd"),
+        LazyText("Lose the whole DCS"),
+        LazyText("{nodes} frozen: nobody can be leader."),
+        LazyText("Freeze 3 nodes"), LazyText("Thaw etcd"),
         "etcd-all", _freeze, ("etcd", "members", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "dcs-majority-lost",
-        Message("Lose two etcd nodes"),
-        Message("{nodes} frozen: one of three is not a quorum."),
+        LazyText("Lose two etcd nodes"),
+        LazyText("{nodes} frozen: one of three is not a quorum."),
         _FREEZE, _THAW, "etcd-majority", _freeze, ("etcd", "members", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "etcd-node-lost",
-        Message("Lose one etcd node"),
-        Message("{nodes} frozen, two of three left: the quorum holds."),
+        LazyText("Lose one etcd node"),
+        LazyText("{nodes} frozen, two of three left: the quorum holds."),
         _FREEZE, _THAW, "etcd-follower", _freeze, ("etcd", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "etcd-leader-lost",
-        Message("Lose etcd's leader"),
-        Message("{nodes}, etcd's own leader, frozen: etcd elects another."),
+        LazyText("Lose etcd's leader"),
+        LazyText("{nodes}, etcd's own leader, frozen: etcd elects another."),
         _FREEZE, _THAW, "etcd-leader", _freeze, ("etcd", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "replica-lag",
-        Message("Lagging replica"),
-        Message("{nodes} stops replaying; it still receives."),
-        Message("Pause {nodes}"), Message("Resume {nodes}"),
+        LazyText("Lagging replica"),
+        LazyText("{nodes} stops replaying; it still receives."),
+        LazyText("Pause {nodes}"), LazyText("Resume {nodes}"),
         "replica", _on_node(actions.PauseReplay), ("lag",),
     ),
-    Kind(
+    IncidentSpec(
         "replica-slow-link",
-        Message("Slow link"),
-        Message("Traffic to {nodes} is limited to 256 kbit/s."),
-        Message("Slow {nodes}"), Message("Full speed"),
+        LazyText("Slow link"),
+        LazyText("Traffic to {nodes} is limited to 256 kbit/s."),
+        LazyText("Slow {nodes}"), LazyText("Full speed"),
         "replica", _on_node(actions.SlowLink), ("lag",),
     ),
-    Kind(
+    IncidentSpec(
         "replica-frozen",
-        Message("Freeze a replica"),
-        Message("{nodes} frozen; the leader continues."),
+        LazyText("Freeze a replica"),
+        LazyText("{nodes} frozen; the leader continues."),
         _FREEZE, _THAW, "replica", _freeze, ("members", "lag", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "replica-power-cut",
-        Message("Power cut of a replica"),
-        Message("{nodes} loses its power."),
-        Message("Cut {nodes}"), _RESTORE_POWER,
+        LazyText("Power cut of a replica"),
+        LazyText("{nodes} loses its power."),
+        LazyText("Cut {nodes}"), _RESTORE_POWER,
         "replica", _on_node(actions.PowerCut), ("members", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "patroni-crash",
-        Message("Patroni crash"),
-        Message("SIGKILL of Patroni on {nodes}: PostgreSQL continues without it and stays writable."),
-        Message("Kill Patroni"), Message("Start it again"),
+        LazyText("Patroni crash"),
+        LazyText("SIGKILL of Patroni on {nodes}: PostgreSQL continues without it and stays writable."),
+        LazyText("Kill Patroni"), LazyText("Start it again"),
         "postgres", _on_node(actions.CrashPatroni), ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "patroni-frozen",
-        Message("Patroni frozen"),
-        Message("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
-        Message("Stop Patroni"), Message("Let it go on"),
+        LazyText("Patroni frozen"),
+        LazyText("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
+        LazyText("Stop Patroni"), LazyText("Let it go on"),
         "postgres", _on_node(actions.StopPatroni), ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "postgres-hung",
-        Message("PostgreSQL hangs"),
-        Message("SIGSTOP of all of PostgreSQL on {nodes}: its Patroni waits for an answer."),
-        Message("Suspend PostgreSQL"), Message("Let it go on"),
+        LazyText("PostgreSQL hangs"),
+        LazyText("SIGSTOP of all of PostgreSQL on {nodes}: its Patroni waits for an answer."),
+        LazyText("Suspend PostgreSQL"), LazyText("Let it go on"),
         "leader", _on_node(actions.HangPostgres), ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "primary-cut-from-replicas",
-        Message("Cut off from the replicas"),
-        Message("{nodes} still holds the key; nobody streams from it."),
-        Message("Cut {nodes} off"), _JOIN,
+        LazyText("Cut off from the replicas"),
+        LazyText("{nodes} still holds the key; nobody streams from it."),
+        LazyText("Cut {nodes} off"), _JOIN,
         "leader", _cut_from_replicas, ("lag", "members", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "primary-cut-from-client",
-        Message("Cut off from the client"),
-        Message("The client no longer reaches {nodes}; the cluster sees nothing wrong."),
-        Message("Cut {nodes} off"), _JOIN,
+        LazyText("Cut off from the client"),
+        LazyText("The client no longer reaches {nodes}; the cluster sees nothing wrong."),
+        LazyText("Cut {nodes} off"), _JOIN,
         "leader", _cut_from_client, ("client",),
     ),
-    Kind(
+    IncidentSpec(
         "primary-shutdown",
-        Message("Clean shutdown"),
-        Message("systemctl poweroff on {nodes}: the key is released."),
-        Message("Power {nodes} off"), _RESTORE_POWER,
+        LazyText("Clean shutdown"),
+        LazyText("systemctl poweroff on {nodes}: the key is released."),
+        LazyText("Power {nodes} off"), _RESTORE_POWER,
         "leader", _on_node(actions.Shutdown), ("leader-key", "leader", "timeline", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "small-disk",
-        Message("Small disk for the WAL"),
-        Message("PostgreSQL on {nodes} is restarted, with only 320 MB for its WAL."),
-        Message("Shrink the disk"), Message("Give the room back"),
+        LazyText("Small disk for the WAL"),
+        LazyText("PostgreSQL on {nodes} is restarted, with only 320 MB for its WAL."),
+        LazyText("Shrink the disk"), LazyText("Give the room back"),
         "leader", _on_node(actions.SmallDisk), ("members", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "wal-writer",
-        Message("WAL writer"),
-        Message("A job on {nodes} writes a WAL file a second, without end."),
-        Message("Start the job"), Message("Stop the job"),
+        LazyText("WAL writer"),
+        LazyText("A job on {nodes} writes a WAL file a second, without end."),
+        LazyText("Start the job"), LazyText("Stop the job"),
         "leader", _on_node(actions.WriteWal), ("lag", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "partition",
-        Message("Network partition"),
-        Message("{nodes}: the two sides no longer hear each other."),
-        Message("Cut the network"), Message("Join it again"),
+        LazyText("Network partition"),
+        LazyText("{nodes}: the two sides no longer hear each other."),
+        LazyText("Cut the network"), LazyText("Join it again"),
         "groups", _partition, ("leader-key", "leader", "etcd", "members", "client"),
     ),
-    Kind(
+    IncidentSpec(
         "one-way-partition",
-        Message("One-way partition"),
-        Message("{nodes}: what the first side sends no longer arrives on the second."),
-        Message("Cut one way"), Message("Join it again"),
+        LazyText("One-way partition"),
+        LazyText("{nodes}: what the first side sends no longer arrives on the second."),
+        LazyText("Cut one way"), LazyText("Join it again"),
         "groups", _one_way_partition, ("leader-key", "leader", "etcd", "members", "client"),
     ),
 )  # fmt: skip
@@ -257,21 +257,21 @@ BY_HAND = "frozen-by-hand"
 """A node that a cell froze by a plain ``lxc-freeze``: it has no card, but is undone like the others."""
 
 
-def kind_of(name: str) -> Kind:
-    """The incident of that id. Raises :class:`UsageProblem` with the list."""
+def kind_of(name: str) -> IncidentSpec:
+    """The incident of that id. Raises :class:`UsageError` with the list."""
     try:
         return CATALOGUE[name]
     except KeyError:
         listed = ", ".join(CATALOGUE)
-        raise UsageProblem(
+        raise UsageError(
             tr("There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=listed)
             + did_you_mean(name, CATALOGUE)
         ) from None
 
 
-def freezing(aim: Aim) -> Kind:
+def freezing(aim: TargetKind) -> IncidentSpec:
     """The incident that only freezes nodes with that aim. There is one for every aim except ``postgres``."""
-    return next(kind for kind in CATALOGUE.values() if kind.aim == aim and kind.freezes)
+    return next(kind for kind in CATALOGUE.values() if kind.target == aim and kind.freezes)
 
 
 def title_of(kind: str) -> str:

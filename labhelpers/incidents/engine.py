@@ -10,17 +10,22 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.process_identity import Owner
 from labhelpers.incidents.actions import Freeze
-from labhelpers.incidents.catalogue import BY_HAND, Kind, kind_of, label_of, title_of
-from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
+from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of
+from labhelpers.incidents.errors import (
+    AutoUndoNotRunningError,
+    HealIncompleteError,
+    IncidentNotPossibleError,
+    JournalUnwritableError,
+)
 from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.signals import signals_blocked
 from labhelpers.incidents.targets import choose, groups_of
 
@@ -43,23 +48,23 @@ class Engine:
     def active(self) -> list[Incident]:
         return self.journal.entries()
 
-    def situation(self) -> Situation:
-        return Situation.of(self.driver, self.active())
+    def lab_state(self) -> LabState:
+        return LabState.of(self.driver, self.active())
 
-    def possible(self, kind: str, nodes: Sequence[str] = (), situation: Situation | None = None) -> str | None:
+    def possible(self, kind: str, nodes: Sequence[str] = (), situation: LabState | None = None) -> str | None:
         """The reason why the incident can't be injected now; None if it can.
 
-        Raises :class:`UsageProblem` for an unknown incident, or nodes that it never strikes.
+        Raises :class:`UsageError` for an unknown incident, or nodes that it never strikes.
         """
         try:
-            self.targets(kind_of(kind), nodes, situation or self.situation())
-        except IncidentNotPossible as problem:
+            self.targets(kind_of(kind), nodes, situation or self.lab_state())
+        except IncidentNotPossibleError as problem:
             return problem.reason
         return None
 
-    def targets(self, kind: Kind, nodes: Sequence[str | Group], situation: Situation) -> tuple[Group, ...]:
+    def targets(self, kind: IncidentSpec, nodes: Sequence[str | Group], situation: LabState) -> tuple[Group, ...]:
         """The nodes that it would strike now. Raises what :func:`labhelpers.incidents.targets.choose` raises."""
-        return choose(kind.id, kind.aim, situation, groups_of(situation.topology, nodes))
+        return choose(kind.id, kind.target, situation, groups_of(situation.topology, nodes))
 
     def inject(
         self,
@@ -74,8 +79,8 @@ class Engine:
         kind = kind_of(name)
         asked = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
         with self.journal.injecting(tr("injecting {name}", name=name)):
-            before = self.situation()
-            targets = choose(kind.id, kind.aim, before, asked)
+            before = self.lab_state()
+            targets = choose(kind.id, kind.target, before, asked)
             act = kind.act(self.driver.topology, *targets)
             fault = act.fault_on(self.driver)
             watchdogs = self.driver.cluster.watchdogs(before.free(before.topology.postgres))
@@ -91,9 +96,9 @@ class Engine:
                     entry = self._act(entry)
             except BaseException as problem:  # also after an interrupt: a half-done incident is undone
                 undone = self._try_undo(entry)
-                says_it_all = undone and isinstance(problem, JournalUnwritable | AutoUndoAbsent)
+                says_it_all = undone and isinstance(problem, JournalUnwritableError | AutoUndoNotRunningError)
                 if isinstance(problem, Exception) and not says_it_all:
-                    heal = command("heal", self.driver.topology.lab)
+                    heal = command_hint("heal", self.driver.topology.lab)
                     rest = (
                         tr("The part that took effect has been undone.")
                         if undone
@@ -126,7 +131,7 @@ class Engine:
     def adopt(self, node: str, owner: Owner, *, minutes: float = DEFAULT_MINUTES) -> Incident | None:
         """Make an incident of a node that a cell froze by hand, to be undone after ``minutes``.
 
-        None: it already is one, or the node is running. Raises :class:`Busy` and :class:`JournalUnwritable`.
+        None: it already is one, or the node is running. Raises :class:`BusyError` and :class:`JournalUnwritableError`.
         """
         with self.journal.locked("adopt"):
             taken = any(node in entry.nodes for entry in self.active())
@@ -138,7 +143,7 @@ class Engine:
         return entry
 
     def undo(self, incident_id: str, why: str = "") -> Incident | None:
-        """Undo one incident; None if it is already over. Raises :class:`HealIncomplete`; it then stays in the
+        """Undo one incident; None if it is already over. Raises :class:`HealIncompleteError`; it then stays in the
         journal."""
         with self.journal.locked(tr("undoing {incident_id}", incident_id=incident_id)):
             entry = self.journal.find(incident_id)
@@ -148,7 +153,7 @@ class Engine:
         return entry
 
     def undo_locked(self, entry: Incident, why: str = "") -> None:
-        """The same, for a caller who holds the journal's lock. Raises :class:`HealIncomplete`."""
+        """The same, for a caller who holds the journal's lock. Raises :class:`HealIncompleteError`."""
         title, nodes = title_of(entry.kind), entry.where
         try:
             with signals_blocked():
@@ -156,7 +161,7 @@ class Engine:
                 self.journal.remove(entry.id)
         except Exception as problem:
             self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problem))
-            raise HealIncomplete(label_of(entry), str(problem), self.driver.topology.lab) from problem
+            raise HealIncompleteError(label_of(entry), str(problem), self.driver.topology.lab) from problem
         because = f" ({why})" if why else ""
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
 
@@ -166,7 +171,7 @@ class Engine:
             return True
         try:
             self.undo_locked(entry)
-        except HealIncomplete:  # reported in the log; it stays in the journal
+        except HealIncompleteError:  # reported in the log; it stays in the journal
             return False
         return True
 
@@ -188,7 +193,7 @@ class Engine:
         """Remove the network rules and the journal before the lab's nodes are stopped, replaced or destroyed.
 
         The nodes are not touched, except to ``keep_data``: what holds data in memory is undone first. Raises
-        :class:`HealIncomplete` if that fails.
+        :class:`HealIncompleteError` if that fails.
         """
         with self.journal.locked("forget"):
             states = self.driver.containers.states() if keep_data else {}
@@ -207,9 +212,9 @@ class Engine:
 
 
 def checked_minutes(minutes: float) -> float:
-    """Return the ``minutes`` if an incident may last so long. Raises :class:`UsageProblem`."""
+    """Return the ``minutes`` if an incident may last so long. Raises :class:`UsageError`."""
     if not 0 < minutes <= LONGEST_MINUTES:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "An incident lasts more than 0 and at most {longest_minutes:g} minutes, not {minutes:g}.",
                 longest_minutes=LONGEST_MINUTES,

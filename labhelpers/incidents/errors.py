@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 
 
-class IncidentNotPossible(LabError):
+class IncidentNotPossibleError(LabError):
     """The incident is impossible now. ``why`` is the cause; ``reason`` adds what to do."""
 
     def __init__(self, kind: str, why: str, remedy: str) -> None:
@@ -16,7 +16,7 @@ class IncidentNotPossible(LabError):
         super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=reason))
 
 
-class JournalUnwritable(LabError):
+class JournalUnwritableError(LabError):
     def __init__(self, path: object, reason: str) -> None:
         self.path, self.reason = path, reason
         super().__init__(
@@ -29,7 +29,7 @@ class JournalUnwritable(LabError):
         )
 
 
-class AutoUndoAbsent(LabError):
+class AutoUndoNotRunningError(LabError):
     """The process that undoes incidents did not start within ``seconds``; without it nothing is injected."""
 
     def __init__(self, seconds: float, log: object) -> None:
@@ -44,10 +44,10 @@ class AutoUndoAbsent(LabError):
         )
 
 
-class HealIncomplete(LabError):
+class HealIncompleteError(LabError):
     def __init__(self, what: str, reason: str, lab: str | None = None) -> None:
         self.what, self.reason = what, reason
-        heal = command("heal", lab)
+        heal = command_hint("heal", lab)
         super().__init__(
             tr(
                 "{what} could not be undone ({reason}). It stays in the journal; try again: {heal}",

@@ -1,6 +1,6 @@
 """Heals the lab: undoes the journal, then repairs everything that is not in it.
 
-**Invariant.** Healing looks for residues (:func:`find_residues`) and repairs exactly what it finds, so the check for a
+**Invariant.** Healing looks for residues (:func:`find_leftovers`) and repairs exactly what it finds, so the check for a
 clean lab and the healing can't differ. Repeating it changes nothing.
 """
 
@@ -12,14 +12,14 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import WaitTimeout
-from labhelpers.common.i18n import Message, in_seconds, tr
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import WaitTimeoutError
+from labhelpers.common.i18n import LazyText, in_seconds, tr
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.actions import (
     SMALL_DISK,
     WAL_WRITER,
-    Act,
+    Action,
     PauseReplay,
     SlowLink,
     SmallDisk,
@@ -30,7 +30,7 @@ from labhelpers.incidents.actions import (
 )
 from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import HealIncomplete
+from labhelpers.incidents.errors import HealIncompleteError
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.wait_healthy import wait_for_health
 from labhelpers.lab.clients.access import yaml_document
@@ -50,7 +50,7 @@ UNDOINGS = 2
 
 
 @dataclass(frozen=True, slots=True)
-class Residue:
+class Leftover:
     """One difference from a healed lab."""
 
     kind: str
@@ -72,20 +72,20 @@ class Residue:
 
 
 @dataclass(frozen=True, slots=True)
-class Kind:
+class LeftoverKind:
     """One kind of residue. ``look``: a shell's test that succeeds on a node that has it, if one is enough.
     ``cure`` None: it goes when its node is brought back, or by itself."""
 
-    words: Message
-    cure: Callable[[LabDriver, Residue], None] | None = None
+    words: LazyText
+    cure: Callable[[LabDriver, Leftover], None] | None = None
     look: str = ""
 
 
-def _undoing(act: Callable[[str], Act]) -> Callable[[LabDriver, Residue], None]:
+def _undoing(act: Callable[[str], Action]) -> Callable[[LabDriver, Leftover], None]:
     return lambda driver, one: act(one.place).undo(driver, "")
 
 
-def _running(script: str) -> Callable[[LabDriver, Residue], None]:
+def _running(script: str) -> Callable[[LabDriver, Leftover], None]:
     return lambda driver, one: run_on(driver.nodes, one.place, script.format(pid=one.pid, unit=one.detail))
 
 
@@ -93,30 +93,32 @@ _IS_PAUSED = (
     "pgrep -x postgres >/dev/null && timeout 3 sudo -u postgres psql -XAtqc "
     "'select 1 where pg_is_in_recovery() and pg_is_wal_replay_paused()' 2>/dev/null </dev/null | grep -q 1"
 )
-KINDS: Mapping[str, Kind] = {
-    "journal": Kind(Message("incident in the journal")),
-    "rules": Kind(Message("nftables rules"), lambda driver, _: driver.network.drop_table()),
-    "namespace": Kind(Message("network namespace that nobody uses"), lambda driver, _: driver.client_network.remove()),
-    "frozen": Kind(Message("frozen")),
-    "stopped": Kind(Message("stopped")),
-    "link-down": Kind(Message("network link down")),
-    "slow-link": Kind(Message("network link slowed"), _undoing(SlowLink)),
-    "unreachable": Kind(Message("does not answer")),
-    "suspended": Kind(Message("process suspended"), _running("kill -CONT {pid}")),
-    "service-down": Kind(Message("service stopped"), _running("systemctl restart --no-block {unit}")),
-    "service-starting": Kind(Message("service that does not come up")),
-    "small-disk": Kind(
-        Message("small disk for the WAL"), _undoing(SmallDisk), f'grep -q "^{SMALL_DISK} " /proc/mounts'
+KINDS: Mapping[str, LeftoverKind] = {
+    "journal": LeftoverKind(LazyText("incident in the journal")),
+    "rules": LeftoverKind(LazyText("nftables rules"), lambda driver, _: driver.network.drop_table()),
+    "namespace": LeftoverKind(
+        LazyText("network namespace that nobody uses"), lambda driver, _: driver.client_network.remove()
     ),
-    "wal-writer": Kind(
-        Message("job that writes WAL without end"), _undoing(WriteWal), f"systemctl is-active -q {WAL_WRITER}"
+    "frozen": LeftoverKind(LazyText("frozen")),
+    "stopped": LeftoverKind(LazyText("stopped")),
+    "link-down": LeftoverKind(LazyText("network link down")),
+    "slow-link": LeftoverKind(LazyText("network link slowed"), _undoing(SlowLink)),
+    "unreachable": LeftoverKind(LazyText("does not answer")),
+    "suspended": LeftoverKind(LazyText("process suspended"), _running("kill -CONT {pid}")),
+    "service-down": LeftoverKind(LazyText("service stopped"), _running("systemctl restart --no-block {unit}")),
+    "service-starting": LeftoverKind(LazyText("service that does not come up")),
+    "small-disk": LeftoverKind(
+        LazyText("small disk for the WAL"), _undoing(SmallDisk), f'grep -q "^{SMALL_DISK} " /proc/mounts'
     ),
-    "replay-paused": Kind(Message("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
-    "etcd-removed": Kind(
-        Message("etcd outside the cluster of the others"), lambda driver, one: driver.cluster.rejoin_etcd(one.place)
+    "wal-writer": LeftoverKind(
+        LazyText("job that writes WAL without end"), _undoing(WriteWal), f"systemctl is-active -q {WAL_WRITER}"
     ),
-    "etcd-full": Kind(
-        Message("etcd without room, so that nothing can be written"),
+    "replay-paused": LeftoverKind(LazyText("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
+    "etcd-removed": LeftoverKind(
+        LazyText("etcd outside the cluster of the others"), lambda driver, one: driver.cluster.rejoin_etcd(one.place)
+    ),
+    "etcd-full": LeftoverKind(
+        LazyText("etcd without room, so that nothing can be written"),
         lambda driver, _: driver.cluster.make_room_in_etcd(),
     ),
 }
@@ -191,49 +193,49 @@ _AT_ONCE = (*_ASLEEP, "etcd-full")
 class Survey:
     """The result of one look at the lab: all residues, and the nodes on which Patroni is set up."""
 
-    residues: tuple[Residue, ...]
+    leftovers: tuple[Leftover, ...]
     members: tuple[str, ...]
 
 
 def survey(driver: LabDriver, entries: Sequence[str] = ()) -> Survey:
     """Find everything that incidents, or manual changes, have left behind. ``entries``: the present entries of the
     journal."""
-    found = [Residue("journal", None, entry) for entry in entries]
+    found = [Leftover("journal", None, entry) for entry in entries]
     if driver.network.table_exists():
-        found.append(Residue("rules", None, driver.network.table))
+        found.append(Leftover("rules", None, driver.network.table))
     if driver.client_network.is_left_behind():
-        found.append(Residue("namespace", None))
+        found.append(Leftover("namespace", None))
     states = driver.containers.states()
     for node, state in states.items():
         if state in ("frozen", "stopped"):
-            found.append(Residue("frozen" if state == "frozen" else "stopped", node))
-    found += [Residue("link-down", node) for node in states if driver.network.is_up(node) is False]
-    found += [Residue("slow-link", node) for node in driver.network.slow_nodes()]
+            found.append(Leftover("frozen" if state == "frozen" else "stopped", node))
+    found += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
+    found += [Leftover("slow-link", node) for node in driver.network.slow_nodes()]
     inside = _inside(driver, [node for node, state in states.items() if state == "running"])
     if not inside.members:
-        return Survey((*found, *inside.residues), ())
-    arbiters = _arbiters(driver)
+        return Survey((*found, *inside.leftovers), ())
+    arbiters = _etcd_members(driver)
     removed = {one.node for one in arbiters}
-    rest = [one for one in inside.residues if one.node not in removed or one.kind not in _NEEDS_CLUSTER]
+    rest = [one for one in inside.leftovers if one.node not in removed or one.kind not in _NEEDS_CLUSTER]
     return Survey((*found, *rest, *arbiters), inside.members)
 
 
-def _arbiters(driver: LabDriver) -> list[Residue]:
+def _etcd_members(driver: LabDriver) -> list[Leftover]:
     """The problems of etcd that can be repaired without data loss."""
-    troubles = driver.cluster.etcd_troubles()
+    troubles = driver.cluster.etcd_problems()
     return [
-        *(Residue("etcd-removed", each.node, each.line) for each in troubles if each.kind == "etcd-removed"),
-        *(Residue("etcd-full", None) for each in troubles if each.kind == "etcd-full"),
+        *(Leftover("etcd-removed", each.node, each.line) for each in troubles if each.kind == "etcd-removed"),
+        *(Leftover("etcd-full", None) for each in troubles if each.kind == "etcd-full"),
     ]
 
 
-def find_residues(driver: LabDriver, entries: Sequence[str] = ()) -> list[Residue]:
+def find_leftovers(driver: LabDriver, entries: Sequence[str] = ()) -> list[Leftover]:
     """Everything that differs from a healed lab."""
-    return list(survey(driver, entries).residues)
+    return list(survey(driver, entries).leftovers)
 
 
 def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
-    found: list[Residue] = []
+    found: list[Leftover] = []
     members: list[str] = []
     patroni = driver.topology.patroni_unit
     looks = "\n".join(f"{kind.look} && echo {name}" for name, kind in KINDS.items() if kind.look)
@@ -241,18 +243,18 @@ def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
     for answer in driver.nodes.try_run(running, probe, timeout=PROBE_SECONDS):
         words = [line.split() for line in answer.stdout.splitlines() if line.strip()]
         if ["answers"] not in words:
-            found.append(Residue("unreachable", answer.node, answer.error or answer.stderr.strip()[-300:]))
+            found.append(Leftover("unreachable", answer.node, answer.error or answer.stderr.strip()[-300:]))
             continue
         for word, *rest in words:
             if word == "has" and rest == [patroni]:
                 if _scope(answer.stdout) in (None, driver.topology.scope):  # a chapter may run another cluster there
                     members.append(answer.node)
             elif word in ("down", "starting"):
-                found.append(Residue(f"service-{word}", answer.node, rest[0]))
+                found.append(Leftover(f"service-{word}", answer.node, rest[0]))
             elif word == "suspended":
-                found.append(Residue("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
+                found.append(Leftover("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
             elif word in KINDS:
-                found.append(Residue(word, answer.node))
+                found.append(Leftover(word, answer.node))
     if not members:  # while the course still builds the cluster, a service that is down is a step of a chapter
         found = [one for one in found if one.kind not in _NEEDS_CLUSTER]
     return Survey(tuple(found), tuple(members))
@@ -274,19 +276,19 @@ def heal(
 ) -> HealReport:
     """Undo everything, repair the rest, and wait at most ``within_seconds`` until the lab is healthy.
 
-    Failures on single nodes, and a lab that is not healthy in time, are in the report. Raises :class:`Busy`.
+    Failures on single nodes, and a lab that is not healthy in time, are in the report. Raises :class:`BusyError`.
     """
     started = time.monotonic()
     report = HealReport()
     for _ in range(UNDOINGS):
         stuck = _undo_all(engine, report, progress)
-        members, left = _repair_all(engine, report, progress, stuck, started + REPAIRING_SECONDS * slowness())
+        members, left = _repair_all(engine, report, progress, stuck, started + REPAIRING_SECONDS * timeout_factor())
         if not stuck:
             break  # otherwise the obstacle may be repaired by now
     report.unresolved = [*stuck.values(), *left]
     if wait and members:
         _wait_until_healthy(engine, report, members, set(stuck), within_seconds, progress)
-    again = command("heal", engine.driver.topology.lab)
+    again = command_hint("heal", engine.driver.topology.lab)
     report.notes += [
         tr(
             "{what} began during the healing, and was left alone. To undo it: {again}",
@@ -313,7 +315,7 @@ def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None
         try:
             if engine.undo(entry.id, tr("healed")):
                 report.undone.append(what)
-        except HealIncomplete as problem:
+        except HealIncompleteError as problem:
             stuck[entry.id] = str(problem)
     return stuck
 
@@ -329,26 +331,28 @@ def _repair_all(
     what could not be repaired.
     """
     driver = engine.driver
-    repaired: dict[Residue, None] = {}
-    unrepaired: dict[Residue, str] = {}
+    repaired: dict[Leftover, None] = {}
+    unrepaired: dict[Leftover, str] = {}
     seen = survey(driver)
     for _ in range(ROUNDS):
-        if not seen.residues or time.monotonic() > deadline:
+        if not seen.leftovers or time.monotonic() > deadline:
             break
         with engine.journal.locked(tr("healing")):
             if any(entry.id not in stuck for entry in engine.active()):
                 break
             seen = survey(driver)  # another healing may have repaired it meanwhile
-            for residue in seen.residues:
+            for residue in seen.leftovers:
                 progress(tr("repairing: {residue}", residue=residue))
-            for residue in _repair_round(driver, seen.residues, unrepaired):
+            for residue in _repair_round(driver, seen.leftovers, unrepaired):
                 repaired[residue] = None
         seen = _settled(driver)
-    report.repaired += [str(one) for one in repaired if one not in seen.residues]
-    return seen.members, [unrepaired.get(one, str(one)) for one in seen.residues]
+    report.repaired += [str(one) for one in repaired if one not in seen.leftovers]
+    return seen.members, [unrepaired.get(one, str(one)) for one in seen.leftovers]
 
 
-def _repair_round(driver: LabDriver, residues: Sequence[Residue], unrepaired: dict[Residue, str]) -> Iterator[Residue]:
+def _repair_round(
+    driver: LabDriver, residues: Sequence[Leftover], unrepaired: dict[Leftover, str]
+) -> Iterator[Leftover]:
     """Repair the residues once, and return the repaired ones. Waiting for nodes is done in parallel."""
     asleep = [one for one in residues if one.kind in _ASLEEP]
     silent = [one for one in residues if _is_silent(one)]
@@ -361,12 +365,12 @@ def _repair_round(driver: LabDriver, residues: Sequence[Residue], unrepaired: di
             yield residue
 
 
-def _is_silent(residue: Residue) -> bool:
+def _is_silent(residue: Leftover) -> bool:
     """Whether the node runs but accepts no commands, because an interrupted goto has suspended its init."""
     return residue.kind == "unreachable" or (residue.kind == "suspended" and residue.pid == INIT)
 
 
-def _nodes_of(residues: Sequence[Residue]) -> tuple[str, ...]:
+def _nodes_of(residues: Sequence[Leftover]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(one.node for one in residues if one.node))
 
 
@@ -377,14 +381,14 @@ def _settled(driver: LabDriver) -> Survey:
     def clean() -> bool:
         nonlocal seen
         seen = survey(driver)
-        return not seen.residues or any(one.kind in _AT_ONCE for one in seen.residues)
+        return not seen.leftovers or any(one.kind in _AT_ONCE for one in seen.leftovers)
 
-    with suppress(WaitTimeout):
-        wait_until(clean, what="residues", within=SETTLE_SECONDS, every=0.5)
+    with suppress(WaitTimeoutError):
+        wait_until(clean, what="residues", timeout=SETTLE_SECONDS, every=0.5)
     return seen
 
 
-def _tried(unrepaired: dict[Residue, str], residue: Residue, repair: Callable[[], None]) -> bool:
+def _tried(unrepaired: dict[Leftover, str], residue: Leftover, repair: Callable[[], None]) -> bool:
     """Try a repair; if it fails, ``unrepaired`` gets the reason."""
     try:
         repair()
@@ -433,7 +437,7 @@ def _wait_until_healthy(
             )
     told = listed(
         trouble
-        for trouble in outcome.troubles
+        for trouble in outcome.problems
         if trouble.node not in outcome.remade and not (report.unresolved and trouble.kind in KINDS)
     )
     if report.healthy is False:

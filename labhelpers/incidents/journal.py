@@ -21,15 +21,15 @@ from typing import Annotated, TypeAlias
 import msgspec
 
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import Busy, LabError
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.i18n import tr
-from labhelpers.common.locks import LockHeld, held
+from labhelpers.common.locks import LockHeldError, held
 from labhelpers.common.process_identity import Owner, boot_id
 from labhelpers.common.state_files import sync, try_read, write
-from labhelpers.incidents.actions import POWEROFF_SECONDS, REACH_SECONDS, Act
-from labhelpers.incidents.errors import JournalUnwritable
-from labhelpers.incidents.prediction import Prediction, Question, foresee
+from labhelpers.incidents.actions import POWEROFF_SECONDS, REACH_SECONDS, Action
+from labhelpers.incidents.errors import JournalUnwritableError
+from labhelpers.incidents.prediction import Prediction, SimQuery, predict
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.simulation import Fault
 
@@ -57,7 +57,7 @@ class Incident:
     id: str
     kind: str
     nodes: tuple[str, ...]
-    act: Act
+    act: Action
     since: Annotated[datetime, msgspec.Meta(tz=True)]
     since_monotonic: float
     until_monotonic: float
@@ -70,7 +70,7 @@ class Incident:
     """What the act means on this lab; None: nobody looked."""
     before: Cluster | None = None
     """The cluster just before it."""
-    question: Question | None = None
+    question: SimQuery | None = None
     instance: tuple[str, int] | None = None
     """The name and the port of the instance that it strikes; any process may have to undo it."""
 
@@ -78,7 +78,7 @@ class Incident:
     def prediction(self) -> Prediction:
         """The outcome, predicted from the state just before it. The act does not wait for it, but this may, for a
         second or two."""
-        return foresee(self.question)
+        return predict(self.question)
 
     @property
     def where(self) -> str:
@@ -100,7 +100,7 @@ class Incident:
             return time.monotonic() - self.since_monotonic
         return (datetime.now(UTC) - self.since).total_seconds()
 
-    def to_json(self) -> json_output.Incident:
+    def to_json(self) -> json_output.IncidentJson:
         """The incident as a part of the lab's status."""
         return {
             "id": self.id, "kind": self.kind, "nodes": list(self.nodes),
@@ -108,7 +108,7 @@ class Incident:
         }  # fmt: skip
 
 
-def new_incident(kind: str, groups: Sequence[Group], act: Act, *, minutes: float, owner: Owner | None) -> Incident:
+def new_incident(kind: str, groups: Sequence[Group], act: Action, *, minutes: float, owner: Owner | None) -> Incident:
     """A new incident that begins now and ends after ``minutes``; nothing is written yet."""
     now = time.monotonic()
     return Incident(
@@ -144,7 +144,7 @@ class Journal:
         return next((entry for entry in self.entries() if entry.id == incident_id), None)
 
     def write(self, entry: Incident) -> None:
-        """Write ``entry`` safely to the disk, or raise :class:`JournalUnwritable` and leave nothing."""
+        """Write ``entry`` safely to the disk, or raise :class:`JournalUnwritableError` and leave nothing."""
         self._write(self._path(entry.id), entry)
 
     def extend(self, incident_id: str, minutes: float) -> Incident:
@@ -152,7 +152,7 @@ class Journal:
         with self.locked("extend"):
             entry = self.find(incident_id)
             if entry is None:
-                status = command("status")
+                status = command_hint("status")
                 raise LabError(
                     tr(
                         "The incident {incident_id} is over. See what runs: {status}",
@@ -171,13 +171,13 @@ class Journal:
 
     @contextmanager
     def injecting(self, holder: str) -> Iterator[None]:
-        """Lock the journal for injecting. If it is already locked, :class:`Busy` is raised at once."""
+        """Lock the journal for injecting. If it is already locked, :class:`BusyError` is raised at once."""
         with ExitStack() as held_locks:
             try:
                 held_locks.enter_context(held(self.directory / "inject.lock", holder))
-            except LockHeld as problem:
-                who, status = f" ({problem.holder})" if problem.holder else "", command("status")
-                raise Busy(
+            except LockHeldError as problem:
+                who, status = f" ({problem.holder})" if problem.holder else "", command_hint("status")
+                raise BusyError(
                     tr(
                         "Another incident is being injected at this very moment{who}. See what runs: {status}",
                         who=who,
@@ -185,21 +185,21 @@ class Journal:
                     )
                 ) from None
             except OSError as problem:
-                raise JournalUnwritable(self.directory, problem.strerror or str(problem)) from problem
+                raise JournalUnwritableError(self.directory, problem.strerror or str(problem)) from problem
             held_locks.enter_context(self.locked(holder))
             yield
 
     @contextmanager
     def locked(self, holder: str, within_seconds: float = LOCK_WAIT_SECONDS) -> Iterator[None]:
-        """Lock the journal, so that nobody else injects or undoes. Raises :class:`Busy` after
+        """Lock the journal, so that nobody else injects or undoes. Raises :class:`BusyError` after
         ``within_seconds``."""
         with ExitStack() as held_lock:
             try:
-                held_lock.enter_context(held(self.directory / "journal.lock", holder, within=within_seconds))
-            except LockHeld as problem:
+                held_lock.enter_context(held(self.directory / "journal.lock", holder, timeout=within_seconds))
+            except LockHeldError as problem:
                 who = f" ({problem.holder})" if problem.holder else ""
-                heal = command("heal")
-                raise Busy(
+                heal = command_hint("heal")
+                raise BusyError(
                     tr(
                         "Another process{who} has held the incident journal for {seconds:g} s. Try again: {heal}",
                         who=who,
@@ -238,4 +238,4 @@ class Journal:
         try:
             write(path, value)
         except OSError as problem:
-            raise JournalUnwritable(path, problem.strerror or str(problem)) from problem
+            raise JournalUnwritableError(path, problem.strerror or str(problem)) from problem

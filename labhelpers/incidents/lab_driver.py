@@ -33,7 +33,7 @@ class LabDriver:
         if instance is None or instance == (self.topology.instance, self.topology.port):
             return self
         if instance not in self._others:
-            other = Lab(self.topology.beside(*instance))
+            other = Lab(self.topology.for_instance(*instance))
             self._others[instance] = replace(self, topology=other.topology, cluster=LiveCluster(other, self.nodes))
         return self._others[instance]
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.prediction import InitialState, Settings
+from labhelpers.incidents.prediction import PredictionInput, Settings
 from labhelpers.incidents.prediction.from_lab import LONG_AGO_SECONDS
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.nodes.topology import Topology
@@ -16,7 +16,7 @@ from labhelpers.simulation import Fault
 
 
 @dataclass(frozen=True, slots=True)
-class Situation:
+class LabState:
     topology: Topology
     states: Mapping[str, str]
     cluster: Cluster | None
@@ -27,7 +27,7 @@ class Situation:
     """How exactly predictions take the age of the active incidents."""
 
     @classmethod
-    def of(cls, driver: LabDriver, active: Sequence[Incident]) -> Situation:
+    def of(cls, driver: LabDriver, active: Sequence[Incident]) -> LabState:
         """Look at the lab now. Nodes that do not run are not asked."""
         states = dict(driver.containers.states())
         running = {name for name, state in states.items() if state == "running"}
@@ -57,12 +57,12 @@ class Situation:
         """The nodes that run and have no incident."""
         return [node for node in self.running(nodes) if self.entry_on(node) is None]
 
-    def as_predicted_from(self) -> InitialState:
+    def as_predicted_from(self) -> PredictionInput:
         """The state from which a further fault is simulated."""
         seen = [entry.before for entry in self.active if entry.before and entry.before.leader]
         # Without the DCS nobody can tell the roles, and the key stays where it was.
         cluster = self.cluster or (seen[-1] if seen else Cluster(self.topology.scope))
-        return InitialState(
+        return PredictionInput(
             cluster, replace(self.settings, paused=self.settings.paused or cluster.paused), self.topology.etcd,
             self.etcd_leader, tuple(self._present_faults(cluster)), seen[0] if seen else None,
         )  # fmt: skip

@@ -12,11 +12,11 @@ from contextlib import suppress
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import EtcdUnreachable, LabError, PatroniRefused
+from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.clients.access import yaml_document
 from labhelpers.lab.cluster_state import Cluster
-from labhelpers.lab.diagnosis import Trouble, diagnose, rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis import Problem, diagnose, rejoin, why_etcd_fails
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.patroni_settings import Settings
@@ -54,7 +54,7 @@ class LiveCluster:
         try:
             seen = self._lab.patroni.cluster(*running)
         except LabError as error:
-            if isinstance(error, PatroniRefused):
+            if isinstance(error, PatroniRefusedError):
                 self._refused = str(error)
             return None
         self._refused = ""
@@ -101,12 +101,12 @@ class LiveCluster:
         files = self._nodes.try_run(nodes, f"cat {self._lab.topology.patroni_config}", timeout=READ_SECONDS)
         return {file.node: section(yaml_document(file.stdout), "watchdog") for file in files}
 
-    def troubles(self) -> list[Trouble]:
+    def problems(self) -> list[Problem]:
         """The present problems of the cluster."""
         lab = self._lab
         return diagnose(self.look(), lab.patroni, lab.etcd, self._nodes, lab.containers.states(), lab.topology)
 
-    def etcd_troubles(self) -> list[Trouble]:
+    def etcd_problems(self) -> list[Problem]:
         """The present problems of etcd."""
         return why_etcd_fails(self._lab.etcd, self._nodes, self._lab.containers.states(), self._lab.topology)
 
@@ -117,23 +117,23 @@ class LiveCluster:
         """
         others = [other for other in self._lab.topology.etcd if other != node and self._holds_patroni(other)]
         if not others:
-            raise EtcdUnreachable(
+            raise EtcdUnreachableError(
                 node, tr("no other arbiter holds Patroni's keys: its data stays as it is"), self._lab.name
             )
         script = rejoin(node, self._lab.etcd.members(via=others[0]), others, self._lab.topology)
         self._nodes.run([node], script, timeout=REJOIN_SECONDS)
 
     def _holds_patroni(self, arbiter: str) -> bool:
-        with suppress(EtcdUnreachable):
+        with suppress(EtcdUnreachableError):
             return self._lab.etcd.get(self._lab.etcd.patroni_key("initialize"), via=arbiter) is not None
         return False
 
     def make_room_in_etcd(self) -> None:
-        """Raises :class:`EtcdUnreachable`, and :class:`LabError` if it still accepts no writes."""
+        """Raises :class:`EtcdUnreachableError`, and :class:`LabError` if it still accepts no writes."""
         self._lab.etcd.make_room()
 
     def begin_wal_file(self, leader: str) -> None:
-        """Let the leader go on in a new WAL file. Raises :class:`CommandFailed`."""
+        """Let the leader go on in a new WAL file. Raises :class:`CommandFailedError`."""
         self._nodes.run([leader], "runuser -u postgres -- psql -qXAtc 'select pg_switch_wal()'", timeout=SWITCH_SECONDS)
 
     def refused(self) -> str:
@@ -141,7 +141,7 @@ class LiveCluster:
         return self._refused
 
     def reinitialize(self, node: str) -> None:
-        """Raises :class:`PatroniUnreachable`, also where the member refuses."""
+        """Raises :class:`PatroniUnreachableError`, also where the member refuses."""
         self._lab.patroni.reinitialize(node)
 
 

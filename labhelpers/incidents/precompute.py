@@ -16,8 +16,8 @@ from typing import Any
 import msgspec
 
 from labhelpers.incidents.catalogue import CATALOGUE
-from labhelpers.incidents.lab_state import Situation
-from labhelpers.incidents.prediction import Question, Settings, healthy
+from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.prediction import Settings, SimQuery, healthy
 from labhelpers.incidents.prediction.cache import TABLE
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.incidents.targets import choose
@@ -33,24 +33,24 @@ SETTINGS = tuple({**timing, **mode} for timing, mode in product(TIMINGS, MODES))
 """What the chapters change in Debian's settings."""
 
 
-def in_health(topology: Topology, changes: dict[str, Any]) -> Situation:
+def in_health(topology: Topology, changes: dict[str, Any]) -> LabState:
     """A lab without an incident, with these changes of Debian's settings."""
     state = healthy(topology.postgres, topology.etcd, Settings.from_config({**DEBIANS.written, **changes}))
     running = dict.fromkeys(topology.names, "running")
-    return Situation(topology, running, state.cluster, state.etcd_leader, (), state.settings)
+    return LabState(topology, running, state.cluster, state.etcd_leader, (), state.settings)
 
 
-def questions() -> dict[str, Question]:
+def questions() -> dict[str, SimQuery]:
     """All that the table answers, by their keys."""
     return {question.key: question for question in _asked(load_topology("main")) if question}
 
 
-def _asked(topology: Topology) -> Iterator[Question | None]:
+def _asked(topology: Topology) -> Iterator[SimQuery | None]:
     for changes, etcd_leader, kind in product(SETTINGS, topology.etcd, CATALOGUE.values()):
         situation = replace(in_health(topology, changes), etcd_leader=etcd_leader)
-        named = [[(node,)] for node in topology.postgres[1:]] if kind.aim == "replica" else [[]]
+        named = [[(node,)] for node in topology.postgres[1:]] if kind.target == "replica" else [[]]
         for nodes in named:
-            yield kind.question(situation, *choose(kind.id, kind.aim, situation, nodes))
+            yield kind.question(situation, *choose(kind.id, kind.target, situation, nodes))
 
 
 def write_table() -> None:

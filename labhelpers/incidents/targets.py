@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import UsageProblem
-from labhelpers.common.i18n import Message, state_text, tr
-from labhelpers.incidents.catalogue import Aim, title_of
-from labhelpers.incidents.errors import IncidentNotPossible
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import UsageError
+from labhelpers.common.i18n import LazyText, state_text, tr
+from labhelpers.incidents.catalogue import TargetKind, title_of
+from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Group
-from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.lab_state import LabState
 from labhelpers.lab.nodes.topology import Role, Topology
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
@@ -25,16 +25,16 @@ TOGETHER = frozenset({"small-disk", "wal-writer"})
 def groups_of(topology: Topology, named: Sequence[str | Group]) -> tuple[Group, ...]:
     """The nodes of each group, in node order. A person types one as a word: ``pg-1,e1`` or ``etcd``.
 
-    Raises :class:`UnknownNode`.
+    Raises :class:`UnknownNodeError`.
     """
     return tuple(tuple(topology.expand(each.split(",") if isinstance(each, str) else each)) for each in named)
 
 
-def choose(kind: str, aim: Aim, situation: Situation, asked: Sequence[Group] = ()) -> tuple[Group, ...]:
+def choose(kind: str, aim: TargetKind, situation: LabState, asked: Sequence[Group] = ()) -> tuple[Group, ...]:
     """The nodes that the incident strikes now: one group, or the sides of a partition. ``asked``: the nodes named by
     the trainee.
 
-    Raises :class:`UsageProblem` (never right for this incident), :class:`IncidentNotPossible`
+    Raises :class:`UsageError` (never right for this incident), :class:`IncidentNotPossibleError`
     (not now).
     """
     _refuse_dead_lab(kind, situation)
@@ -43,7 +43,9 @@ def choose(kind: str, aim: Aim, situation: Situation, asked: Sequence[Group] = (
         _refuse_wrong_groups(kind, groups)
     else:
         groups = (
-            _chosen(kind, AIMS[aim], situation, situation.topology.expand(node for group in asked for node in group)),
+            _chosen(
+                kind, TARGETS[aim], situation, situation.topology.expand(node for group in asked for node in group)
+            ),
         )
     for group in groups:
         for node in group:
@@ -51,10 +53,10 @@ def choose(kind: str, aim: Aim, situation: Situation, asked: Sequence[Group] = (
     return groups
 
 
-def _chosen(kind: str, target: Target, situation: Situation, asked: Sequence[str]) -> Group:
+def _chosen(kind: str, target: Target, situation: LabState, asked: Sequence[str]) -> Group:
     allowed = situation.topology.expand([target.role])
     if asked and (not set(asked) <= set(allowed) or len(asked) != target.count(len(allowed))):
-        raise UsageProblem(
+        raise UsageError(
             tr("{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.", kind=kind,
                count=target.count(len(allowed)), among=", ".join(allowed), nodes=" ".join(asked))
         )  # fmt: skip
@@ -63,7 +65,7 @@ def _chosen(kind: str, target: Target, situation: Situation, asked: Sequence[str
     return target.pick(kind, situation, tuple(asked))
 
 
-def _leaders_side(kind: str, situation: Situation) -> tuple[Group, ...]:
+def _leaders_side(kind: str, situation: LabState) -> tuple[Group, ...]:
     """The default partition: the leader and one arbiter, without a quorum, against all others."""
     arbiter, leader = situation.topology.etcd[0], _leader(kind, situation)
     cluster = (*situation.topology.etcd, *situation.topology.postgres)
@@ -74,7 +76,7 @@ def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
     nodes = [node for group in groups for node in group]
     if len(groups) < 2 or len(set(nodes)) != len(nodes):
         asked, example = " ".join(",".join(group) for group in groups), f"{kind} pg-1,e1 pg-2,pg-3,e2,e3"
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "{kind} takes two groups or more, and a node in one of them only, not {asked}. For example: {example}",
                 kind=kind,
@@ -84,37 +86,37 @@ def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
         )
 
 
-def _refuse_dead_lab(kind: str, situation: Situation) -> None:
+def _refuse_dead_lab(kind: str, situation: LabState) -> None:
     if any(state in ("running", "frozen") for state in situation.states.values()):
         return
-    up = command("up", situation.topology.lab)
-    raise IncidentNotPossible(
+    up = command_hint("up", situation.topology.lab)
+    raise IncidentNotPossibleError(
         kind,
         tr("no node of the lab runs"),
         tr("Start it: {up}", up=up),
     )
 
 
-def _refuse_incomplete_etcd(kind: str, situation: Situation) -> None:
+def _refuse_incomplete_etcd(kind: str, situation: LabState) -> None:
     """Refuse an incident on etcd if a member is already lost: its description assumes three."""
     if not situation.has_quorum:
         raise _quorum_lost(kind, situation)
     lost = _lost_of_etcd(situation)
     if lost:
-        raise IncidentNotPossible(
+        raise IncidentNotPossibleError(
             kind,
             tr("etcd already lacks {lost}, so this would do more than it says", lost=lost),
             _bring_back(situation),
         )
 
 
-def _refuse_taken(kind: str, node: str, situation: Situation) -> None:
+def _refuse_taken(kind: str, node: str, situation: LabState) -> None:
     """Refuse nodes that do not run or already have an incident."""
     others = (each for each in situation.active if node in each.nodes and {kind, each.kind} != TOGETHER)
     entry = next(others, None)
     if entry is not None:
-        since, heal = entry.since.astimezone().strftime("%H:%M:%S"), command("heal", situation.topology.lab)
-        raise IncidentNotPossible(
+        since, heal = entry.since.astimezone().strftime("%H:%M:%S"), command_hint("heal", situation.topology.lab)
+        raise IncidentNotPossibleError(
             kind,
             tr("{node} is in “{incident}” since {since}", node=node, incident=title_of(entry.kind), since=since),
             tr("Undo that first: {heal}", heal=heal),
@@ -122,39 +124,39 @@ def _refuse_taken(kind: str, node: str, situation: Situation) -> None:
     state = situation.states.get(node, "absent")
     if state != "running":
         said = tr("{node} is {state}", node=node, state=state_text(state))
-        raise IncidentNotPossible(kind, said, _bring_back(situation))
+        raise IncidentNotPossibleError(kind, said, _bring_back(situation))
 
 
-def _the_leader(kind: str, situation: Situation, asked: Group) -> Group:
+def _the_leader(kind: str, situation: LabState, asked: Group) -> Group:
     leader = _leader(kind, situation)
     if asked not in ((), (leader,)):
         said = tr("{node} is not the leader, {leader} is", node=asked[0], leader=leader)
-        raise IncidentNotPossible(kind, said, tr("Name that one, or none."))
+        raise IncidentNotPossibleError(kind, said, tr("Name that one, or none."))
     return (leader,)
 
 
-def _a_replica(kind: str, situation: Situation, asked: Group) -> Group:
+def _a_replica(kind: str, situation: LabState, asked: Group) -> Group:
     if situation.leader in asked:
-        raise IncidentNotPossible(kind, tr("{node} is the leader", node=asked[0]), tr("Name a replica, or none."))
+        raise IncidentNotPossibleError(kind, tr("{node} is the leader", node=asked[0]), tr("Name a replica, or none."))
     return asked or (_replica(kind, situation),)
 
 
-def _etcds_leader(kind: str, situation: Situation, asked: Group) -> Group:
+def _etcds_leader(kind: str, situation: LabState, asked: Group) -> Group:
     leader = situation.etcd_leader
     if leader is None:
-        raise IncidentNotPossible(kind, tr("etcd has no leader"), _see(situation))
+        raise IncidentNotPossibleError(kind, tr("etcd has no leader"), _see(situation))
     if asked not in ((), (leader,)):
         said = tr("etcd's leader is {etcd_leader}, not {node}", etcd_leader=leader, node=asked[0])
-        raise IncidentNotPossible(kind, said, tr("Name that one, or none."))
+        raise IncidentNotPossibleError(kind, said, tr("Name that one, or none."))
     return (leader,)
 
 
-def _a_follower(kind: str, situation: Situation, asked: Group) -> Group:
+def _a_follower(kind: str, situation: LabState, asked: Group) -> Group:
     etcd = situation.topology.etcd
     return asked or (tuple(node for node in situation.free(etcd) if node != situation.etcd_leader) or etcd)[-1:]
 
 
-def _a_majority(kind: str, situation: Situation, asked: Group) -> Group:
+def _a_majority(kind: str, situation: LabState, asked: Group) -> Group:
     etcd = situation.topology.etcd
     free, number = tuple(situation.free(etcd)), len(etcd) // 2 + 1
     return asked or (free if len(free) >= number else etcd)[-number:]
@@ -165,33 +167,33 @@ class Target:
     """Whom an aim strikes: ``count`` of all nodes of that ``role``. ``pick`` accepts those that were asked for, or
     chooses some."""
 
-    words: Message
+    words: LazyText
     role: Role
-    pick: Callable[[str, Situation, Group], Group]
+    pick: Callable[[str, LabState, Group], Group]
     count: Callable[[int], int] = lambda _: 1
     needs_whole_etcd: bool = False
 
 
-AIMS: Mapping[Aim, Target] = {
-    "leader": Target(Message("the leader"), "postgres", _the_leader),
-    "postgres": Target(Message("the leader"), "postgres", lambda kind, now, asked: asked or (_leader(kind, now),)),
-    "replica": Target(Message("a replica"), "postgres", _a_replica),
-    "etcd-all": Target(Message("all etcd nodes"), "etcd", lambda _, now, asked: now.topology.etcd, lambda of: of),
+TARGETS: Mapping[TargetKind, Target] = {
+    "leader": Target(LazyText("the leader"), "postgres", _the_leader),
+    "postgres": Target(LazyText("the leader"), "postgres", lambda kind, now, asked: asked or (_leader(kind, now),)),
+    "replica": Target(LazyText("a replica"), "postgres", _a_replica),
+    "etcd-all": Target(LazyText("all etcd nodes"), "etcd", lambda _, now, asked: now.topology.etcd, lambda of: of),
     "etcd-majority": Target(
-        Message("two etcd nodes"), "etcd", _a_majority, lambda of: of // 2 + 1, needs_whole_etcd=True
+        LazyText("two etcd nodes"), "etcd", _a_majority, lambda of: of // 2 + 1, needs_whole_etcd=True
     ),
-    "etcd-follower": Target(Message("one etcd node"), "etcd", _a_follower, needs_whole_etcd=True),
-    "etcd-leader": Target(Message("etcd's leader"), "etcd", _etcds_leader, needs_whole_etcd=True),
+    "etcd-follower": Target(LazyText("one etcd node"), "etcd", _a_follower, needs_whole_etcd=True),
+    "etcd-leader": Target(LazyText("etcd's leader"), "etcd", _etcds_leader, needs_whole_etcd=True),
 }
 """All but ``groups``, which has several sides."""
 
 
-def _leader(kind: str, situation: Situation) -> str:
+def _leader(kind: str, situation: LabState) -> str:
     leader = situation.leader
     if leader is not None:
         return leader
     if situation.running(situation.topology.etcd) and situation.has_quorum:
-        raise IncidentNotPossible(
+        raise IncidentNotPossibleError(
             kind,
             tr("there is no leader (no cluster yet, or an election is under way)"),
             _see(situation),
@@ -199,29 +201,29 @@ def _leader(kind: str, situation: Situation) -> str:
     raise _quorum_lost(kind, situation)
 
 
-def _quorum_lost(kind: str, situation: Situation) -> IncidentNotPossible:
+def _quorum_lost(kind: str, situation: LabState) -> IncidentNotPossibleError:
     lost = _lost_of_etcd(situation)
     said = tr("etcd has lost its quorum: {lost}", lost=lost)
-    return IncidentNotPossible(kind, said, _bring_back(situation))
+    return IncidentNotPossibleError(kind, said, _bring_back(situation))
 
 
-def _bring_back(situation: Situation) -> str:
-    heal = command("heal", situation.topology.lab)
+def _bring_back(situation: LabState) -> str:
+    heal = command_hint("heal", situation.topology.lab)
     return tr("Bring the nodes back: {heal}", heal=heal)
 
 
-def _see(situation: Situation) -> str:
-    status = command("status", situation.topology.lab)
+def _see(situation: LabState) -> str:
+    status = command_hint("status", situation.topology.lab)
     return tr("See: {status}", status=status)
 
 
-def _lost_of_etcd(situation: Situation) -> str:
+def _lost_of_etcd(situation: LabState) -> str:
     """The etcd nodes that do not run, with their states."""
     lost = [node for node in situation.topology.etcd if situation.states.get(node) != "running"]
     return " ".join(f"{node} ({situation.states.get(node, 'absent')})" for node in lost)
 
 
-def _replica(kind: str, situation: Situation) -> str:
+def _replica(kind: str, situation: LabState) -> str:
     _leader(kind, situation)
     assert situation.cluster is not None
     replicas = [member.node for member in situation.cluster.replicas]
@@ -231,4 +233,4 @@ def _replica(kind: str, situation: Situation) -> str:
         return ([node for node in free if node in works] or free)[-1]
     listed = ", ".join(f"{node} ({situation.states.get(node, 'absent')})" for node in replicas) or "—"
     said = tr("no replica is free: {listed}", listed=listed)
-    raise IncidentNotPossible(kind, said, _bring_back(situation))
+    raise IncidentNotPossibleError(kind, said, _bring_back(situation))

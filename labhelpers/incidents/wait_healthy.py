@@ -1,7 +1,7 @@
 """Waits for a healthy cluster after everything is undone: gives time to what repairs itself, and reports the rest.
 
 **Invariant.** Data is deleted for only one reason: PostgreSQL, Patroni or the positions say that the member has
-diverged (``Trouble.diverged``), and they still say so after the time in which Patroni could have repaired it. Any other
+diverged (``Problem.diverged``), and they still say so after the time in which Patroni could have repaired it. Any other
 problem is reported with its log line, and the member is left as it is.
 """
 
@@ -14,10 +14,10 @@ from dataclasses import dataclass, field, replace
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.lab.cluster_state import Cluster, Member, health
-from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lab.diagnosis import Problem
 
 DIVERGED_AFTER_SECONDS = 12.0
 """How long a running, diverged member may take for its rewind."""
@@ -41,8 +41,8 @@ class Recovery:
 
     healthy: bool | None = False
     seen: Cluster | None = None
-    remade: dict[str, Trouble] = field(default_factory=dict)
-    troubles: list[Trouble] = field(default_factory=list)
+    remade: dict[str, Problem] = field(default_factory=dict)
+    problems: list[Problem] = field(default_factory=list)
     refused: str = ""
 
 
@@ -59,19 +59,19 @@ def wait_for_health(
     """
     wait = _Wait(driver, expected, broken_again, progress)
     try:
-        wait_until(wait.is_over, what="cluster", within=within_seconds, every=0.5)
+        wait_until(wait.is_over, what="cluster", timeout=within_seconds, every=0.5)
     except LabError:
         wait.outcome.healthy = False
     outcome = wait.outcome
     if outcome.healthy is not None:
-        outcome.troubles = _looked(driver)
+        outcome.problems = _looked(driver)
     outcome.refused = driver.cluster.refused() if outcome.seen is None else ""
     return outcome
 
 
-def _looked(driver: LabDriver) -> list[Trouble]:
+def _looked(driver: LabDriver) -> list[Problem]:
     try:
-        return driver.cluster.troubles()
+        return driver.cluster.problems()
     except LabError:
         return []
 
@@ -112,7 +112,7 @@ class _Wait:
         self._lasting_since: float | None = None
         self._lasting_at = 0.0
         self._looked_at = 0.0
-        self._troubles: list[Trouble] = []
+        self._problems: list[Problem] = []
 
     def is_over(self) -> bool:
         outcome = self.outcome
@@ -122,16 +122,16 @@ class _Wait:
         outcome.seen = seen = self._driver.cluster.look()
         if seen is not None and health(seen, self._expected).ok:
             healthy = self._driver.cluster.is_healthy(self._expected)
-            self._troubles = _looked(self._driver) if healthy else []
-            if not any(trouble.diverged for trouble in self._troubles):
+            self._problems = _looked(self._driver) if healthy else []
+            if not any(trouble.diverged for trouble in self._problems):
                 self._clocks.clear()
-                dangers = [trouble for trouble in self._troubles if trouble.endangers]
+                dangers = [trouble for trouble in self._problems if trouble.endangers]
                 outcome.healthy = healthy and not dangers
                 return healthy and all(trouble.lasts for trouble in dangers)
         now = time.monotonic()
         if seen is not None:
             self._help_onto_the_timeline(seen, now)
-        sick = _sick(seen, self._expected, self._troubles) if seen else []
+        sick = _sick(seen, self._expected, self._problems) if seen else []
         self._clocks = {
             member.node: self._clocks.get(member.node, _Clock(member.runs, now)).continued(member.runs, now)
             for member in sick
@@ -151,15 +151,15 @@ class _Wait:
             self._behind_since = None
         elif self._behind_since is None:
             self._behind_since = now
-        elif now - self._behind_since > BEHIND_SECONDS * slowness():
+        elif now - self._behind_since > BEHIND_SECONDS * timeout_factor():
             with suppress(LabError):  # it is tried again after the same time
                 self._driver.cluster.begin_wal_file(leader.node)
             self._behind_since = now
 
     def _look(self) -> None:
         refused = self._driver.cluster.refused()
-        self._troubles = _looked(self._driver) or ([Trouble("refused", None, refused, lasts=True)] if refused else [])
-        for trouble in self._troubles:
+        self._problems = _looked(self._driver) or ([Problem("refused", None, refused, lasts=True)] if refused else [])
+        for trouble in self._problems:
             member = trouble.node or ""
             if not trouble.diverged or member in self.outcome.remade or not self._has_had_its_time(member):
                 continue
@@ -175,24 +175,24 @@ class _Wait:
         if clock is None:
             return False
         enough = DIVERGED_AFTER_SECONDS if clock.runs else STOPPED_AFTER_SECONDS
-        return time.monotonic() - clock.since > enough * slowness()
+        return time.monotonic() - clock.since > enough * timeout_factor()
 
     def _is_hopeless(self, now: float) -> bool:
         """Whether only lasting problems remain, or one that keeps Patroni from all repairs, and have done so for long.
         Between two of Patroni's attempts they may look different for a moment. If no Patroni lists the cluster, there
         is no lease to wait for."""
-        lasting = [trouble for trouble in self._troubles if trouble.lasts]
-        if lasting and (len(lasting) == len(self._troubles) or any(trouble.halts_patroni for trouble in lasting)):
+        lasting = [trouble for trouble in self._problems if trouble.lasts]
+        if lasting and (len(lasting) == len(self._problems) or any(trouble.halts_patroni for trouble in lasting)):
             self._lasting_at = now
             self._lasting_since = now if self._lasting_since is None else self._lasting_since
             enough = GIVEN_UP_AFTER_SECONDS if self.outcome.seen else MOMENT_SECONDS
-            return now - self._lasting_since > enough * slowness()
-        if now - self._lasting_at > MOMENT_SECONDS * slowness():
+            return now - self._lasting_since > enough * timeout_factor()
+        if now - self._lasting_at > MOMENT_SECONDS * timeout_factor():
             self._lasting_since = None
         return False
 
 
-def _sick(seen: Cluster, expected: Sequence[str], troubles: Sequence[Trouble]) -> list[Member]:
+def _sick(seen: Cluster, expected: Sequence[str], troubles: Sequence[Problem]) -> list[Member]:
     """Replicas that do not stream although a leader is there, or that have diverged and may stream nevertheless."""
     if seen.leader is None or seen.paused:
         return []

@@ -18,7 +18,7 @@ from jupyter_server.base.handlers import JupyterHandler
 from jupyter_server.utils import url_path_join
 from tornado import web
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import Language, language, tr
 from labhelpers.course.authoring.chapter_index import chapter_files
 from labhelpers.jupyter.jupyterlab_settings import first_page
@@ -76,7 +76,7 @@ def _load_jupyter_server_extension(server: Any) -> None:
 
 def _tell(server: Any) -> None:
     """Print the address once the server listens, because Jupyter's own log is off."""
-    start, down = command("start"), command("down")
+    start, down = command_hint("start"), command_hint("down")
     end = (
         tr("Ctrl-C, or stopping the container, stops the lab too. Nothing is lost: start it again.")
         if LISTEN in os.environ

@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
-from labhelpers.common.errors import LabAbsent, LabError, UsageProblem
+from labhelpers.common.errors import LabError, LabNotFoundError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.lab.clients.etcd import Etcd
@@ -45,25 +45,25 @@ class Lab:
         """The Patroni cluster of that scope, by default the course's. It need not exist."""
         return PatroniCluster(self.topology, scope or self.topology.scope)
 
-    def beside(self, instance: str, port: int) -> Lab:
+    def for_instance(self, instance: str, port: int) -> Lab:
         """This lab as another instance on its nodes sees it. Recordings, incidents, the panel and healing take it as
         they take the lab. The instance need not exist yet.
 
-        >>> shop = lab.beside("17-shop", 5433)
+        >>> shop = lab.for_instance("17-shop", 5433)
 
-        Raises :class:`UsageProblem` for a name that is not one of Debian's.
+        Raises :class:`UsageError` for a name that is not one of Debian's.
         """
         if not re.fullmatch(r"[0-9]+-[a-z0-9_]+", instance):
-            raise UsageProblem(tr("{name!r} is not the name of an instance, such as 17-shop.", name=instance))
-        return Lab(self.topology.beside(instance, port))
+            raise UsageError(tr("{name!r} is not the name of an instance, such as 17-shop.", name=instance))
+        return Lab(self.topology.for_instance(instance, port))
 
     def secret(self, name: str) -> str:
         """The lab's secret of that name: created at its first use, in a file that only its owner can read.
 
-        Raises :class:`UsageProblem` where the name can't be a file's, and :class:`LabError` where the file is damaged.
+        Raises :class:`UsageError` where the name can't be a file's, and :class:`LabError` where the file is damaged.
         """
         if not SECRET_NAME.fullmatch(name):
-            raise UsageProblem(
+            raise UsageError(
                 tr("{name!r} is not a secret's name: letters, digits, hyphens, at most 64, such as 'app'.", name=name)
             )
         path = self.paths.keys / f"{name}.secret"
@@ -96,11 +96,11 @@ def _draw(path: Path) -> None:
 def open_lab(lab: str | None = None) -> Lab:
     """The lab of that name (``WORKSHOP_LAB``, else the trainee's, where none is given).
 
-    Raises :class:`LabAbsent` where it is not there and :class:`UsageProblem`.
+    Raises :class:`LabNotFoundError` where it is not there and :class:`UsageError`.
     """
     topology = load_topology(lab)
     if not LabPaths(topology.lab).exists:
-        raise LabAbsent(topology.lab)
+        raise LabNotFoundError(topology.lab)
     return Lab(topology)
 
 

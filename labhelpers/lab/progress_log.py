@@ -11,7 +11,7 @@ Each line has ``kind`` (a class below, in small letters), ``at`` (UTC) and ``cha
 once. Unreadable lines are skipped.
 
 >>> begin("05")
->>> write(lab.paths, Check("05.leader", passed=True))
+>>> write(lab.paths, CheckEntry("05.leader", passed=True))
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from typing import Any, cast
 import msgspec
 
 from labhelpers.common import locks, state_files
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.common.paths import LabPaths
@@ -42,14 +42,19 @@ def _now() -> datetime.datetime:
     return datetime.datetime.now(datetime.UTC).replace(microsecond=0)
 
 
-class Entry(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", tag=str.lower):
+def _kind_of(class_name: str) -> str:
+    """The ``kind`` of an entry in the file: ``check`` for :class:`CheckEntry`."""
+    return class_name.removesuffix("Entry").lower()
+
+
+class Entry(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", tag=_kind_of):
     """The fields of every line. ``chapter`` None: the chapter that is open in the notebook, if any."""
 
     at: datetime.datetime = msgspec.field(default_factory=_now)
     chapter: str | None = None
 
 
-class Answer(Entry, frozen=True):
+class AnswerEntry(Entry, frozen=True):
     """A prediction that somebody made, once its outcome was known.
 
     ``off``: how far the measured value was from the answer, in ``unit``; None if the answer is not a number.
@@ -63,7 +68,7 @@ class Answer(Entry, frozen=True):
     unit: str = ""
 
 
-class Check(Entry, frozen=True):
+class CheckEntry(Entry, frozen=True):
     """A check that was asked for. ``wrong``: the kinds of mistake that it found."""
 
     name: str
@@ -71,20 +76,20 @@ class Check(Entry, frozen=True):
     wrong: tuple[str, ...] = ()
 
 
-class Hint(Entry, frozen=True):
+class HintEntry(Entry, frozen=True):
     """A hint on a check that failed: 1, where to look; 2, what to do; 3, the command."""
 
     name: str
     level: int
 
 
-class Solution(Entry, frozen=True):
+class SolutionEntry(Entry, frozen=True):
     """The solution of an exercise was run."""
 
     name: str
 
 
-class Outage(Entry, frozen=True):
+class OutageEntry(Entry, frozen=True):
     """A fault in a recording with a client. ``seconds``: how long clients waited; None: they were still waiting at its
     end."""
 
@@ -94,7 +99,7 @@ class Outage(Entry, frozen=True):
     lost: int | None = None
 
 
-class Challenge(Entry, frozen=True):
+class ChallengeEntry(Entry, frozen=True):
     """A challenge that ended. ``outage_seconds`` and ``lost``: what the trainee's actions cost; None: not measured."""
 
     name: str
@@ -105,7 +110,7 @@ class Challenge(Entry, frozen=True):
     lost: int | None = None
 
 
-class Shift(Entry, frozen=True):
+class ShiftEntry(Entry, frozen=True):
     """A shift on call that ended, with ``points`` of ``most``."""
 
     seed: int
@@ -116,7 +121,7 @@ class Shift(Entry, frozen=True):
     name: str = "shift"
 
 
-Line = Answer | Check | Hint | Solution | Outage | Challenge | Shift
+Line = AnswerEntry | CheckEntry | HintEntry | SolutionEntry | OutageEntry | ChallengeEntry | ShiftEntry
 
 _person_is_here = False
 _chapter: str | None = None
@@ -150,7 +155,7 @@ def write(paths: LabPaths, line: Line) -> None:
     except FileNotFoundError:  # the lab is being removed, with its ledger
         return
     except (OSError, LabError) as problem:
-        progress = command("progress", paths.lab)
+        progress = command_hint("progress", paths.lab)
         state_files.report_once(
             LabError(
                 tr(
@@ -233,6 +238,6 @@ def _content(path: Path) -> bytes:
         return state_files.read_bytes(path, largest=2 * LARGEST_BYTES)[0]
     except (FileNotFoundError, NotADirectoryError):
         return b""
-    except state_files.StateFileDamaged as problem:
+    except state_files.StateFileDamagedError as problem:
         state_files.report_once(state_files.set_aside(problem))
         return b""

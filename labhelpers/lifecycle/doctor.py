@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import MAIN, command, program
+from labhelpers.common.command_hints import MAIN, command_hint, program
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE
-from labhelpers.lab.nodes.host import RootNeedsPassword, as_root, require_root_without_terminal
+from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import kernel, preflight
 
 MEMORY_MB_NEEDED = 2000
@@ -66,7 +66,7 @@ def room(*, disk_mb: int, disk_mb_needed: int, memory_mb: int, lab_is_up: bool) 
 def _root() -> MachineFact:
     try:
         require_root_without_terminal()
-    except RootNeedsPassword as problem:
+    except RootNeedsPasswordError as problem:
         return MachineFact("root", tr("not without a password"), problem.remedy)
     return MachineFact("root", tr("yes"))
 
@@ -127,18 +127,20 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
     yield from room(
         disk_mb=preflight.megabytes_free(STATE),
-        disk_mb_needed=max(preflight.megabytes_needed(STATE, lab), preflight.SAVE_MEGABYTES),
+        disk_mb_needed=max(preflight.megabytes_needed(STATE, lab), preflight.SNAPSHOT_MEGABYTES),
         memory_mb=_memory_mb(), lab_is_up=lab_is_up,
     )  # fmt: skip
     images = [each.name for each in (STATE / "images").glob("[!.]*")] if (STATE / "images").is_dir() else []
     yield MachineFact(tr("image"), ", ".join(images) or tr("not built yet"), None if images else f"{program()} warmup")
-    yield MachineFact(f"lab {lab}", tr("up") if lab_is_up else tr("not up"), None if lab_is_up else command("up", lab))
+    yield MachineFact(
+        f"lab {lab}", tr("up") if lab_is_up else tr("not up"), None if lab_is_up else command_hint("up", lab)
+    )
 
 
 def tell(lab: str, found: list[MachineFact], *, as_json: bool) -> int:
     """Print the findings, with commands that can be copied. Returns the exit status: 1 if something needs repair."""
     if as_json:
-        json_output.print_document(json_output.Doctor(lab=lab, machine=found))
+        json_output.print_document(json_output.DoctorJson(lab=lab, machine=found))
     else:
         _print(found)
     return 1 if any(each.remedy for each in found) else 0
@@ -159,7 +161,7 @@ def main(argv: list[str]) -> int:
         return tell(MAIN, list(examine_machine(MAIN, lab_is_up=False)), as_json=argv == ["--json"])
     try:
         require_root_without_terminal()
-    except RootNeedsPassword as problem:
+    except RootNeedsPasswordError as problem:
         print(f"workshop: {problem}", file=sys.stderr)
         return 1
     return 0

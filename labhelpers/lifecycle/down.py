@@ -12,7 +12,7 @@ from labhelpers.lab.lock import is_held, locked
 from labhelpers.lab.nodes.host import as_root, bridge_is_ours, bridge_is_unfinished
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.lifecycle.ownership import hand_over, is_mine
-from labhelpers.lifecycle.provision import Report, play, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress, play
 from labhelpers.recording.recording_lock import end_recording
 
 PURGE = """
@@ -25,12 +25,12 @@ mountpoint -q "$1" || rmdir "$1"  # a container's volume stays
 
 
 def destroy(
-    lab: str, report: Report = silent, waiting: Callable[[], None] = lambda: None, *, purge: bool = False
+    lab: str, report: ProgressCallback = no_progress, waiting: Callable[[], None] = lambda: None, *, purge: bool = False
 ) -> bool:
     """Remove the lab except its named saves. ``purge`` also removes these, and the image once no lab is left.
 
-    Returns ``False`` if there was no such lab. Raises :class:`HostProblem` and
-    :class:`UsageProblem`.
+    Returns ``False`` if there was no such lab. Raises :class:`HostError` and
+    :class:`UsageError`.
     """
     paths = LabPaths(lab)
     with locked(lab, waiting):

@@ -43,7 +43,7 @@ def lab_names() -> list[str]:
 
 
 def labs() -> list[LabOnMachine]:
-    """All labs of this machine. Only root can measure the nodes' disks: raises :class:`HostProblem` without root."""
+    """All labs of this machine. Only root can measure the nodes' disks: raises :class:`HostError` without root."""
     names = lab_names()
     sizes = _sizes(names)
     return [LabOnMachine(name, _state(name), sizes[name]) for name in names]

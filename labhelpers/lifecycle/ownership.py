@@ -24,7 +24,7 @@ ROOTS_OWN = (
 def is_mine(topology: Topology) -> bool:
     """Whether all user files of the lab belong to this user."""
     paths = LabPaths(topology.lab)
-    needed = (paths.private_key, paths.ssh_config, paths.saves, paths.nodes)
+    needed = (paths.private_key, paths.ssh_config, paths.snapshots, paths.nodes)
     return all(map(_is_usable, needed)) and all(_is_usable(path) for path in _users_own(paths.root))
 
 
@@ -47,11 +47,11 @@ def hand_over(topology: Topology) -> None:
     paths = LabPaths(topology.lab)
     owner = f"{os.getuid()}:{os.getgid()}"
     # A `down` that was cut off has already removed some of them.
-    needed = (paths.keys, paths.journal, paths.recordings, paths.saves, paths.log, paths.nodes)
+    needed = (paths.keys, paths.journal, paths.recordings, paths.snapshots, paths.log, paths.nodes)
     as_root(["mkdir", "-p", *map(str, needed)])
-    as_root(["chmod", "700", str(paths.saves)])
-    records = ["-maxdepth", "1", "(", "-name", "*.json", "-o", "-path", str(paths.saves), ")"]
-    as_root(["find", str(paths.saves), *records, "-exec", "chown", "-h", owner, "{}", "+"])
+    as_root(["chmod", "700", str(paths.snapshots)])
+    records = ["-maxdepth", "1", "(", "-name", "*.json", "-o", "-path", str(paths.snapshots), ")"]
+    as_root(["find", str(paths.snapshots), *records, "-exec", "chown", "-h", owner, "{}", "+"])
     as_root(["chown", str(os.getuid()), str(paths.nodes)])  # its group is the nodes' own root
     roots_own = [word for name in ROOTS_OWN for word in ("-path", f"{paths.root}/{name}", "-o")][:-1]
     others = ["(", *roots_own, ")", "-prune", "-o", "!", "-uid", str(os.getuid())]

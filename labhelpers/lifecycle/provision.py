@@ -19,8 +19,8 @@ from typing import TypeVar
 
 from labhelpers.common import command_hints
 from labhelpers.common.child_environment import SPOKEN, as_child
-from labhelpers.common.command_output import Stream
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.command_output import OutputStream
+from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.paths import STATE
 from labhelpers.common.waiting import physical_wait
@@ -32,7 +32,7 @@ from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, Topology
 T = TypeVar("T")
 REPORT_SECONDS = 0.1
 
-Report = Callable[[str, Mapping[str, str]], None]
+ProgressCallback = Callable[[str, Mapping[str, str]], None]
 """Called several times a second with the current step and each node's state."""
 
 SSH_BANNER_SECONDS = 2.0
@@ -54,7 +54,7 @@ exit $status
 that this process was killed."""
 
 
-def silent(step: str, nodes: Mapping[str, str]) -> None:
+def no_progress(step: str, nodes: Mapping[str, str]) -> None:
     """Reports nothing."""
 
 
@@ -68,7 +68,7 @@ def report_during(work: Callable[[], T], report: Callable[[], None]) -> T:
         return doing.result()
 
 
-def ensure_network(topology: Topology, report: Report = silent) -> None:
+def ensure_network(topology: Topology, report: ProgressCallback = no_progress) -> None:
     """Bring the lab's network up if this machine was rebooted, without starting the nodes: one whose disk is broken
     must not prevent a ``goto``."""
     if not network_is_up(topology):
@@ -92,15 +92,15 @@ def ssh_answers(address: str) -> bool:
         return False
 
 
-def warm_up(report: Report = silent) -> Path:
-    """Build the nodes' image if it does not exist, and return its directory. Raises :class:`HostProblem`."""
+def warm_up(report: ProgressCallback = no_progress) -> Path:
+    """Build the nodes' image if it does not exist, and return its directory. Raises :class:`HostError`."""
     started = time.time()
     output = _watched(
         [str(PLAYBOOK / "warmup.sh")], lambda line: None, lambda: report(_image_step(started), {}), WARMUP_SECONDS
     )
     match = re.search(r"^image=(\w+)", output, re.MULTILINE)
     if not match:
-        raise HostProblem(output.strip().splitlines()[-1])
+        raise HostError(output.strip().splitlines()[-1])
     return STATE / "images" / match[1]
 
 
@@ -135,20 +135,20 @@ def image_is_there() -> bool:
 
 
 def ansible_playbook() -> str:
-    """Ansible's command: this environment's, else the machine's. Raises :class:`HostProblem`."""
+    """Ansible's command: this environment's, else the machine's. Raises :class:`HostError`."""
     ours = Path(sysconfig.get_path("scripts")) / "ansible-playbook"
     found = str(ours) if ours.exists() else shutil.which("ansible-playbook")
     if found is None:
-        raise HostProblem(
+        raise HostError(
             tr("There is no ansible-playbook in this environment. Make it again: rm -r .venv && ./workshop up")
         )
     return found
 
 
-def play(playbook: str, topology: Topology, report: Report, *, only: str = "all", without: str = "") -> None:
+def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: str = "all", without: str = "") -> None:
     """Run a playbook for this lab: its tasks with the tag ``only``, except those with the tag ``without``.
 
-    Raises :class:`HostProblem` with the first failure, or :class:`NodesRefused` if the nodes' disks caused it.
+    Raises :class:`HostError` with the first failure, or :class:`NodesRefusedError` if the nodes' disks caused it.
     """
     containers = Containers(topology)
     steps = {
@@ -182,9 +182,9 @@ def play(playbook: str, topology: Topology, report: Report, *, only: str = "all"
     if failure:
         if at_work == steps["Start the nodes"]:
             containers.require_not_refused("all")
-        raise HostProblem(failure)
+        raise HostError(failure)
     if "PLAY RECAP" not in output:
-        raise HostProblem(tr("Ansible did not finish: {output}", output=output.strip()[-300:]))
+        raise HostError(tr("Ansible did not finish: {output}", output=output.strip()[-300:]))
 
 
 def _failure(output: str) -> str | None:
@@ -215,14 +215,14 @@ def _watched(argv: list[str], on_line: Callable[[str], None], tick: Callable[[],
     command = root_argv(
         ["env", *(f"{name}={value}" for name, value in settings.items()), "bash", "-c", ENDS_WITH_US, "watched", *argv]
     )
-    said = Stream(on_line)
+    said = OutputStream(on_line)
     exited = run_streaming(
         command, {"stdout": said}, timeout=timeout, tick=tick, end=lambda process: process.wait(ENDS_WITHIN_SECONDS),
         stdin=subprocess.PIPE, **as_child(),
     )  # fmt: skip
     if exited is None:
-        doctor = command_hints.command("doctor")
-        raise HostProblem(
+        doctor = command_hints.command_hint("doctor")
+        raise HostError(
             tr(
                 "{program} did not finish within {timeout:g} s. Check this machine: {doctor}",
                 program=argv[0],

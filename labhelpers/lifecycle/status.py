@@ -7,13 +7,13 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 
 from labhelpers.common import json_output
-from labhelpers.common.errors import EtcdUnreachable, PatroniRefused, PatroniUnreachable
+from labhelpers.common.errors import EtcdUnreachableError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster
-from labhelpers.lab.diagnosis import Trouble, diagnose
+from labhelpers.lab.diagnosis import Problem, diagnose
 from labhelpers.lab.nodes.container_states import State
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes
@@ -42,7 +42,7 @@ class LabStatus:
     nodes: tuple[NodeStatus, ...]
     cluster: Cluster | None
     incidents: tuple[Incident, ...]
-    troubles: tuple[Trouble, ...] = ()
+    problems: tuple[Problem, ...] = ()
     silence: str = ""
     others: tuple[Cluster, ...] = ()
     """The clusters beside the course's."""
@@ -51,7 +51,7 @@ class LabStatus:
     def is_absent(self) -> bool:
         return all(node.state == "absent" for node in self.nodes)
 
-    def to_json(self, unfinished: str | None = None) -> json_output.Status:
+    def to_json(self, unfinished: str | None = None) -> json_output.StatusJson:
         """The status as a document."""
         return {
             "lab": self.lab,
@@ -60,7 +60,7 @@ class LabStatus:
             "cluster": _document(self.cluster) if self.cluster else None,
             "other_clusters": {each.scope: _document(each) for each in self.others},
             "incidents": [each.to_json() for each in self.incidents],
-            "troubles": [asdict(each) for each in self.troubles],
+            "troubles": [asdict(each) for each in self.problems],
             "unfinished": unfinished,
         }
 
@@ -78,10 +78,10 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
     if running:
         try:
             cluster = patroni.cluster(*running)
-        except PatroniUnreachable as error:  # one that answers gives a reason for its refusal
-            silence = str(error) if isinstance(error, PatroniRefused) else ""
+        except PatroniUnreachableError as error:  # one that answers gives a reason for its refusal
+            silence = str(error) if isinstance(error, PatroniRefusedError) else ""
     others = _other_clusters(topology, running, states) if cluster else ()
-    found: list[Trouble] = []
+    found: list[Problem] = []
     if troubles and running:
         found = diagnose(cluster, patroni, Etcd(topology), nodes, states, topology)
         nodes.close()
@@ -96,7 +96,7 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
         nodes=tuple(NodeStatus(node.name, node.role, node.address, states[node.name]) for node in topology.nodes),
         cluster=cluster,
         incidents=tuple(Journal(LabPaths(topology.lab).journal).entries()),
-        troubles=tuple(found),
+        problems=tuple(found),
         silence=silence,
         others=others,
     )
@@ -105,16 +105,16 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
 def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[str, str]) -> tuple[Cluster, ...]:
     scopes, found = [], []
     for arbiter in (node for node in topology.etcd if states[node] == "running"):
-        with suppress(EtcdUnreachable):  # the diagnosis says why
+        with suppress(EtcdUnreachableError):  # the diagnosis says why
             scopes = Etcd(topology).scopes(arbiter)
             break
     for scope in (each for each in scopes if each != topology.scope):
-        with suppress(PatroniUnreachable):  # its members have stopped, and their keys are about to expire
+        with suppress(PatroniUnreachableError):  # its members have stopped, and their keys are about to expire
             found.append(Patroni(topology, scope).cluster(*running))
     return tuple(found)
 
 
-def _document(cluster: Cluster) -> json_output.Cluster:
+def _document(cluster: Cluster) -> json_output.ClusterJson:
     return {
         "leader": cluster.leader.name if cluster.leader else None,
         "members": [

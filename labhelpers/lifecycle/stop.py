@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from labhelpers import incidents
 from labhelpers.common.i18n import tr
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lifecycle.provision import Report, report_during, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress, report_during
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.operations import resume
 from labhelpers.lifecycle.snapshots.restore import STOP_SECONDS
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-def stop(lab: Lab, progress: Report = silent) -> bool:
+def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
     """Stop all nodes; False if none ran. Incidents end with this, and an interrupted ``goto`` is finished first."""
     with locked(lab.name, say_waiting):
         if is_cut_off(lab.paths):

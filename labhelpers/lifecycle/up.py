@@ -11,17 +11,17 @@ from labhelpers.incidents import auto_undo
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import locked
 from labhelpers.lab.nodes.host import network_is_up
-from labhelpers.lab.nodes.topology import DescriptionDamaged, Topology, load_topology, read_description
+from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
 from labhelpers.lifecycle.ownership import hand_over, is_mine
-from labhelpers.lifecycle.provision import Report, image_is_there, is_up, play, silent, warm_up
+from labhelpers.lifecycle.provision import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.operations import resume
 
 
-def ensure_up(lab: str, report: Report = silent, waiting: Callable[[], None] = lambda: None) -> bool:
+def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callable[[], None] = lambda: None) -> bool:
     """Build the lab or bring it back with its data; ``False`` if it was already up.
 
-    Done when systemd runs and SSH answers on every node. Raises :class:`HostProblem` and :class:`UsageProblem`.
+    Done when systemd runs and SSH answers on every node. Raises :class:`HostError` and :class:`UsageError`.
     """
     with locked(lab, waiting):
         finished = _describe_again(lab, report)
@@ -46,21 +46,21 @@ def ensure_up_after_reboot(lab: Lab, progress: Callable[[str], None]) -> None:
         ensure_up(lab.name)
 
 
-def _describe_again(lab: str, report: Report) -> bool:
+def _describe_again(lab: str, report: ProgressCallback) -> bool:
     """Let the set-up write a damaged ``lab.json`` again, without touching existing nodes; whether this was necessary.
 
     The lab exists, so the search for conflicts on this machine is skipped.
     """
     try:
-        read_description(lab)
-    except DescriptionDamaged as problem:
+        read_lab_config(lab)
+    except LabConfigDamagedError as problem:
         report_once(set_aside(problem.damaged))
         play("setup.yml", load_topology(lab), report, without="look,start")
         return True
     return False
 
 
-def _finish_what_was_interrupted(lab: str, report: Report) -> bool:
+def _finish_what_was_interrupted(lab: str, report: ProgressCallback) -> bool:
     """Finish an interrupted ``goto`` or ``save`` before the nodes are touched; whether there was one.
 
     It decides in which order the nodes start: a replica that became leader first would lose commits.

@@ -1,6 +1,7 @@
 """Records a lab: the nodes' states, the holder of the leader key, what clients could write, and the resulting outage.
 
->>> from labhelpers.recording import charts; from labhelpers import recording
+>>> from labhelpers import recording
+>>> from labhelpers.recording import charts
 >>> rec = recording.start(lab, name="07-freeze")      # sampler, watch and one client
 >>> rec.mark("primary-frozen", "pg-1"); rec.stop()
 >>> rec.outage().sentence(); rec.account()[0].sentence(); charts.show(rec)

@@ -11,11 +11,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from labhelpers.common.i18n import LANGUAGES, Message
+from labhelpers.common.i18n import LANGUAGES, LazyText
 from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE
 from labhelpers.incidents.journal import Incident
-from labhelpers.incidents.lab_state import Situation
-from labhelpers.incidents.prediction import Question, foresee, healthy
+from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.prediction import SimQuery, healthy, predict
 from labhelpers.recording.events import Mark
 from labhelpers.recording.history import Recording
 from labhelpers.recording.manual_freezes import manual_mark
@@ -32,13 +32,13 @@ class Marks:
         self,
         read: Callable[[], Recording],
         write: Callable[[Mark], None],
-        ask: Callable[[Mark, str | None], Question | None],
+        ask: Callable[[Mark, str | None], SimQuery | None],
     ) -> None:
         self._read, self._write, self._ask = read, write, ask
         self._lock = threading.RLock()
         self._marks: dict[str, Mark] = {}
         self._predicting: list[threading.Thread] = []
-        self.questions: dict[str, Question] = {}
+        self.questions: dict[str, SimQuery] = {}
         """By the mark's id."""
 
     def add(self, what: str, nodes: tuple[str, ...]) -> Mark:
@@ -93,7 +93,7 @@ class Marks:
         self._put(mark, self._ask(mark, key.holder if key else None))
         return mark
 
-    def _put(self, mark: Mark, question: Question | None) -> None:
+    def _put(self, mark: Mark, question: SimQuery | None) -> None:
         """Write the mark, in place of one with its id. Nobody waits for its prediction."""
         with self._lock:
             self._marks[mark.id] = mark
@@ -104,8 +104,8 @@ class Marks:
                 predicting.start()
                 self._predicting.append(predicting)
 
-    def _predict(self, identity: str, question: Question) -> None:
-        told = foresee(question)
+    def _predict(self, identity: str, question: SimQuery) -> None:
+        told = predict(question)
         with self._lock:
             if told.has_interval and self.questions[identity] == question:
                 self.change(
@@ -114,14 +114,14 @@ class Marks:
                 )  # fmt: skip
 
 
-def question_by_hand(before: Situation, mark: Mark, leader: str | None) -> Question | None:
+def question_by_hand(before: LabState, mark: Mark, leader: str | None) -> SimQuery | None:
     """The question for an incident that was made by hand. None for a kind that is not in the catalogue.
 
     Nobody looked at the cluster just before it. So it is taken as it was ``before``, when the recording began; or as
     healthy, if it has another ``leader`` by now.
     """
     declared, topology = CATALOGUE.get(mark.what), before.topology
-    if declared is None or declared.aim == "groups" or not mark.nodes:  # the sides of such a partition are unknown
+    if declared is None or declared.target == "groups" or not mark.nodes:  # the sides of such a partition are unknown
         return None
     if leader in topology.postgres and leader != before.leader:
         members = sorted(topology.postgres, key=lambda node: node != leader)
@@ -137,6 +137,6 @@ def labels_of(kind: str, where: str) -> tuple[str, str]:
     declared = CATALOGUE.get(kind)
     if declared is None or declared.freezes:
         return "", ""
-    label = Message("{nodes}: {title}")
-    english, french = (label.told(of, nodes=where, title=declared.title.told(of)) for of in LANGUAGES)
+    label = LazyText("{nodes}: {title}")
+    english, french = (label.translate(of, nodes=where, title=declared.title.translate(of)) for of in LANGUAGES)
     return english, french

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import number, plural, seconds, tr
 from labhelpers.recording.events import TABLE, Attempt, Reading
@@ -184,7 +184,7 @@ def account_on(
 
 
 def _not_countable(reason: str, lab: str | None = None) -> LabError:
-    status = command("status", lab)
+    status = command_hint("status", lab)
     return LabError(
         tr(
             "The commits cannot be counted: {reason}. Wait for a leader, then count again ({status}).",

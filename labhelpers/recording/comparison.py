@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.recording.commit_audit import lost_commits
 from labhelpers.recording.events import Mark
@@ -66,7 +66,7 @@ def compare(*sessions: Session) -> Comparison:
     could write until the first repair, duration, cause, present leader, timeline and lost commits.
 
     An empty column is left out; ``—`` means that something did not happen. The recordings' names tell apart what the
-    faults and the settings do not. Raises :class:`UsageProblem`.
+    faults and the settings do not. Raises :class:`UsageError`.
     """
     if not sessions:
         raise nothing_to_compare("experiment.compare(frozen, crashed)")
@@ -188,6 +188,6 @@ def _change(before: object, after: object) -> str:
     return str(before) if after in (None, before) else f"{before} → {after}"
 
 
-def nothing_to_compare(example: str) -> UsageProblem:
+def nothing_to_compare(example: str) -> UsageError:
     """No recording was named."""
-    return UsageProblem(tr("There is nothing to compare: name recordings, such as {example}.", example=example))
+    return UsageError(tr("There is nothing to compare: name recordings, such as {example}.", example=example))

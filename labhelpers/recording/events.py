@@ -172,7 +172,7 @@ class ClientEnd:
 @dataclass(frozen=True, slots=True)
 class Awake:
     """From ``since`` to ``at`` a process of the recording ran, so that its silence means something
-    (``standstills.py``). The next record of the same process may lengthen that time.
+    (``stalls.py``). The next record of the same process may lengthen that time.
     """
 
     kind: ClassVar[str] = "awake"

@@ -4,7 +4,7 @@ write again, compare several.
 >>> rec = experiment.start(lab, "07-freeze", pinned_to="pg-1")    # returns once its clients write
 >>> experiment.mark_by_hand(rec)            # after a cell froze nodes by a plain lxc-freeze, and again after the thaw
 >>> experiment.wait_for_writes(rec)
->>> experiment.tell(rec)                    # what happened inside, in Patroni's own words
+>>> experiment.explain(rec)                 # what happened inside, in Patroni's own words
 >>> experiment.compare(frozen, crashed)     # the truth table
 """
 
@@ -15,10 +15,10 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.prediction import foresee
+from labhelpers.incidents.prediction import cache
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.recording import charts
 from labhelpers.recording.comparison import compare, writers
@@ -55,7 +55,7 @@ def adjust(lab: Lab, ttl: int = DEFAULT_TTL_SECONDS, pace: float = RATE) -> None
     """Apply a batch's parameters: the length of the leader's lease in seconds, and the ordinary client's commits a
     second.
 
-    Without arguments, the defaults apply. Raises :class:`UsageProblem`.
+    Without arguments, the defaults apply. Raises :class:`UsageError`.
     """
     global _ordinary
     _ordinary = ordinary_client(pace)
@@ -74,7 +74,7 @@ def start(
     all write.
 
     They would not notice a fault that came earlier. At each replica of ``waiting_at`` a further client tries again and
-    again, and writes as soon as the replica is promoted. Raises ``WaitTimeout``.
+    again, and writes as soon as the replica is promoted. Raises ``WaitTimeoutError``.
     """
     specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=BLINK_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
@@ -92,17 +92,17 @@ def start(
         )
 
     try:
-        wait_until(writing, what=tr("commits of every client"), within=FIRST_WITHIN_SECONDS)
+        wait_until(writing, what=tr("commits of every client"), timeout=FIRST_WITHIN_SECONDS)
     except BaseException:
         session.stop()
         raise
     return session
 
 
-def mark_by_hand(session: Session, within: float = SEEN_WITHIN_SECONDS) -> Mark:
+def mark_by_hand(session: Session, timeout: float = SEEN_WITHIN_SECONDS) -> Mark:
     """Mark a plain ``lxc-freeze`` at the moment when LXC showed it and, after the thaw, its end.
 
-    Raises :class:`LabError` after ``within`` seconds.
+    Raises :class:`LabError` after ``timeout`` seconds.
     """
 
     def seen() -> Mark | None:
@@ -110,17 +110,17 @@ def mark_by_hand(session: Session, within: float = SEEN_WITHIN_SECONDS) -> Mark:
         return session.marks.by_hand()
 
     try:
-        return wait_until(seen, what=tr("a frozen node"), within=within)
-    except WaitTimeout as error:
+        return wait_until(seen, what=tr("a frozen node"), timeout=timeout)
+    except WaitTimeoutError as error:
         raise LabError(
             tr("No node has frozen since the recording began. Run the cell that freezes one, then this one.")
         ) from error
 
 
-def wait_for_writes(session: Session, within: float = WRITES_WITHIN_SECONDS) -> Outage | None:
+def wait_for_writes(session: Session, timeout: float = WRITES_WITHIN_SECONDS) -> Outage | None:
     """Wait until the ordinary client writes again or has shown that it never stopped; returns the outage.
 
-    A client that waited at the new leader must have written too. Raises ``WaitTimeout`` after ``within`` seconds.
+    A client that waited at the new leader must have written too. Raises ``WaitTimeoutError`` after ``timeout`` seconds.
     """
 
     def over() -> Outage | None:
@@ -131,7 +131,7 @@ def wait_for_writes(session: Session, within: float = WRITES_WITHIN_SECONDS) -> 
         begun = outage.interrupted or outage.key_taken_at is not None
         return outage if begun or outage.observed_until - outage.fault_at > UNDISTURBED_SECONDS else None
 
-    wait_until(over, what=tr("a commit after the fault"), within=within, every=0.5)
+    wait_until(over, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
     return session.outage()
 
 
@@ -141,15 +141,15 @@ def _all_write_on(node: str | None, recording: Recording) -> bool:
     return all(client.client in wrote for client in recording.clients if client.pinned_to and client.pinned_to == node)
 
 
-def foretell(lab: Lab, work: Kind, *nodes: str) -> None:
+def predict(lab: Lab, work: Kind, *nodes: str) -> None:
     """Print what the simulation expects of planned work on the cluster as it is now.
 
-    >>> experiment.foretell(lab, "switchover", "pg-2")
+    >>> experiment.predict(lab, "switchover", "pg-2")
 
-    Raises :class:`UsageProblem` for unknown work or an unknown node.
+    Raises :class:`UsageError` for unknown work or an unknown node.
     """
     fault = Fault(work, tuple(lab.topology.expand(nodes)))
-    told = foresee(incidents.engine(lab).situation().as_predicted_from().ask(fault))
+    told = cache.predict(incidents.engine(lab).lab_state().as_predicted_from().ask(fault))
     print(tr("A forecast, not a measurement: {told}", told=told.short()))
 
 
@@ -157,7 +157,7 @@ def finish(session: Session) -> Cost:
     """End the recording of planned work once its client writes, and print what the work has cost.
 
     The commits are counted on the node that the client writes to, which may belong to another cluster by now. Raises
-    ``WaitTimeout``.
+    ``WaitTimeoutError``.
     """
     if not session.stopped:
         node = await_commit(session).node
@@ -179,7 +179,7 @@ def recall(lab: Lab, name: str) -> None:
     charts.show_frozen(charts.incident_figure(recording, outage), outage.sentence() if outage else name)
 
 
-def tell(session: Session) -> None:
+def explain(session: Session) -> None:
     """Print what Patroni logs in a typical simulated run of the recording's incident, with the places in its source.
 
     Each line is printed once, in however many rounds its member repeats it. Raises :class:`LabError` if nothing was
@@ -188,7 +188,7 @@ def tell(session: Session) -> None:
     from labhelpers.simulation import simulate
 
     question = session.question()
-    prediction = foresee(question)
+    prediction = cache.predict(question)
     if question is None or not prediction.runs:
         raise LabError(tr("This recording has no incident that was simulated. Run the cell with the fault first."))
     first_said: dict[str, float] = {}
@@ -203,12 +203,12 @@ def tell(session: Session) -> None:
 __all__ = [
     "adjust",
     "compare",
+    "explain",
     "finish",
-    "foretell",
     "mark_by_hand",
+    "predict",
     "recall",
     "start",
-    "tell",
     "wait_for_writes",
     "writers",
 ]

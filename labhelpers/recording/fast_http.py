@@ -16,30 +16,30 @@ from labhelpers.lab.clients.access import Endpoint, Service
 LARGEST_ANSWER_BYTES = 1 << 20
 
 
-class NoAnswer(Exception):
+class NoAnswerError(Exception):
     """No connection, no answer in time, or an unreadable one."""
 
 
-async def ask(service: Service, path: str, *, body: str | None = None, within: float) -> dict[str, Any]:
+async def ask(service: Service, path: str, *, body: str | None = None, timeout: float) -> dict[str, Any]:
     """The JSON object answered to ``GET`` (``POST`` with a body), whatever its status.
 
-    Raises :class:`NoAnswer`, after ``within`` seconds at the latest, unless the service refuses: its configuration is
-    then read before that.
+    Raises :class:`NoAnswerError`, after ``timeout`` seconds at the latest, unless the service refuses: its
+    configuration is then read before that.
     """
     endpoint = service.endpoint
     try:
-        return await _ask(endpoint, path, body, within)
-    except NoAnswer as refusal:
+        return await _ask(endpoint, path, body, timeout)
+    except NoAnswerError as refusal:
         if not isinstance(refusal.__cause__, TimeoutError):
             await asyncio.to_thread(service.look_again, endpoint)
         raise
 
 
-async def _ask(endpoint: Endpoint, path: str, body: str | None, within: float) -> dict[str, Any]:
+async def _ask(endpoint: Endpoint, path: str, body: str | None, timeout: float) -> dict[str, Any]:
     url, identity = urlsplit(endpoint.url), endpoint.identity
     writer: asyncio.StreamWriter | None = None
     try:
-        async with asyncio.timeout(within):
+        async with asyncio.timeout(timeout):
             reader, writer = await asyncio.open_connection(
                 url.hostname, url.port, limit=LARGEST_ANSWER_BYTES, ssl=identity.tls if url.scheme == "https" else None
             )
@@ -51,10 +51,10 @@ async def _ask(endpoint: Endpoint, path: str, body: str | None, within: float) -
             answer = await reader.read(-1)
         document = json.loads(answer.partition(b"\r\n\r\n")[2])
     except (OSError, TimeoutError, ValueError) as error:
-        raise NoAnswer(str(error)) from error
+        raise NoAnswerError(str(error)) from error
     finally:
         if writer is not None:
             writer.transport.abort()
     if not isinstance(document, dict):
-        raise NoAnswer("not an object")
+        raise NoAnswerError("not an object")
     return document

@@ -72,7 +72,7 @@ def note_outage(session: EndedSession) -> None:
     if outage is not None and outage.wrote_before and fault is not None:
         lost = lost_commits(session.accounts)
         progress_log.write(
-            session.lab.paths, progress_log.Outage(session.name, fault.what, outage.waited_seconds, lost)
+            session.lab.paths, progress_log.OutageEntry(session.name, fault.what, outage.waited_seconds, lost)
         )
 
 

@@ -34,7 +34,7 @@ from labhelpers.recording.events import (
     from_json,
     to_json,
 )
-from labhelpers.recording.stalls import Standstills
+from labhelpers.recording.stalls import Stalls
 
 LARGEST_READ_BYTES = 1 << 22
 
@@ -91,7 +91,7 @@ class Recording:
         self.events: list[NodeEvent] = []
         self.clients: list[ClientInfo] = []
         self.client_ends: dict[str, float] = {}
-        self.standstills = Standstills()
+        self.stalls = Stalls()
         self.attempts: list[Attempt] = []
         self.readings: list[Reading] = []
         self._marks: dict[str, Mark] = {}
@@ -119,7 +119,7 @@ class Recording:
             case ClientEnd():
                 self.client_ends[record.client] = record.at
             case Awake():
-                self.standstills.add(record)
+                self.stalls.add(record)
             case Attempt():
                 self.attempts.append(record)
             case Reading():

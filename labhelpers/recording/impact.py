@@ -13,7 +13,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.recording.commit_audit import lost_commits
 from labhelpers.recording.events import Attempt
 from labhelpers.recording.outage import least_gap_seconds
-from labhelpers.recording.stalls import Standstill, running_seconds
+from labhelpers.recording.stalls import Stall, running_seconds
 from labhelpers.recording.workload_process import RATE
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ class Cost:
         return tr("{writes}, and lost {lost}.", writes=writes, lost=lost)
 
 
-def pauses(attempts: Sequence[Attempt], until: float, standstills: Sequence[Standstill] = ()) -> dict[float, float]:
+def pauses(attempts: Sequence[Attempt], until: float, standstills: Sequence[Stall] = ()) -> dict[float, float]:
     """The seconds of each pause between acknowledged commits, by its beginning: from the first attempt ``until`` that
     moment (monotonic seconds), without the client's ``standstills``."""
     commits = sorted(each.finished for each in attempts if each.outcome == "acknowledged" and each.finished <= until)
@@ -71,7 +71,7 @@ def pauses(attempts: Sequence[Attempt], until: float, standstills: Sequence[Stan
 def pauses_of(session: Session, until: float) -> dict[float, float]:
     """Those of the recording's first client."""
     seen, client = session.recording, session.clients[0].name
-    return pauses(seen.attempts_of(client), until, seen.standstills.of(client, until))
+    return pauses(seen.attempts_of(client), until, seen.stalls.of(client, until))
 
 
 def cost_of(session: Session, until: float) -> Cost:
@@ -79,8 +79,8 @@ def cost_of(session: Session, until: float) -> Cost:
     return Cost(sum(pauses_of(session, until).values()), lost_commits(session.accounts))
 
 
-def await_commit(session: Session, within: float = 90.0) -> Attempt:
-    """The first client's next acknowledged commit. Raises ``WaitTimeout`` after ``within`` seconds."""
+def await_commit(session: Session, timeout: float = 90.0) -> Attempt:
+    """The first client's next acknowledged commit. Raises ``WaitTimeoutError`` after ``timeout`` seconds."""
     now = time.monotonic()
 
     def commit() -> Attempt | None:
@@ -88,4 +88,4 @@ def await_commit(session: Session, within: float = 90.0) -> Attempt:
         latest = session.recording.attempts_of(session.clients[0].name)[-1:]
         return next((each for each in latest if each.outcome == "acknowledged" and each.at > now), None)
 
-    return wait_until(commit, what=tr("the client's next commit"), within=within)
+    return wait_until(commit, what=tr("the client's next commit"), timeout=timeout)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.workload_process import RATE, ClientSpec
@@ -36,9 +36,9 @@ class Lease:
 
     @classmethod
     def of(cls, ttl: int) -> Lease:
-        """The defaults, shortened if a lease of ``ttl`` seconds needs it. Raises :class:`UsageProblem`."""
+        """The defaults, shortened if a lease of ``ttl`` seconds needs it. Raises :class:`UsageError`."""
         if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < LEAST_TTL_SECONDS:
-            raise UsageProblem(
+            raise UsageError(
                 tr(
                     "ttl is {ttl!r}; Patroni takes whole seconds, {least_ttl_seconds} or more.",
                     ttl=ttl,
@@ -57,10 +57,10 @@ def ordinary_client(pace: float = RATE) -> ClientSpec:
     """The ordinary client: it goes wherever it can write, makes ``pace`` commits a second, and can be cut off from a
     node.
 
-    Raises :class:`UsageProblem`.
+    Raises :class:`UsageError`.
     """
     if isinstance(pace, bool) or not isinstance(pace, int | float) or not LEAST_RATE <= pace <= MOST_RATE:
-        raise UsageProblem(
+        raise UsageError(
             tr("pace is {pace!r}; a client makes {least_rate:g} to {most_rate:g} commits a second (slower, its own "
                "pace would hide a short outage).", pace=pace, least_rate=LEAST_RATE, most_rate=MOST_RATE)
         )  # fmt: skip
@@ -70,7 +70,7 @@ def ordinary_client(pace: float = RATE) -> ClientSpec:
 def set_lease(lab: Lab, ttl: int) -> bool:
     """Set the leader's lease to ``ttl`` seconds, and wait until the leader's key has it; whether anything changed.
 
-    Raises :class:`UsageProblem`, ``PatroniUnreachable`` and ``WaitTimeout``.
+    Raises :class:`UsageError`, ``PatroniUnreachableError`` and ``WaitTimeoutError``.
     """
     wanted = Lease.of(ttl).to_config()
     present = lab.patroni.config()
@@ -82,6 +82,6 @@ def set_lease(lab: Lab, ttl: int) -> bool:
         wait_until(
             lambda: (now := lab.etcd.leader_key()) is not None and (before is None or now.lease_id != before.lease_id),
             what=tr("a lease of the new length"),
-            within=3 * DEFAULT_LOOP_SECONDS,
+            timeout=3 * DEFAULT_LOOP_SECONDS,
         )
     return True

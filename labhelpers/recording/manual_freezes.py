@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labhelpers.incidents.catalogue import Aim, freezing
+from labhelpers.incidents.catalogue import TargetKind, freezing
 from labhelpers.recording.events import Mark
 from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import BEFORE_SECONDS, last_holder
@@ -73,7 +73,7 @@ def _kind(recording: Recording, nodes: Sequence[str], begin: float) -> str:
     """The corresponding incident in the catalogue."""
     arbiters = recording.header.etcd if recording.header else ()
     whole, etcd = len(arbiters), sum(node in arbiters for node in nodes)
-    aim: Aim
+    aim: TargetKind
     if etcd:
         aim = "etcd-all" if etcd == whole else "etcd-majority" if etcd > whole // 2 else "etcd-follower"
     else:

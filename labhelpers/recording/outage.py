@@ -4,7 +4,7 @@ No time stamp comes from the sampler. The fault's comes from its mark (for a fre
 a second), the key's from the watch on etcd, the promotion's from the new leader's own history, and the client's from
 the client. An event that nobody observed is None, and the layers on both sides of it are merged.
 
-No outage is made of a time in which the client itself did not run (``standstills.py``). A wait that contains one lasted
+No outage is made of a time in which the client itself did not run (``stalls.py``). A wait that contains one lasted
 between two bounds.
 """
 
@@ -19,7 +19,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
 from labhelpers.recording.history import Recording
-from labhelpers.recording.stalls import Standstill, notable, running_seconds, within
+from labhelpers.recording.stalls import Stall, notable, running_seconds, stalls_between
 
 LEAST_GAP_SECONDS = 0.3
 """A client's pause shorter than this is its pace, not an outage."""
@@ -86,7 +86,7 @@ class Outage:
     """When the fault was undone."""
     wrote_before: bool = True
     """Whether the client had a commit before the fault. Without one, nobody knows when its outage began."""
-    standstills: tuple[Standstill, ...] = ()
+    stalls: tuple[Stall, ...] = ()
     """When the client itself did not run: while it waited, or after the fault if it did not have to wait."""
 
     @property
@@ -97,7 +97,7 @@ class Outage:
     @property
     def undisturbed(self) -> bool:
         """Whether the client noticed nothing."""
-        return self.wrote_before and not self.interrupted and not self.standstills
+        return self.wrote_before and not self.interrupted and not self.stalls
 
     @property
     def is_over(self) -> bool:
@@ -116,10 +116,10 @@ class Outage:
     def bounds(self) -> tuple[float, float]:
         """How long the client has waited, at least and at most (seconds)."""
         if self.last_commit_at is None:
-            return 0.0, max((each.seconds for each in self.standstills), default=0.0)
+            return 0.0, max((each.seconds for each in self.stalls), default=0.0)
         until = self.observed_until if self.first_commit_at is None else self.first_commit_at
-        most = until - self.last_commit_at + sum(each.slept_seconds for each in self.standstills)
-        return most - sum(each.seconds for each in self.standstills), most
+        most = until - self.last_commit_at + sum(each.slept_seconds for each in self.stalls)
+        return most - sum(each.seconds for each in self.stalls), most
 
     @property
     def is_measured(self) -> bool:
@@ -221,7 +221,7 @@ class Outage:
         if not self.is_over and self.is_measured:
             return tr("Nobody has been able to write for {since}.", since=waited)
         if not self.is_over:
-            found = [tr("The client has been waiting for {waited}.", waited=waited), self._standstill_words()]
+            found = [tr("The client has been waiting for {waited}.", waited=waited), self._stall_words()]
             if self.failed_over:
                 new, old = self.new_leader, self.old_leader
                 found.insert(0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + ".")
@@ -241,7 +241,7 @@ class Outage:
         waiting = [layer for layer in self.layers if layer.name != "writes go on"]
         parts = ", ".join(f"{layer.title} {written(layer.seconds)}" for layer in waiting)
         said += f" ({parts})" if len(waiting) > 1 else ""
-        explained = [] if self.is_measured else [self._standstill_words()]
+        explained = [] if self.is_measured else [self._stall_words()]
         return " ".join([f"{said}.", *explained, *self._verdicts()])
 
     @property
@@ -258,8 +258,8 @@ class Outage:
             return tr("at most {most}, if at all", most=written(most))
         return tr("at least {least}, at most {most}", least=written(least), most=written(most))
 
-    def _standstill_words(self) -> str:
-        stood = written(sum(each.seconds for each in self.standstills))
+    def _stall_words(self) -> str:
+        stood = written(sum(each.seconds for each in self.stalls))
         return tr("The client itself did not run for {stood}, and measured nothing in that time.", stood=stood)
 
     def _verdicts(self) -> list[str]:
@@ -299,7 +299,7 @@ def longest_gap(
     begin: float,
     end: float,
     begun_until: float = float("inf"),
-    standstills: Sequence[Standstill] = (),
+    standstills: Sequence[Stall] = (),
 ) -> Gap | None:
     """The client's longest pause that ends after ``begin`` and starts before ``end``, and not after ``begun_until``;
     None if it never paused. The client's ``standstills`` do not count.
@@ -322,7 +322,7 @@ def longest_gap(
     if best is None:
         return None
     gap = best[1]
-    unread = within(standstills, gap.before.at, gap.before.finished)
+    unread = stalls_between(standstills, gap.before.at, gap.before.finished)
     return replace(gap, before=replace(gap.before, finished=unread[0].begin)) if unread else gap
 
 
@@ -347,7 +347,7 @@ def measure_outage(
     if at is None:
         return None
     ordered = fault.ordered_at if fault and fault.ordered_at is not None else at
-    hidden = recording.standstills.hides(at) if fault is None or fault.origin != "told" else None
+    hidden = recording.stalls.hides(at) if fault is None or fault.origin != "told" else None
     if hidden:
         ordered = min(ordered, hidden.begin)
     others = [mark for mark in recording.marks if mark.is_incident and not (fault and mark.id == fault.id)]
@@ -388,7 +388,7 @@ def measure_outage(
         observed_until=end,
         fault_until=fault.until if fault else None,
         wrote_before=measured is not None,
-        standstills=standstills,
+        stalls=standstills,
     )
 
 
@@ -402,7 +402,7 @@ def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
     for change in sorted(recording.node_changes, key=lambda c: c.at):
         in_time = begun - BEFORE_SECONDS <= change.at <= fault.at + ACT_WITHIN_SECONDS
         if in_time and change.node in fault.nodes and change.state == "frozen":
-            return (fault.at, "mark") if recording.standstills.hides(change.at) else (change.at, "lxc")
+            return (fault.at, "mark") if recording.stalls.hides(change.at) else (change.at, "lxc")
     return fault.at, "mark"
 
 
@@ -443,7 +443,7 @@ def _key_changes(
 
 def _seen_at(recording: Recording, event: KeyEvent | None) -> float | None:
     """When the key changed; None if the sampler did not run then."""
-    return None if event is None or recording.standstills.hides(event.at) else event.at
+    return None if event is None or recording.stalls.hides(event.at) else event.at
 
 
 def _promotion(events: Iterable[NodeEvent], leader: str | None, since: float, end: float) -> NodeEvent | None:
@@ -469,12 +469,12 @@ def _measured_client(recording: Recording, name: str | None, fault_at: float) ->
 
 def _client_gap(
     recording: Recording, client: ClientInfo, begin: float, end: float, begun_until: float
-) -> tuple[Gap | None, tuple[Standstill, ...]]:
+) -> tuple[Gap | None, tuple[Stall, ...]]:
     """The client's longest pause, up to its end, and when the client did not run in it; without a pause, its notable
     standstills."""
     end = min(end, recording.client_ends.get(client.client, end))
-    stood = recording.standstills.of(client.client, end)
+    stood = recording.stalls.of(client.client, end)
     gap = longest_gap(recording.attempts_of(client.client), client, begin, end, begun_until, stood)
     if gap is not None:
-        return gap, within(stood, gap.before.finished, gap.after.finished if gap.after else end)
-    return None, within(notable(stood), begin, min(end, begun_until))
+        return gap, stalls_between(stood, gap.before.finished, gap.after.finished if gap.after else end)
+    return None, stalls_between(notable(stood), begin, min(end, begun_until))

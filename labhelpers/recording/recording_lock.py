@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO, Literal, TypeAlias
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import Busy, WaitTimeout
+from labhelpers.common.errors import BusyError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import is_locked, take
 from labhelpers.common.waiting import wait_until
@@ -44,11 +44,11 @@ class LabChange:
 def take_lock(directory: Path, lab: str) -> IO[bytes]:
     """Take the lock for recording this lab, until the returned file is closed or the process ends.
 
-    Raises :class:`Busy` if another recording has it.
+    Raises :class:`BusyError` if another recording has it.
     """
     lock = take(directory / LOCK, "recording")
     if lock is None:
-        raise Busy(
+        raise BusyError(
             tr("A recording of the lab {lab!r} is under way. End it first: rec.stop(), or close its notebook.", lab=lab)
         )
     return lock
@@ -63,11 +63,11 @@ def end_recording(directory: Path, command: Command) -> None:
     if is_locked(directory / LOCK):
         print(tr("A recording of this lab is under way: it ends now."), file=sys.stderr, flush=True)
         state_files.write(_file(directory), change)
-        with suppress(WaitTimeout):
+        with suppress(WaitTimeoutError):
             wait_until(
                 lambda: not is_locked(directory / LOCK),
                 what=tr("the recording's end"),
-                within=ENDS_WITHIN_SECONDS,
+                timeout=ENDS_WITHIN_SECONDS,
                 every=0.1,
             )
     state_files.write(_file(directory), replace(change, done=True))

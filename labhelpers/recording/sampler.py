@@ -30,7 +30,7 @@ from labhelpers.recording.events import (
     NodeState,
     Record,
 )
-from labhelpers.recording.fast_http import NoAnswer, ask
+from labhelpers.recording.fast_http import NoAnswerError, ask
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.patroni_sample import read_answer
 from labhelpers.recording.postgres_probe import PostgresProbe
@@ -103,15 +103,15 @@ class Sampler:
         self._thread = threading.Thread(target=self._thread_main, name="workshop-sampler", daemon=True)
         self._thread.start()
 
-    def stop(self, within: float = 5.0) -> None:
-        """End it, and wait for that ``within`` seconds at most; may be called twice."""
+    def stop(self, timeout: float = 5.0) -> None:
+        """End it, and wait for that ``timeout`` seconds at most; may be called twice."""
         self._stopping.set()
         loop, main = self._loop, self._main
         if loop is not None and main is not None:
             with contextlib.suppress(RuntimeError):  # the loop has just closed
                 loop.call_soon_threadsafe(main.cancel)
         if self._thread is not None:
-            self._thread.join(within)
+            self._thread.join(timeout)
 
     @property
     def running(self) -> bool:
@@ -198,8 +198,8 @@ class Sampler:
         while True:
             sample = EtcdSample(time.monotonic(), name, answered=False)
             if self._states.get(name) not in GONE and self._may_send():
-                with contextlib.suppress(NoAnswer, ValueError, KeyError):
-                    body = await ask(etcd, ETCD_STATUS, body="{}", within=ANSWER_TIMEOUT_SECONDS)
+                with contextlib.suppress(NoAnswerError, ValueError, KeyError):
+                    body = await ask(etcd, ETCD_STATUS, body="{}", timeout=ANSWER_TIMEOUT_SECONDS)
                     sample = read_etcd_status(body, name, time.monotonic())
             self._tell(sample)
             self._judge(name, answers=sample.answered and sample.has_leader is not False)
@@ -227,10 +227,10 @@ class Sampler:
         if state in GONE or not self._may_send():
             return nothing
         try:
-            body = await ask(patroni, "/patroni", within=ANSWER_TIMEOUT_SECONDS)
+            body = await ask(patroni, "/patroni", timeout=ANSWER_TIMEOUT_SECONDS)
             now = time.monotonic()
             return read_answer(body, at=now, member=name, node_state=state, took_seconds=now - begin)
-        except (NoAnswer, ValueError):
+        except (NoAnswerError, ValueError):
             pass
         state = self._states.get(name)
         probe = self._probes.get(name)

@@ -1,12 +1,12 @@
 """Makes a recording, from its start to its account. Notebooks and the panel use this module.
 
-    with observe.recording(lab, name="07-freeze", clients=[observe.ClientSpec()]) as rec:
+    with recording.record(lab, name="07-freeze", clients=[observe.ClientSpec()]) as rec:
         charts.show(rec)                 # live in JupyterLab; frozen into the notebook at the end
         incidents.inject(lab, "primary-frozen")
-        lab.patroni.wait_for_leader("pg-2", "pg-3", within=60)
+        lab.patroni.wait_for_leader("pg-2", "pg-3", timeout=60)
     print(rec.outage().sentence())
 
-If the steps are separate cells: ``rec = observe.start(lab, ...)`` in one, ``rec.stop()`` in another.
+If the steps are separate cells: ``rec = recording.start(lab, ...)`` in one, ``rec.stop()`` in another.
 A lab has only one recording at a time, in all processes; a second one is refused. ``stop`` may be called twice. When
 the process ends, for whatever reason, everything that the recording started ends too.
 """
@@ -28,7 +28,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.prediction import Prediction, Question, Settings, foresee
+from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
 from labhelpers.lab.nodes.container_states import StatesReader
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.recording.annotations import Marks, question_by_hand
@@ -57,9 +57,9 @@ node."""
 
 
 class Session:
-    """A recording, while it runs and afterwards. Create it with :func:`start` or :func:`recording`.
+    """A recording, while it runs and afterwards. Create it with :func:`start` or :func:`record`.
 
-    ``cluster`` is the scope whose leader key is followed, by default the course's. Raises :class:`Busy`.
+    ``cluster`` is the scope whose leader key is followed, by default the course's. Raises :class:`BusyError`.
     """
 
     def __init__(
@@ -75,7 +75,7 @@ class Session:
         recorded = lab.cluster(cluster)
         self.name = re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "recording"
         self.settings = _settings(recorded.patroni)
-        before = replace(incidents.engine(lab).situation(), settings=self.settings, active=())
+        before = replace(incidents.engine(lab).lab_state(), settings=self.settings, active=())
         topology, timing = lab.topology, self.settings.timing
         directory = directory or lab.paths.recordings
         directory.mkdir(parents=True, exist_ok=True)
@@ -135,7 +135,7 @@ class Session:
                 wait_until(
                     lambda: self.sampler.watch.live or not self.sampler.running,
                     what="the watch on the leader key",
-                    within=FIRST_LOOK_SECONDS,
+                    timeout=FIRST_LOOK_SECONDS,
                     every=0.02,
                 )
         except BaseException:
@@ -232,7 +232,7 @@ class Session:
                 self._recording.add(record)
         return self._recording
 
-    def question(self, mark: Mark | None = None) -> Question | None:
+    def question(self, mark: Mark | None = None) -> SimQuery | None:
         """What the simulation was asked about ``mark`` (the latest incident, unless given)."""
         mark = mark or find_fault(self.recording)
         return self.marks.questions.get(mark.id) if mark else None
@@ -240,7 +240,7 @@ class Session:
     def prediction(self, mark: Mark | None = None) -> Prediction | None:
         """Its answer."""
         question = self.question(mark)
-        return foresee(question) if question else None
+        return predict(question) if question else None
 
     def outage(self, mark: Mark | None = None, client: str | None = None) -> Outage | None:
         """The outage after an incident (the latest, unless given), split by layer; None if there was no fault."""
@@ -297,7 +297,7 @@ class Session:
             said.append(idle)
         elif not said:
             said.append(tr("Nothing was disturbed."))
-        if unseen := sum(each.seconds for each in recording.standstills.unwatched(recording.end)):
+        if unseen := sum(each.seconds for each in recording.stalls.unwatched(recording.end)):
             said.append(tr("For {unseen}, nobody watched the nodes: the chart is empty there.", unseen=seconds(unseen)))
         if self._ended_by is not None:
             said.append(str(self._ended_by))
@@ -310,7 +310,7 @@ class Session:
         recording = self.recording
         known = {(event.node, event.what, round(event.at, 2)) for event in recording.events}
         for found in read_events(self.lab, self.lab.topology.postgres, self.header, since):
-            event = replace(found, at=recording.standstills.without_sleep(found.at))
+            event = replace(found, at=recording.stalls.without_sleep(found.at))
             if (event.node, event.what, round(event.at, 2)) not in known:
                 self._writer.write(event)
 
@@ -335,13 +335,13 @@ def start(
     **options: Any,
 ) -> Session:
     """Start a recording with its clients (one ordinary client, unless said). Raises
-    :class:`Busy`.
+    :class:`BusyError`.
     """
     return Session(lab, name, clients, **options).start()
 
 
 @contextlib.contextmanager
-def recording(
+def record(
     lab: Lab,
     name: str = "recording",
     clients: Sequence[ClientSpec | Client] = (ClientSpec(),),

@@ -5,7 +5,7 @@ The invariant: silence is an observation only while the observer runs. So each p
 records when it ran, and the time in between is measured by nobody.
 
     >>> heart = Heartbeat("app-1", tell); heart.beat()          # in the process, every BEAT_SECONDS
-    >>> recording.standstills.of("app-1", recording.end)        # from its records
+    >>> recording.stalls.of("app-1", recording.end)        # from its records
 """
 
 from __future__ import annotations
@@ -78,7 +78,7 @@ class Heartbeat:
 
 
 @dataclass(frozen=True, slots=True)
-class Standstill:
+class Stall:
     """From ``begin`` to ``end`` (monotonic seconds) a process did not run."""
 
     begin: float
@@ -91,7 +91,7 @@ class Standstill:
         return self.end - self.begin + self.slept_seconds
 
 
-def within(standstills: Iterable[Standstill], begin: float, end: float) -> tuple[Standstill, ...]:
+def stalls_between(standstills: Iterable[Stall], begin: float, end: float) -> tuple[Stall, ...]:
     """The parts of them that lie between two moments."""
     return tuple(
         replace(each, begin=max(each.begin, begin), end=min(each.end, end))
@@ -100,20 +100,20 @@ def within(standstills: Iterable[Standstill], begin: float, end: float) -> tuple
     )
 
 
-def running_seconds(standstills: Iterable[Standstill], begin: float, end: float) -> float:
+def running_seconds(standstills: Iterable[Stall], begin: float, end: float) -> float:
     """For how much of the time between two moments the process ran."""
-    return end - begin - sum(each.end - each.begin for each in within(standstills, begin, end))
+    return end - begin - sum(each.end - each.begin for each in stalls_between(standstills, begin, end))
 
 
-def notable(standstills: Iterable[Standstill], least: float = NOTABLE_SECONDS) -> list[Standstill]:
+def notable(standstills: Iterable[Stall], least: float = NOTABLE_SECONDS) -> list[Stall]:
     """Those that lasted longer than ``least`` seconds."""
     return [each for each in standstills if each.seconds > least]
 
 
-def parts_outside(standstills: Iterable[Standstill], begin: float, end: float) -> Iterator[tuple[float, float]]:
+def parts_outside(standstills: Iterable[Stall], begin: float, end: float) -> Iterator[tuple[float, float]]:
     """The parts of the time between two moments in which the process ran."""
     since = begin
-    for each in within(standstills, begin, end):
+    for each in stalls_between(standstills, begin, end):
         if each.begin > since:
             yield since, each.begin
         since = each.end
@@ -121,7 +121,7 @@ def parts_outside(standstills: Iterable[Standstill], begin: float, end: float) -
         yield since, end
 
 
-class Standstills:
+class Stalls:
     """The standstills of every process, from its records. Of each process the last ``kept`` are remembered."""
 
     def __init__(self, kept: int | None = None) -> None:
@@ -137,20 +137,20 @@ class Standstills:
             if self._kept is not None:
                 del ran[: -self._kept - 1]
 
-    def of(self, process: str | None, until: float) -> list[Standstill]:
+    def of(self, process: str | None, until: float) -> list[Stall]:
         """Those of one process, in order; also the one that lasts at ``until``. None for a process that never told (in
         an old recording)."""
         ran = self._ran.get(process or "", [])
-        found = [Standstill(one.at, next_.since, next_.slept_seconds or 0.0) for one, next_ in pairwise(ran)]
+        found = [Stall(one.at, next_.since, next_.slept_seconds or 0.0) for one, next_ in pairwise(ran)]
         if ran and until - ran[-1].at > SILENT_SECONDS:
-            found.append(Standstill(ran[-1].at, until))
+            found.append(Stall(ran[-1].at, until))
         return found
 
-    def unwatched(self, until: float) -> list[Standstill]:
+    def unwatched(self, until: float) -> list[Stall]:
         """When the sampler did not run, so that nobody watched the nodes."""
         return notable(self.of(SAMPLER, until), HOLE_SECONDS)
 
-    def hides(self, at: float) -> Standstill | None:
+    def hides(self, at: float) -> Stall | None:
         """The sampler's standstill during which happened what it saw at that moment; None if it saw that at once."""
         found = notable(self.of(SAMPLER, at))
         return next((each for each in found if each.begin < at < each.end + CATCH_UP_SECONDS), None)

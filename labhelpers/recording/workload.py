@@ -76,11 +76,11 @@ class ClientSettings:
         return cls(**json.loads(line))
 
 
-class NoReply(Exception):
+class NoReplyError(Exception):
     """The server did not answer in time, or the order to stop came first."""
 
 
-class Refused(Exception):
+class RefusedError(Exception):
     """The server has certainly refused the commit."""
 
     def __init__(self, message: str, sqlstate: str | None) -> None:
@@ -88,11 +88,11 @@ class Refused(Exception):
         self.sqlstate = sqlstate
 
 
-class Cancelled(Exception):
+class CommitCancelledError(Exception):
     """Committed on the leader, but the wait for the standby was cancelled."""
 
 
-class InDoubt(Exception):
+class InDoubtError(Exception):
     """The server's answer does not tell whether it has committed."""
 
     def __init__(self, message: str, sqlstate: str | None) -> None:
@@ -109,8 +109,8 @@ def one_line(error: BaseException | str, longest: int = 160) -> str:
 def classify(sqlstate: str | None, message: str) -> Exception:
     """The meaning of a server's error for the commit."""
     if sqlstate is None or sqlstate in IN_DOUBT:
-        return InDoubt(message, sqlstate)
-    return Refused(message, sqlstate)
+        return InDoubtError(message, sqlstate)
+    return RefusedError(message, sqlstate)
 
 
 class Pace:
@@ -176,21 +176,21 @@ class Writer:
         try:
             try:
                 address, walfile = self._commit(connection, sequence)
-            except Refused as refused:
+            except RefusedError as refused:
                 if refused.sqlstate != UNDEFINED_TABLE:
                     raise
                 connection.execute(CREATE_TABLE)
                 address, walfile = self._commit(connection, sequence)
-        except Refused as refused:
+        except RefusedError as refused:
             if self.settings.pinned_to is None:
                 self.drop()  # another host may accept it
             return ended("refused", node=node, error=str(refused), sqlstate=refused.sqlstate)
-        except Cancelled as cancelled:
+        except CommitCancelledError as cancelled:
             return ended("cancelled", node=node, error=str(cancelled))
-        except InDoubt as doubt:
+        except InDoubtError as doubt:
             self.drop()
             return ended("unknown", node=node, error=str(doubt), sqlstate=doubt.sqlstate)
-        except NoReply:
+        except NoReplyError:
             self.drop()
             return ended("unknown", node=node, error="no answer in time")
         except psycopg.Error as error:
@@ -245,9 +245,9 @@ class Writer:
         if problem is not None:
             raise problem
         if answer is None or link.status != pq.ConnStatus.OK:
-            raise InDoubt("the connection broke before the answer", None)
+            raise InDoubtError("the connection broke before the answer", None)
         if self._warning is not None:
-            raise Cancelled(self._warning)
+            raise CommitCancelledError(self._warning)
         return answer
 
     def _wait(self, link: pq.abc.PGconn, deadline: float | None, *, for_writing: bool = False) -> None:
@@ -259,7 +259,7 @@ class Writer:
                 return
             if not left:
                 break
-        raise NoReply
+        raise NoReplyError
 
 
 class Reader:

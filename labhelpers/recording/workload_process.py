@@ -1,4 +1,4 @@
-"""Starts and stops a client (``client.py``), whose attempts go straight into the recording's file."""
+"""Starts and stops a client (``workload.py``), whose attempts go straight into the recording's file."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class ClientSpec:
 class Client:
     """One client. ``pinned_to`` makes it stay with one node; ``namespace`` runs it in a network namespace of
     its own; ``rate`` is in commits a second; ``proxy`` (node and port) is asked instead of the databases.
-    Raises :class:`UnknownNode`.
+    Raises :class:`UnknownNodeError`.
 
     >>> client = Client(lab)            # libpq with all hosts, read-write, 20 commits a second
     >>> client.start(path)              # appends its attempts there
@@ -103,7 +103,7 @@ class Client:
         return ClientInfo(time.monotonic(), self.name, self.pinned_to, self.rate, self.namespace)
 
     def start(self, log: Path) -> None:
-        """Start writing, and append each attempt to ``log``. Raises ``HostProblem`` if a namespace needs root."""
+        """Start writing, and append each attempt to ``log``. Raises ``HostError`` if a namespace needs root."""
         argv = python_argv("labhelpers.recording.workload")
         if self.namespace:
             known = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them

@@ -4,9 +4,9 @@ The real daemons run, with their main loop, their etcd client, elections and pro
 simulated: clock, threads, network, files, processes, and a small PostgreSQL. A run takes less than 0.1 s of processor
 time, and the same seed gives the same result.
 
->>> from labhelpers.simulation import Cluster, Fault, Situation, forecast, simulate
->>> cluster = Cluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})
->>> told = forecast(cluster, [Fault("freeze", ("pg-1",))], Situation("pg-1"))
+>>> from labhelpers.simulation import Fault, InitialState, SimulatedCluster, predict, simulate
+>>> cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})
+>>> told = predict(cluster, [Fault("freeze", ("pg-1",))], InitialState("pg-1"))
 >>> told.kind, told.interval, told.leaders, told.loses
 ('another', (22, 24), {'pg-2': 1.0}, 1.0)
 >>> told.typical.reason
@@ -42,16 +42,32 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.simulation.engine.patroni_loader import make_importable
-from labhelpers.simulation.model import CLIENT, Cluster, Fault, ImpossibleSituation, NotSimulated, Situation
+from labhelpers.simulation.model import (
+    CLIENT,
+    Fault,
+    ImpossibleStateError,
+    InitialState,
+    NotSimulatedError,
+    SimulatedCluster,
+)
 
 if TYPE_CHECKING:
     from labhelpers.simulation.run import simulate
-    from labhelpers.simulation.summary import Forecast, forecast
-    from labhelpers.simulation.trace import Outcome, Story
+    from labhelpers.simulation.summary import SimulationSummary, predict
+    from labhelpers.simulation.trace import Outcome, Trace
 
 __all__ = [
-    "CLIENT", "Cluster", "Fault", "Forecast", "ImpossibleSituation", "NotSimulated", "Outcome", "Situation", "Story",
-    "forecast", "simulate",
+    "CLIENT",
+    "Fault",
+    "ImpossibleStateError",
+    "InitialState",
+    "NotSimulatedError",
+    "Outcome",
+    "SimulatedCluster",
+    "SimulationSummary",
+    "Trace",
+    "predict",
+    "simulate",
 ]  # fmt: skip
 
 make_importable()
@@ -63,8 +79,8 @@ def __getattr__(name: str) -> Any:
 
     for module, names in (
         ("run", {"simulate"}),
-        ("summary", {"Forecast", "forecast"}),
-        ("trace", {"Outcome", "Story"}),
+        ("summary", {"SimulationSummary", "predict"}),
+        ("trace", {"Outcome", "Trace"}),
     ):
         if name in names:
             return getattr(import_module(f"{__name__}.{module}"), name)

@@ -1,6 +1,6 @@
 """What is simulated, as plain data: a cluster, the state that it is in, and what happens to it.
 
->>> cluster = Cluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})
+>>> cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})
 >>> frozen = Fault("freeze", ("pg-1",), at=-12)  # 12 seconds ago
 >>> cut = Fault("partition", groups=(("pg-2",), ("e1", "e2", "e3")), until=60)  # now, and healed a minute later
 
@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from itertools import combinations, product
 from typing import Any, Literal, TypeAlias, get_args
 
-from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
 
 RUNS = 16
@@ -52,21 +52,21 @@ empty-etcd       etcd is founded again without its data, at the same addresses; 
 """
 
 
-class NotSimulated(LabError):
+class NotSimulatedError(LabError):
     """What the simulation leaves out: it says so, and does not guess."""
 
 
-class ImpossibleSituation(LabError):
+class ImpossibleStateError(LabError):
     """No simulated cluster comes into the state that was given."""
 
 
 @dataclass(frozen=True, slots=True)
-class Cluster:
+class SimulatedCluster:
     """``members``: by name, what stands in each member's own configuration. ``settings``: the dynamic configuration in
     the DCS, as it is: Patroni casts and corrects it itself.
 
-    A name that is both a member's and an etcd node's is one machine. Raises :class:`UsageProblem` and
-    :class:`NotSimulated`.
+    A name that is both a member's and an etcd node's is one machine. Raises :class:`UsageError` and
+    :class:`NotSimulatedError`.
     """
 
     members: Mapping[str, Mapping[str, Any]]
@@ -84,7 +84,7 @@ class Cluster:
         for names in (tuple(self.members), self.etcd):
             different = {name.lower() for name in names} - {"", CLIENT}
             if not 0 < len(names) <= MOST_NODES or len(different) < len(names):
-                raise UsageProblem(
+                raise UsageError(
                     tr(
                         "A simulation needs 1 to {most} members and 1 to {most} etcd nodes, each with a name of its "
                         "own. Given: {names}.",
@@ -92,7 +92,7 @@ class Cluster:
                     )
                 )  # fmt: skip
         if self.settings.get("standby_cluster"):
-            raise NotSimulated(tr("A standby cluster is not simulated: take standby_cluster out of the settings."))
+            raise NotSimulatedError(tr("A standby cluster is not simulated: take standby_cluster out of the settings."))
 
     @property
     def machines(self) -> tuple[str, ...]:
@@ -100,7 +100,7 @@ class Cluster:
 
 
 @dataclass(frozen=True, slots=True)
-class Situation:
+class InitialState:
     """The state now, as far as it is known. What is wrong is not here: those are faults with a time before now."""
 
     leader: str | None
@@ -125,7 +125,7 @@ class Situation:
 class Fault:
     """Something that happens to ``nodes`` at a time, and is undone at another (None: not at all).
 
-    Raises :class:`UsageProblem` for an unknown kind.
+    Raises :class:`UsageError` for an unknown kind.
     """
 
     kind: Kind
@@ -137,7 +137,7 @@ class Fault:
 
     def __post_init__(self) -> None:
         if self.kind not in get_args(Kind):
-            raise UsageProblem(
+            raise UsageError(
                 tr("There is no fault {kind!r}. They are: {kinds}.", kind=self.kind, kinds=", ".join(get_args(Kind)))
             )
 
@@ -153,8 +153,8 @@ class Fault:
         return frozenset(ways if self.one_way else ways | {(other, one) for one, other in ways})
 
 
-def refuse_unknown(cluster: Cluster, situation: Situation, faults: Sequence[Fault]) -> None:
-    """Raise :class:`UnknownNode` for a name that the cluster does not have, and :class:`NotSimulated`."""
+def refuse_unknown(cluster: SimulatedCluster, situation: InitialState, faults: Sequence[Fault]) -> None:
+    """Raise :class:`UnknownNodeError` for a name that the cluster does not have, and :class:`NotSimulatedError`."""
     named = [name for fault in faults for name in fault.struck]
     _refuse_others(named, (*cluster.machines, CLIENT))
     only_members = [name for fault in faults if fault.kind not in _FOR_ANY_NODE for name in fault.nodes]
@@ -162,7 +162,7 @@ def refuse_unknown(cluster: Cluster, situation: Situation, faults: Sequence[Faul
     _refuse_others((*only_members, *(name for name in told if name)), cluster.members)
     for small in (fault for fault in faults if fault.kind == "small-disk"):
         if any(fault.kind == "write-wal" and set(fault.nodes) & set(small.nodes) for fault in faults):
-            raise NotSimulated(
+            raise NotSimulatedError(
                 tr(
                     "The simulation does not know when a full disk stops PostgreSQL on {node}.",
                     node=", ".join(small.nodes),
@@ -177,4 +177,4 @@ def _refuse_others(names: Iterable[str], known: Iterable[str]) -> None:
     known = tuple(known)
     for name in names:
         if name not in known:
-            raise UnknownNode(name, known)
+            raise UnknownNodeError(name, known)

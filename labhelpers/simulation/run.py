@@ -9,8 +9,8 @@ from typing import Literal
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.faults import Faults
 from labhelpers.simulation.engine.world import World
-from labhelpers.simulation.model import Cluster, Fault, ImpossibleSituation, Situation, refuse_unknown
-from labhelpers.simulation.trace import Key, Line, Outcome, State, Story, judge, place_of
+from labhelpers.simulation.model import Fault, ImpossibleStateError, InitialState, SimulatedCluster, refuse_unknown
+from labhelpers.simulation.trace import Key, Line, Outcome, State, Trace, judge, place_of
 
 ATTEMPTS = 20
 """So many runs may come into another state than the situation's."""
@@ -20,33 +20,37 @@ SETTLED_SECONDS = 120.0
 """So long after a fault nothing more happens, unless the lease is longer than usual."""
 
 
-class _OtherPast(Exception):
+class _OtherPastError(Exception):
     """By chance the faults that are already there have had another effect than in the situation."""
 
 
 def simulate(
-    cluster: Cluster, faults: Sequence[Fault], situation: Situation, seed: int = 0, watch_seconds: float | None = None
-) -> Story:
+    cluster: SimulatedCluster,
+    faults: Sequence[Fault],
+    situation: InitialState,
+    seed: int = 0,
+    watch_seconds: float | None = None,
+) -> Trace:
     """One run, from the faults that are already there until so long after now. The same seed, the same story.
 
     ``watch_seconds`` None: until the outcome of what happens now is certain.
 
     Raises:
-        UsageProblem: the cluster does not have what the faults or the situation name.
-        NotSimulated: they need something that the simulation leaves out.
-        ImpossibleSituation: no run comes into that state.
-        SimulationFault: the simulation is wrong.
+        UsageError: the cluster does not have what the faults or the situation name.
+        NotSimulatedError: they need something that the simulation leaves out.
+        ImpossibleStateError: no run comes into that state.
+        SimulationError: the simulation is wrong.
     """
     refuse_unknown(cluster, situation, faults)
     for attempt in range(ATTEMPTS):
         world = World(cluster, situation, seed + attempt * 1_000_003)
         try:
-            return _Run(world, faults).story(seed, watch_seconds)
-        except _OtherPast:
+            return _Run(world, faults).trace(seed, watch_seconds)
+        except _OtherPastError:
             continue
         finally:
             world.close()
-    raise ImpossibleSituation(
+    raise ImpossibleStateError(
         tr("In the simulation, {leader} never leads after these faults.", leader=situation.leader or "—")
     )
 
@@ -60,12 +64,12 @@ class _Run:
         self._states: dict[str, State] = {}
         self._told: list[State] = []
 
-    def story(self, seed: int, watch_seconds: float | None) -> Story:
+    def trace(self, seed: int, watch_seconds: float | None) -> Trace:
         world = self._world
         self._live_the_past()
-        leader = world.situation.leader
+        leader = world.initial_state.leader
         if world.leader != leader:
-            raise _OtherPast
+            raise _OtherPastError
         world.watchers.append(self._look)
         for fault in self._faults:
             if fault.at >= 0:
@@ -77,7 +81,7 @@ class _Run:
             self._watch_until_certain()
         else:
             world.run(watch_seconds)
-        return Story(
+        return Trace(
             seed, leader, self._outcome(), self._times(), self._keys(), tuple(self._told), self._lines(),
             world.could_lead(), world.seconds,
         )  # fmt: skip
@@ -108,7 +112,7 @@ class _Run:
     def _outcome(self) -> Outcome:
         world = self._world
         lost = {name: world.lost(name) for name in world.nodes}
-        return judge(self._times(), world.situation.leader, world.seconds, lost)
+        return judge(self._times(), world.initial_state.leader, world.seconds, lost)
 
     def _live_the_past(self) -> None:
         """The faults that are already there, with no more time between them than has an effect."""
@@ -119,8 +123,8 @@ class _Run:
             + [(fault.until, False, fault) for fault in self._faults if fault.until is not None and fault.until < 0],
             key=lambda each: each[0],
         )
-        if world.situation.led_before and world.situation.leader:
-            world.reserve(world.situation.leader)
+        if world.initial_state.led_before and world.initial_state.leader:
+            world.reserve(world.initial_state.leader)
         for (at, begins, fault), after in zip(past, [*(each[0] for each in past), 0.0][1:], strict=True):
             (self._present.strike if begins else self._present.heal)(fault)
             world.run(min(after - at, settled))
@@ -142,7 +146,7 @@ class _Run:
     def _keys(self) -> tuple[Key, ...]:
         begun = self._world.begun
         changes = [(at, holder) for at, holder in self._world.holders() if at > begun]
-        return (Key(0.0, self._world.situation.leader), *(Key(at - begun, holder) for at, holder in changes))
+        return (Key(0.0, self._world.initial_state.leader), *(Key(at - begun, holder) for at, holder in changes))
 
     def _lines(self) -> tuple[Line, ...]:
         world = self._world

@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labhelpers.simulation.model import RUNS, Cluster, Fault, Situation
+from labhelpers.simulation.model import RUNS, Fault, InitialState, SimulatedCluster
 from labhelpers.simulation.run import simulate
-from labhelpers.simulation.trace import Outcome, OutcomeKind, Story
+from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 
 LATER_SECONDS = 0.5
 """What a real client may add to the simulated time: its pace, and its login. ``BENCHMARKS.md`` says how often the lab's
@@ -17,11 +17,11 @@ times were inside the interval."""
 
 
 @dataclass(frozen=True, slots=True)
-class Forecast:
+class SimulationSummary:
     """``outcomes``: one for each run. ``typical``: the run in the middle of the most frequent outcome."""
 
     outcomes: tuple[Outcome, ...]
-    typical: Story
+    typical: Trace
 
     @property
     def kind(self) -> OutcomeKind:
@@ -62,9 +62,11 @@ def span(times: Sequence[float]) -> tuple[int, int]:
     return math.floor(round(min(times), 1)), math.ceil(round(max(times), 1) + LATER_SECONDS)
 
 
-def forecast(cluster: Cluster, faults: Sequence[Fault], situation: Situation, runs: int = RUNS) -> Forecast:
+def predict(
+    cluster: SimulatedCluster, faults: Sequence[Fault], situation: InitialState, runs: int = RUNS
+) -> SimulationSummary:
     """Run it so often, and sum up. Raises what :func:`labhelpers.simulation.run.simulate` raises."""
     stories = [simulate(cluster, faults, situation, seed) for seed in range(runs)]
     [(kind, _)] = Counter(story.outcome.kind for story in stories).most_common(1)
     alike = sorted((story for story in stories if story.outcome.kind == kind), key=lambda one: one.outcome.seconds or 0)
-    return Forecast(tuple(story.outcome for story in stories), alike[len(alike) // 2])
+    return SimulationSummary(tuple(story.outcome for story in stories), alike[len(alike) // 2])

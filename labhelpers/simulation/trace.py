@@ -76,7 +76,7 @@ class Outcome:
 
 
 @dataclass(frozen=True, slots=True)
-class Story:
+class Trace:
     """``acknowledged``: when each member acknowledged a commit."""
 
     seed: int

@@ -12,7 +12,16 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from labhelpers.course.checks import chapters, checks_of
-from labhelpers.lab.progress_log import Answer, Challenge, Check, Hint, Line, Outage, Shift, Solution
+from labhelpers.lab.progress_log import (
+    AnswerEntry,
+    ChallengeEntry,
+    CheckEntry,
+    HintEntry,
+    Line,
+    OutageEntry,
+    ShiftEntry,
+    SolutionEntry,
+)
 
 SECONDS = "s"
 """The unit of a predicted duration (``%outcome … --unit s``)."""
@@ -61,11 +70,11 @@ class Tally:
 
     chapters: tuple[ChapterTally, ...]
     calibration: Calibration
-    outages: tuple[Outage, ...]
-    challenges: tuple[Challenge, ...]
-    answers: tuple[Answer, ...] = ()
+    outages: tuple[OutageEntry, ...]
+    challenges: tuple[ChallengeEntry, ...]
+    answers: tuple[AnswerEntry, ...] = ()
     stuck: Stuck | None = None
-    shifts: tuple[Shift, ...] = ()
+    shifts: tuple[ShiftEntry, ...] = ()
 
 
 def tally(lines: Sequence[Line]) -> Tally:
@@ -74,24 +83,24 @@ def tally(lines: Sequence[Line]) -> Tally:
     return Tally(
         tuple(_of_chapter(number, lines, answers) for number in sorted({*chapters(), *worked_on})),
         calibration(answers),
-        tuple(line for line in lines if isinstance(line, Outage)),
-        tuple(line for line in lines if isinstance(line, Challenge)),
+        tuple(line for line in lines if isinstance(line, OutageEntry)),
+        tuple(line for line in lines if isinstance(line, ChallengeEntry)),
         tuple(answers),
         stuck(lines),
-        tuple(line for line in lines if isinstance(line, Shift)),
+        tuple(line for line in lines if isinstance(line, ShiftEntry)),
     )
 
 
-def first_answers(lines: Iterable[Line]) -> list[Answer]:
+def first_answers(lines: Iterable[Line]) -> list[AnswerEntry]:
     """The first answer to each question, given before its outcome was known."""
-    found: dict[tuple[str | None, str], Answer] = {}
+    found: dict[tuple[str | None, str], AnswerEntry] = {}
     for line in lines:
-        if isinstance(line, Answer):
+        if isinstance(line, AnswerEntry):
             found.setdefault((line.chapter, line.name), line)
     return list(found.values())
 
 
-def calibration(answers: Sequence[Answer]) -> Calibration:
+def calibration(answers: Sequence[AnswerEntry]) -> Calibration:
     durations = [answer for answer in answers if answer.unit == SECONDS and answer.off is not None]
     off = [answer.off for answer in durations if answer.off is not None and not answer.right]
     return Calibration(
@@ -110,21 +119,21 @@ def stuck(lines: Iterable[Line]) -> Stuck | None:
     work on another chapter: a trainer may have taken the whole class there.
     """
     passes: dict[str, bool] = {}
-    since_then: list[Check | Hint] = []
+    since_then: list[CheckEntry | HintEntry] = []
     for line in lines:
         if since_then and line.chapter != since_then[-1].chapter:
             since_then.clear()
         match line:
-            case Check(passed=True):
+            case CheckEntry(passed=True):
                 if not passes.get(line.name, False):
                     since_then.clear()
-            case Check() | Hint():
+            case CheckEntry() | HintEntry():
                 since_then.append(line)
-            case Answer() | Outage() | Challenge(solved=True):
+            case AnswerEntry() | OutageEntry() | ChallengeEntry(solved=True):
                 since_then.clear()
-        if isinstance(line, Check):
+        if isinstance(line, CheckEntry):
             passes[line.name] = line.passed
-    failures = [line for line in since_then if isinstance(line, Check)]
+    failures = [line for line in since_then if isinstance(line, CheckEntry)]
     if not failures:
         return None
     first = failures[0]
@@ -136,17 +145,17 @@ def stuck(lines: Iterable[Line]) -> Stuck | None:
     )
 
 
-def _of_chapter(number: str, lines: Sequence[Line], answers: Sequence[Answer]) -> ChapterTally:
+def _of_chapter(number: str, lines: Sequence[Line], answers: Sequence[AnswerEntry]) -> ChapterTally:
     its = [line for line in lines if line.chapter == number]
     names = {check.name for check in checks_of(number)}
-    passed = {line.name for line in its if isinstance(line, Check) and line.passed}
+    passed = {line.name for line in its if isinstance(line, CheckEntry) and line.passed}
     right = [answer.right for answer in answers if answer.chapter == number]
     return ChapterTally(
         chapter=number,
         checks=len(names),
         passed=len(names & passed),
-        hints=sum(isinstance(line, Hint) for line in its),
-        solutions=sum(isinstance(line, Solution) for line in its),
+        hints=sum(isinstance(line, HintEntry) for line in its),
+        solutions=sum(isinstance(line, SolutionEntry) for line in its),
         right=sum(right),
         wrong=len(right) - sum(right),
         last=max((line.at for line in its), default=None),

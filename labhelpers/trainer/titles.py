@@ -27,7 +27,7 @@ class Titles:
 
 @cache
 def titles(language: Language) -> Titles:
-    """All titles in that language. Raises ``NotebooksMissing`` if the package has no clone."""
+    """All titles in that language. Raises ``NotebooksMissingError`` if the package has no clone."""
     chapters: dict[str, str] = {}
     questions: dict[tuple[str, str], str] = {}
     for file in chapter_files():

@@ -66,7 +66,7 @@ def test_stop_button_leaves_node_and_kernel_usable(page: Page, lab: Lab) -> None
     expect(long.locator(".jp-OutputArea")).to_contain_text("interrupted")
     assert "Traceback" not in long.inner_text()
     wait_until(
-        lambda: not lab.nodes["pg-2"].try_run("pgrep -f '[s]leep 4711'").ok, what="the command to end", within=10
+        lambda: not lab.nodes["pg-2"].try_run("pgrep -f '[s]leep 4711'").ok, what="the command to end", timeout=10
     )
     after = run_cell(page, SHORT)
     ran(after)
@@ -85,7 +85,7 @@ def test_live_view_changes_in_place(page: Page) -> None:
 
 def test_what_a_person_checks_here_is_in_the_ledger(page: Page, lab: Lab) -> None:
     ran(run_cell(page, CHECK))
-    assert [line.name for line in progress_log.read(lab.paths) if isinstance(line, progress_log.Check)][-1:] == [
+    assert [line.name for line in progress_log.read(lab.paths) if isinstance(line, progress_log.CheckEntry)][-1:] == [
         "00.nodes"
     ]
 

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from labhelpers import incidents
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.lab.lab import Lab
 from tests.support.axe import serious_findings
 from tests.support.cluster_lab import lxc_state
@@ -40,7 +40,7 @@ RECORDING = 'experiment.start(lab, "07-rewind"'
 RECORDING_ENDS = "again.stop()"
 DRAWN = ":is(.js-plotly-plot .main-svg, img.plot-img):visible"
 """JupyterLab keeps a picture of a chart that it has drawn in the notebook, and shows that until the mouse comes."""
-FAILOVER_MILLISECONDS = 120_000 * slowness()
+FAILOVER_MILLISECONDS = 120_000 * timeout_factor()
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -48,7 +48,7 @@ def panel(page: Page, jupyterlab: JupyterLab, lab: Lab) -> None:
     open_notebook(page, jupyterlab, CHAPTER)
     for text in (OPENING, LEAD, PANEL):
         ran(run_cell(page, text))
-    lab.patroni.wait_for_leader("pg-1", within=30)
+    lab.patroni.wait_for_leader("pg-1", timeout=30)
     expect(page.locator(".workshop-card")).to_have_count(len(incidents.CATALOGUE))
 
 
@@ -61,16 +61,16 @@ def tile(page: Page, node: str) -> Locator:
 
 
 def nothing_runs(lab: Lab) -> None:
-    wait_until(lambda: not incidents.active(lab), what="no incident", within=60)
+    wait_until(lambda: not incidents.active(lab), what="no incident", timeout=60)
 
 
 def test_button_breaks_once_is_seen_and_heal_brings_back(lab: Lab, page: Page) -> None:
     one = button(page, "Lose one etcd node")
     one.dblclick()
-    wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", within=30)
+    wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", timeout=30)
     [running] = incidents.active(lab)
     [node] = running.nodes
-    wait_until(lambda: lxc_state(lab, node) == "FROZEN", what=f"{node} frozen", within=10)
+    wait_until(lambda: lxc_state(lab, node) == "FROZEN", what=f"{node} frozen", timeout=10)
     expect(tile(page, node)).to_have_class("workshop-tile frozen")
     expect(one).to_have_text(f"Thaw {node}")
     expect(page.locator(".workshop-log")).to_contain_text(node)
@@ -87,7 +87,7 @@ def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
     expect(button(page, "Lose one etcd node")).not_to_have_class(re.compile("workshop-busy"))
     button(page, "Lose one etcd node").focus()
     page.keyboard.press("Enter")
-    wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", within=30)
+    wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", timeout=30)
     expect(button(page, "Lose one etcd node")).to_have_text(re.compile("Thaw"))
     expect(button(page, "Lose one etcd node")).to_be_focused()
     more_time = page.locator(".workshop-card.runs button", has_text="+5 min")
@@ -165,7 +165,7 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
     expect(foot).to_contain_text("Predicted: pg-2 or pg-3 leads after 23–33 s.")
     expect(page.locator(".workshop-log")).to_contain_text("takes the key")
     nothing_runs(lab)
-    lab.patroni.wait_for_healthy(within=30)
+    lab.patroni.wait_for_healthy(timeout=30)
 
     ran(run_cell(page, RECORDING_ENDS))
     await_in_cell(page, RECORDING_ENDS, DRAWN)

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labhelpers import incidents
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.lab import Lab
 from tests.support.jupyterlab import JupyterLab, open_notebook, run_cell, settled, sideways
 
@@ -16,7 +16,7 @@ MAP = """\
 from labhelpers.lab.lab import open_lab
 from labhelpers.jupyter.widgets import partition
 partition.Explorer(open_lab()).show()"""
-CUT_MILLISECONDS = 180_000 * slowness()
+CUT_MILLISECONDS = 180_000 * timeout_factor()
 
 
 @pytest.mark.by_turns("fr")

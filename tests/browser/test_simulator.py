@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.trainer.book import build_book
 from labhelpers.trainer.book.simulator import EXPERIMENTS, link_of
 from tests.support import executed_course
@@ -65,6 +65,6 @@ def test_each_chapters_experiment_is_answered_from_a_folder(browser: Browser, bo
 def test_patroni_itself_answers_for_other_settings(browser: Browser, served: str) -> None:
     with reading(browser, f"{served}en/simulator.html?ttl=5&pg-2=nofailover", home=served) as page:
         page.get_by_role("button", name="Freeze the primary").click()
-        expect(page.locator(".said")).not_to_have_text("Simulating …", timeout=120_000 * slowness())
+        expect(page.locator(".said")).not_to_have_text("Simulating …", timeout=120_000 * timeout_factor())
         expect(page.locator(".said")).to_contain_text("pg-3 leads after")
         expect(page.locator(".basis")).to_contain_text("ttl 20,")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.lab import Lab
 from tests.support.jupyterlab import (
     SETTLING_SECONDS,
@@ -99,7 +99,7 @@ def follow_to_french(page: Page) -> None:
 
 
 def comes_into_view(place: Locator) -> bool:
-    return holds(lambda: expect(place).to_be_in_viewport(timeout=SETTLING_SECONDS * 1000 * slowness()))
+    return holds(lambda: expect(place).to_be_in_viewport(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
 
 
 @pytest.mark.by_turns

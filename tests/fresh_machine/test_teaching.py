@@ -111,7 +111,7 @@ def test_batch_survives_the_trainer_and_is_continued_where_it_was_killed(lesson:
     )
     assert "--resume" in left.stdout
     first = lesson.seats["ada"]
-    wait_until(lambda: "report.json" in there(first, "find runs"), what="a run's report", within=300, every=2)
+    wait_until(lambda: "report.json" in there(first, "find runs"), what="a run's report", timeout=300, every=2)
     there(first, "sudo systemctl kill --signal=KILL workshop-class")
     said = typed(lesson.trainer, "./workshop class run --resume")
     planned = 2 * len(lesson.seats)

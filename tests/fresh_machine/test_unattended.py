@@ -30,7 +30,7 @@ def test_machine_builds_its_lab_when_it_first_boots(newcomer: FreshMachine) -> N
         (seat.root / SEED / "user-data").write_text(data[data.index("#cloud-config") :])
         (seat.root / SEED / "meta-data").write_text("instance-id: seat-1\n")
         seat.run("sudo systemctl reboot")
-        wait_until((seat.root / FINISHED).exists, what="the end of the first boot", within=900, every=2)
+        wait_until((seat.root / FINISHED).exists, what="the end of the first boot", timeout=900, every=2)
         typed(seat, "cloud-init status --wait --long", cwd="/")
         status = json.loads(typed(seat, "sudo -iu ada patroni-workshop/workshop status --json", cwd="/"))
         assert {node["state"] for node in status["nodes"]} == {"running"}

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from labhelpers import incidents, open_lab, recording
 from labhelpers.common import waiting
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.paths import validate_lab_name
 from labhelpers.course import checks
 from labhelpers.course.authoring import chapter_index
@@ -32,8 +32,8 @@ from labhelpers.lifecycle.snapshots import archive, operations
 from labhelpers.lifecycle.status import lab_status
 from labhelpers.recording import experiment
 from labhelpers.recording.history import Recording
-from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_save_name, numbers, raw_words
-from tests.support.fuzz_verdict import Broken, check_sentence
+from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_snapshot_name, numbers, raw_words
+from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 Call = Callable[..., Any]
 PAST = (0.0, -1.0, -1e9, float("-inf"), float("nan"), float("inf"))
@@ -42,7 +42,7 @@ NODES = ("e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup")
 node = st.one_of(raw_words, st.sampled_from(NODES))
 no_node = raw_words.filter(lambda word: word not in (*NODES, "all", "etcd", "postgres"))
 some_nodes = st.lists(node, max_size=3)
-absent_save = raw_words.filter(lambda word: word != "fresh" and start_states.chapter_number(word) is None)
+absent_snapshot = raw_words.filter(lambda word: word != "fresh" and start_states.chapter_number(word) is None)
 no_size = st.integers().filter(lambda number: number not in quorum.SIZES)
 less_than_none = st.integers(max_value=-1)
 no_seconds = st.one_of(raw_words, numbers, st.integers(max_value=19))
@@ -62,8 +62,8 @@ def _names(lab: Lab) -> dict[str, Any]:
         "load_topology": (load_topology, (raw_words,)),
         "validate_lab_name": (validate_lab_name, (broken_lab_names,)),
         "scratch_lab_name": (scratch_lab_name, (raw_words,)),
-        "lab_lock.locked": (lambda name: lock.locked(name).__enter__(), (broken_lab_names,)),
-        "lab_lock.is_held": (lock.is_held, (broken_lab_names,)),
+        "lock.locked": (lambda name: lock.locked(name).__enter__(), (broken_lab_names,)),
+        "lock.is_held": (lock.is_held, (broken_lab_names,)),
         "up.ensure_up": (up.ensure_up, (broken_lab_names,)),
         "down.destroy": (
             lambda name, purge: down.destroy(name, purge=purge),
@@ -71,7 +71,7 @@ def _names(lab: Lab) -> dict[str, Any]:
         ),
         "waiting.bounded": (waiting.bounded, (numbers,)),
         "waiting.wait_until": (
-            lambda what, bound: waiting.wait_until(lambda: None, what=what, within=bound),
+            lambda what, bound: waiting.wait_until(lambda: None, what=what, timeout=bound),
             (raw_words, st.sampled_from(PAST)),
         ),
         "lab_status": (lambda name: lab_status(load_topology(name)), (raw_words,)),
@@ -122,14 +122,14 @@ def _services(lab: Lab) -> dict[str, Any]:
         "patroni.cluster": (lab.patroni.cluster, (node,)),
         "patroni.node_status": (lab.patroni.node_status, (node, numbers)),
         "patroni.refusal": (lab.patroni.refusal, (node,)),
-        "patroni.switchover": (lambda name: lab.patroni.switchover(name, within=0), (node,)),
+        "patroni.switchover": (lambda name: lab.patroni.switchover(name, timeout=0), (node,)),
         "patroni.reinitialize": (lab.patroni.reinitialize, (node,)),
-        "patroni.wait_for_leader": (lambda name, bound: lab.patroni.wait_for_leader(name, within=bound),
+        "patroni.wait_for_leader": (lambda name, bound: lab.patroni.wait_for_leader(name, timeout=bound),
                                     (node, st.sampled_from(PAST))),
         "patroni.patch_config": (lambda key, value: lab.patroni.patch_config({key: value}), (raw_words, raw_words)),
         "patroni.history": (lab.patroni.history, (node,)),
         "patroni.config": (lab.patroni.config, (node,)),
-        "patroni.wait_for_healthy": (lambda bound: lab.patroni.wait_for_healthy(within=bound),
+        "patroni.wait_for_healthy": (lambda bound: lab.patroni.wait_for_healthy(timeout=bound),
                                      (st.sampled_from(PAST),)),
         "etcd.members": (lab.etcd.members, (node,)),
         "etcd.leader_key": (lab.etcd.leader_key, (node,)),
@@ -149,7 +149,7 @@ def _incidents(lab: Lab) -> dict[str, Any]:
     return {
         "incidents.inject": (lambda what, name, bound: incidents.inject(lab, what, name, minutes=bound),
                              (kind, node, numbers)),
-        "experiment.foretell": (lambda what, name: experiment.foretell(lab, what, name), (kind, node)),
+        "experiment.predict": (lambda what, name: experiment.predict(lab, what, name), (kind, node)),
         "incidents.kind_of": (incidents.kind_of, (kind,)),
         "incidents.extend": (lambda name, bound: incidents.extend(lab, name, bound), (raw_words, numbers)),
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),
@@ -174,16 +174,19 @@ def _course(lab: Lab) -> dict[str, Any]:
         "checks.run_check": (lambda name: checks.run_check(lab, name), (raw_words,)),
         "checks.check_patiently": (lambda name: checks.check_patiently(lab, name), (raw_words,)),
         "checks.check_in_order": (lambda name: list(checks.check_in_order(lab, [name])), (raw_words,)),
-        "chapter_states.goto": (lambda name: start_states.goto(lab, name), (absent_save,)),
-        "saves.save": (
+        "start_states.goto": (lambda name: start_states.goto(lab, name), (absent_snapshot,)),
+        "snapshots.save": (
             lambda name: operations.save(lab, name),
-            (raw_words.filter(lambda word: not is_save_name(word)),),
+            (raw_words.filter(lambda word: not is_snapshot_name(word)),),
         ),
-        "saves.delete": (lambda name: operations.delete(LAB, name), (absent_save,)),
-        "saves.find": (lambda name: operations.find(lab, name), (absent_save,)),
+        "snapshots.delete": (lambda name: operations.delete(LAB, name), (absent_snapshot,)),
+        "snapshots.find": (lambda name: operations.find(lab, name), (absent_snapshot,)),
         "archive.take": (lambda name: archive.take(lab, Path(A_FILE, "none", name.lstrip("/"))), (raw_words,)),
-        "chapters.choose": (lambda name: chapter_index.choose([name], chapter_index.chapter_files()), (raw_words,)),
-        "states.is_at_start": (lambda name: start_states.is_at_start(lab, name), (absent_save,)),
+        "chapter_index.choose": (
+            lambda name: chapter_index.choose([name], chapter_index.chapter_files()),
+            (raw_words,),
+        ),
+        "states.is_at_start": (lambda name: start_states.is_at_start(lab, name), (absent_snapshot,)),
     }
 
 
@@ -204,17 +207,17 @@ def _reading(lab: Lab) -> dict[str, Any]:
 
 
 def attempt(name: str, call: Call) -> Callable[[tuple[Any, ...]], None]:
-    """Call it once and judge. Raises :class:`Broken`."""
+    """Call it once and judge. Raises :class:`BrokenError`."""
 
     def judge(given: tuple[Any, ...]) -> None:
         try:
             with contextlib.redirect_stdout(io.StringIO()):
                 call(*given)
         except LabError as error:
-            if isinstance(error, UsageProblem) and error.exit_code != 2:
-                raise Broken(f"{name}{given!r}: wrong input with exit status {error.exit_code}") from error
+            if isinstance(error, UsageError) and error.exit_code != 2:
+                raise BrokenError(f"{name}{given!r}: wrong input with exit status {error.exit_code}") from error
             check_sentence(str(error))
         except Exception as error:
-            raise Broken(f"{name}{given!r}: {type(error).__name__}: {error}") from error
+            raise BrokenError(f"{name}{given!r}: {type(error).__name__}: {error}") from error
 
     return judge

@@ -22,8 +22,8 @@ from labhelpers.cli.main import main, wants_document
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.execution.start_states import chapter_number
 from tests.support.documents import WITH_JSON
-from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_save_name, unknown_options, words
-from tests.support.fuzz_verdict import Broken, check_sentence
+from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_snapshot_name, unknown_options, words
+from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 Arguments = st.SearchStrategy[list[str]]
 
@@ -77,7 +77,7 @@ def _refused(command: str) -> list[Arguments]:
     if command == "goto":
         return [words.filter(lambda word: word != "fresh" and chapter_number(word) is None).map(lambda word: [word])]
     if command == "save":
-        unfit = words.filter(lambda word: not is_save_name(word))
+        unfit = words.filter(lambda word: not is_snapshot_name(word))
         return [unfit.map(lambda word: [word]), unfit.map(lambda word: ["--force", word])]
     if command == "slides":
         unknown = words.filter(lambda word: word != "" and not word.startswith("-") and chapter_number(word) is None)
@@ -148,7 +148,7 @@ def _hostile(command: str) -> list[Arguments]:
 
 
 def attempt(command: str) -> Callable[[list[str]], None]:
-    """Run it once and judge. Raises :class:`Broken`."""
+    """Run it once and judge. Raises :class:`BrokenError`."""
 
     def judge(arguments: list[str]) -> None:
         exited, out, err = run(arguments)
@@ -159,29 +159,29 @@ def attempt(command: str) -> Callable[[list[str]], None]:
                 out, err = "", document["error"]
         if exited == 0:
             if command not in MAY_SUCCEED and not asked_for_help:
-                raise Broken(f"{arguments!r} succeeded: {out[:200]!r}")
+                raise BrokenError(f"{arguments!r} succeeded: {out[:200]!r}")
             return
         if exited not in (1, 2) or (exited == 1 and command not in (*LOOKING, *REFUSING)):
-            raise Broken(f"{arguments!r}: exit status {exited}\n{err[-3000:]}")
+            raise BrokenError(f"{arguments!r}: exit status {exited}\n{err[-3000:]}")
         if exited == 1 and command in ("check", "doctor") and out.strip():
             return  # its findings are its answer
         check_sentence(err)
         if any("\n" in word for word in arguments):
             return  # it is repeated as it was typed
         if exited == 2 and err.startswith("Usage") and len(err.strip().splitlines()) > CLICK_LINES:
-            raise Broken(f"{arguments!r}: more than a sentence: {err[:500]!r}")
+            raise BrokenError(f"{arguments!r}: more than a sentence: {err[:500]!r}")
         if err.startswith("workshop:") and len(err.strip().splitlines()) > 1:
-            raise Broken(f"{arguments!r}: more than a sentence: {err[:500]!r}")
+            raise BrokenError(f"{arguments!r}: more than a sentence: {err[:500]!r}")
 
     return judge
 
 
 def _document(printed: str) -> dict[str, Any]:
-    """What is printed with ``--json``. Raises :class:`Broken`."""
+    """What is printed with ``--json``. Raises :class:`BrokenError`."""
     try:
         document: dict[str, Any] = json.loads(printed)
     except ValueError:
-        raise Broken(f"not a document: {printed[:500]!r}") from None
+        raise BrokenError(f"not a document: {printed[:500]!r}") from None
     return document
 
 

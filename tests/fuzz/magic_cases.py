@@ -14,7 +14,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.course.execution.start_states import chapter_number
 from labhelpers.jupyter.magics import load
 from tests.support.fuzz_values import raw_words
-from tests.support.fuzz_verdict import Broken, check_sentence
+from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 CELL = ("on", "host", "file", "sql", "predict", "solution")
 LINE = ("chapter", "watch", "check", "hint", "goto", "outcome", "challenge", "task", "answer", "commission", "shift")
@@ -66,7 +66,7 @@ def strategies() -> dict[str, st.SearchStrategy[tuple[str, str]]]:
 
 
 def attempt(name: str) -> Callable[[tuple[str, str]], None]:
-    """Call it once and judge. Raises :class:`Broken`."""
+    """Call it once and judge. Raises :class:`BrokenError`."""
     here = shell()
 
     def judge(given: tuple[str, str]) -> None:
@@ -81,6 +81,6 @@ def attempt(name: str) -> Callable[[tuple[str, str]], None]:
         except LabError as error:
             check_sentence(str(error))
         except BaseException as error:
-            raise Broken(f"%{name} {line!r} {cell!r}: {type(error).__name__}: {error}") from error
+            raise BrokenError(f"%{name} {line!r} {cell!r}: {type(error).__name__}: {error}") from error
 
     return judge

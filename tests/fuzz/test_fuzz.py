@@ -18,7 +18,7 @@ from labhelpers.cli.help_texts import COMMANDS
 from tests.fuzz import magic_cases
 from tests.fuzz.__main__ import run
 from tests.fuzz.public import EXCUSED, public_functions
-from tests.support.fuzz_verdict import Broken, check_sentence
+from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 CASES = 300
 
@@ -56,7 +56,7 @@ def our_magics() -> set[str]:
 def test_a_traceback_or_a_terminal_sequence_or_silence_is_found() -> None:
     """The positive control of every case's verdict."""
     for said in ("", "\n", "Traceback (most recent call last):\n  x", "no node \x1b[31m", "a" * 30_000):
-        with pytest.raises(Broken):
+        with pytest.raises(BrokenError):
             check_sentence(said)
     check_sentence("There is no node 'pg-9'.")
 
@@ -64,7 +64,7 @@ def test_a_traceback_or_a_terminal_sequence_or_silence_is_found() -> None:
 def test_what_breaks_is_reported_with_its_case() -> None:
     def judge(number: int) -> None:
         if number > 100:
-            raise Broken(f"broken by {number}")
+            raise BrokenError(f"broken by {number}")
 
     tried = run("target", judge, st.integers(0, 1000), 100)
     assert tried.problem == "broken by 101"

@@ -21,7 +21,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
-from labhelpers.lifecycle.snapshots.records import read_saves
+from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.this_machine import WORKSHOP
 
@@ -40,7 +40,7 @@ def marks(lab: Lab, leader: str | None) -> set[str]:
     lab.nodes.close()
     answers = list(lab.nodes.run(["all"], "cat /root/mark"))
     if leader:
-        lab.patroni.wait_for_healthy(within=60)
+        lab.patroni.wait_for_healthy(timeout=60)
         assert lab.patroni.known_leader() == leader
         answers.append(lab.nodes[leader].run("psql -XAtc 'table mark'", user="postgres"))
     return {answer.stdout.strip() for answer in answers}
@@ -54,7 +54,7 @@ def start(lab: Lab, *words: str) -> subprocess.Popen[bytes]:
 def seconds_to_the_switch(lab: Lab, verb: str) -> float:
     link = lab.paths.root / "current"
     before, began, process = link.readlink(), time.monotonic(), start(lab, verb, BASE)
-    wait_until(lambda: link.readlink() != before, what="the switch", within=120, every=0.05)
+    wait_until(lambda: link.readlink() != before, what="the switch", timeout=120, every=0.05)
     seconds = time.monotonic() - began
     assert process.wait(timeout=300) == 0
     return seconds
@@ -69,7 +69,7 @@ def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
     for number in range(times):
         verb, old = ("goto", "save")[number % 2], f"killed-{number}"
         mark(lab, leader, old)
-        before, known = link.readlink(), read_saves(lab.paths)
+        before, known = link.readlink(), read_snapshots(lab.paths)
         process = start(lab, verb, BASE if verb == "goto" else old)
         time.sleep(dice.uniform(0, PAST_THE_SWITCH * usual[verb]))  # the moment is the test
         dice.choice([os.kill, os.killpg])(process.pid, signal.SIGKILL)
@@ -77,10 +77,10 @@ def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
         switched, was_stopping = link.readlink() != before, is_cut_off(lab.paths)
         ensure_up(lab.name)
         assert marks(lab, leader) == {BASE if switched and verb == "goto" else old}
-        made = [save for save in read_saves(lab.paths) if save not in known]
+        made = [save for save in read_snapshots(lab.paths) if save not in known]
         assert len(made) == switched
         for save in made:
-            layer = lab.paths.saves / "layers" / save.layers[0]
+            layer = lab.paths.snapshots / "layers" / save.layers[0]
             assert {(layer / node / "root/mark").read_text().strip() for node in save.nodes} == {old}
             operations.delete(lab.name, save.name)
         yield f"{verb} " + ("after the switch" if switched else "while stopping" if was_stopping else "before the stop")

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
@@ -120,7 +120,7 @@ def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:
     before = config.read_text()
     config.write_text(before.replace(lab.topology.group, "somebody-else"))
     try:
-        with pytest.raises(HostProblem, match="e3"):
+        with pytest.raises(HostError, match="e3"):
             lab.containers.freeze("e3")
         assert lab.containers.state("e3") == "running"
     finally:
@@ -281,7 +281,7 @@ def test_somebodys_bridge_is_used_and_what_is_on_it_stays_as_it_is(no_lab: None)
     topology = load_topology("test-other")
     with somebodys_bridge(topology.bridge, topology.network) as theirs, outsider():
         ensure_up("test-other")
-        wait_until(lambda: outsider_reaches(theirs, 8080), what="their container to be reached", within=20)
+        wait_until(lambda: outsider_reaches(theirs, 8080), what="their container to be reached", timeout=20)
         assert not outsider_reaches(topology.node("pg-1").address, 22)
 
         assert "is gone" in workshop("down", "--lab", "test-other").stdout
@@ -324,7 +324,7 @@ def test_another_user_of_this_machine_can_call_nothing_that_a_node_has(lab: Lab)
     """A node's ``su`` belongs to the root of all nodes, and has its set-user-id bit."""
     image = STATE / "images" / str(json.loads(lab.paths.description.read_text())["image"])
     assert (lab.paths.nodes / "pg-1/root/usr/bin/su").stat().st_mode & stat.S_ISUID
-    for path in (lab.paths.nodes / "pg-1/root/usr/bin/su", image / "root/usr/bin/su", lab.paths.saves / "layers"):
+    for path in (lab.paths.nodes / "pg-1/root/usr/bin/su", image / "root/usr/bin/su", lab.paths.snapshots / "layers"):
         tried = subprocess.run(
             ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "ls", "-l", str(path)],
             capture_output=True, text=True, check=False,
@@ -334,12 +334,12 @@ def test_another_user_of_this_machine_can_call_nothing_that_a_node_has(lab: Lab)
 
 def test_saves_go_over_with_the_lab_to_whoever_takes_it(lab: Lab) -> None:
     """``sudo ./workshop up`` first, then as oneself: a record that one may not read would be no save."""
-    record = lab.paths.saves / "0a0a0a0a.json"
+    record = lab.paths.snapshots / "0a0a0a0a.json"
     record.touch(mode=0o600)
-    for path in (lab.paths.saves, lab.paths.nodes, record):
+    for path in (lab.paths.snapshots, lab.paths.nodes, record):
         os.chown(path, 65534, -1)
     hand_over(lab.topology)
-    assert {path.stat().st_uid for path in (lab.paths.saves, lab.paths.nodes, record)} == {os.getuid()}
+    assert {path.stat().st_uid for path in (lab.paths.snapshots, lab.paths.nodes, record)} == {os.getuid()}
     record.unlink()
 
 
@@ -359,7 +359,7 @@ def test_a_frozen_node_costs_its_own_time_and_delays_no_other(lab: Lab) -> None:
         assert results["e3"].seconds < 4 < results["e1"].seconds < 15
     finally:
         lab.containers.unfreeze("e1")
-    wait_until(lambda: lab.nodes["e1"].try_run("true").ok, what="e1 to answer again", within=10)
+    wait_until(lambda: lab.nodes["e1"].try_run("true").ok, what="e1 to answer again", timeout=10)
 
 
 @pytest.mark.long

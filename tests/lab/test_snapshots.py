@@ -18,7 +18,7 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.common import json_output
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution import start_states
@@ -28,14 +28,14 @@ from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.snapshots import archive, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disks import idshift
-from labhelpers.lifecycle.snapshots.errors import BadArchive, UnknownSave
+from labhelpers.lifecycle.snapshots.errors import BadArchiveError, UnknownSnapshotError
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.records import (
     AUTOMATIC_KEPT,
     FRESH,
-    Save,
+    Snapshot,
     read_position,
-    read_saves,
+    read_snapshots,
     record_path,
     write_position,
 )
@@ -54,13 +54,13 @@ pytestmark = [pytest.mark.live, pytest.mark.by_turns]
 def lab() -> Iterator[Lab]:
     """Seven bare nodes: what is tested here is the disks."""
     destroy(LAB, purge=False)
-    for save in read_saves(LabPaths(LAB)):  # named ones outlive the lab of a run that was cut off
+    for save in read_snapshots(LabPaths(LAB)):  # named ones outlive the lab of a run that was cut off
         operations.delete(LAB, save.name)
     ensure_up(LAB)
     opened = open_lab(LAB)
     yield opened
     opened.close()
-    for save in read_saves(opened.paths):
+    for save in read_snapshots(opened.paths):
         operations.delete(LAB, save.name)
     destroy(LAB)
 
@@ -74,25 +74,25 @@ def marks(lab: Lab) -> set[str]:
 
 
 def names(lab: Lab, kind: str) -> list[str]:
-    return [save.name for save in read_saves(lab.paths) if save.kind == kind]
+    return [save.name for save in read_snapshots(lab.paths) if save.kind == kind]
 
 
 def forget_all(lab: Lab) -> None:
-    for save in read_saves(lab.paths):
+    for save in read_snapshots(lab.paths):
         operations.delete(LAB, save.name)
 
 
 @pytest.fixture
 def two(lab: Lab) -> tuple[str, str]:
     """Two saves; the nodes of one say `a`, those of the other `b`. The lab is at the second; no others."""
-    if not {"a", "b"} <= {save.name for save in read_saves(lab.paths)}:
+    if not {"a", "b"} <= {save.name for save in read_snapshots(lab.paths)}:
         forget_all(lab)
         operations.goto(lab, FRESH, keep=False)
         for name in ("a", "b"):
             mark(lab, name)
             operations.save(lab, name)
         return "a", "b"
-    for save in read_saves(lab.paths):
+    for save in read_snapshots(lab.paths):
         if save.name not in ("a", "b"):
             operations.delete(LAB, save.name)
     operations.goto(lab, "b", keep=False)
@@ -184,7 +184,7 @@ def test_last_five_automatic_saves_stay(lab: Lab, two: tuple[str, str]) -> None:
         assert marks(lab) == {"round-2"}
         operations.goto(lab, elsewhere)
     assert kept[0] in names(lab, "automatic")
-    needed = {layer for save in read_saves(lab.paths) for layer in save.layers}
+    needed = {layer for save in read_snapshots(lab.paths) for layer in save.layers}
     assert set(operations.sizes(lab.paths)) == needed | set(present_layers(lab))
 
 
@@ -202,7 +202,7 @@ def test_a_chapter_that_starts_anywhere_leaves_the_lab_as_it_is(lab: Lab, two: t
     pids = {node: lab.containers.pid(node) for node in lab.topology.names}
     done = workshop("goto", "--lab", LAB, "99", "--json")
     assert done.returncode == 0, done.stderr
-    arrival = read_document(done.stdout, json_output.Goto)
+    arrival = read_document(done.stdout, json_output.GotoJson)
     assert (arrival["save"], arrival["kept"]) == (None, None)
     assert {node: lab.containers.pid(node) for node in lab.topology.names} == pids
 
@@ -213,7 +213,7 @@ def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
         [*WORKSHOP, "goto", "--lab", LAB, "a"], start_new_session=True, text=True,
         stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
     )  # fmt: skip
-    wait_until(lambda: names(lab, "automatic"), what="the automatic save", within=60, every=0.01)
+    wait_until(lambda: names(lab, "automatic"), what="the automatic save", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGINT)
     _, told = process.communicate(timeout=120)
     assert process.returncode != 0
@@ -267,7 +267,7 @@ def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tupl
         [*WORKSHOP, "goto", "--lab", LAB, "a"], start_new_session=True,
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )  # fmt: skip
-    wait_until(lambda: is_cut_off(lab.paths), what="the stop", within=60, every=0.01)
+    wait_until(lambda: is_cut_off(lab.paths), what="the stop", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
     assert "workshop goto a. No disk was replaced." in workshop("status", "--lab", LAB).stdout
@@ -294,7 +294,7 @@ def test_full_disk_is_refused_before_anything_changes(lab: Lab, two: tuple[str, 
 
 
 def record_names(lab: Lab) -> list[str]:
-    return sorted(path.name for path in lab.paths.saves.glob("*.json"))
+    return sorted(path.name for path in lab.paths.snapshots.glob("*.json"))
 
 
 def test_long_chain_is_merged_by_links(lab: Lab, two: tuple[str, str]) -> None:
@@ -322,7 +322,7 @@ def test_incident_is_over_and_kept_with_its_frozen_node(lab: Lab, two: tuple[str
 
 
 def test_unknown_target_is_told_what_there_is(lab: Lab, two: tuple[str, str]) -> None:
-    with pytest.raises(UnknownSave, match=r"Saves: a, b"):
+    with pytest.raises(UnknownSnapshotError, match=r"Saves: a, b"):
         operations.goto(lab, "nothing")
     done = workshop("goto", "--lab", LAB, "77")
     assert done.returncode == 2
@@ -341,7 +341,7 @@ def test_save_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, s
 
 
 def test_name_is_taken_once(lab: Lab, two: tuple[str, str]) -> None:
-    with pytest.raises(UsageProblem, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a save"):
         operations.save(lab, "a")
 
 
@@ -404,7 +404,7 @@ def test_who_has_a_part_is_sent_the_rest(lab: Lab, two: tuple[str, str], tmp_pat
     assert marks(lab) == {"b"}
     operations.goto(lab, FRESH, keep=False)
     forget_all(lab)
-    with pytest.raises(BadArchive, match="builds on another save"):
+    with pytest.raises(BadArchiveError, match="builds on another save"):
         archive.take(lab, rest)
 
 
@@ -439,14 +439,14 @@ def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, s
     assert marks(lab) == {"b"}
     assert secret != ""
     assert workshop("ssh", "--lab", LAB, "e1", "cat", MARK).stdout == "b\n"
-    with pytest.raises(UsageProblem, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a save"):
         archive.take(lab, file)
 
 
 def test_file_that_is_no_save_changes_nothing(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "not.save"
     file.write_text("hello")
-    with pytest.raises(BadArchive):
+    with pytest.raises(BadArchiveError):
         archive.take(lab, file)
 
 
@@ -476,7 +476,7 @@ def test_fresh_lab_is_where_the_first_chapters_start(lab: Lab) -> None:
     mark(lab, "touched")
     arrival = start_states.prepare(lab, "03")
     assert arrival is not None
-    assert isinstance(arrival.automatic, Save)
+    assert isinstance(arrival.automatic, Snapshot)
     assert marks(lab) == {""}
 
 

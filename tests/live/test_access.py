@@ -61,7 +61,7 @@ def test_cluster_whose_rest_api_wants_certificate_and_password_is_healthy_and_sw
     try:
         assert incidents.heal(lab).ok
         lab.patroni.switchover(eyes.replica_of(lab))
-        assert not [each for each in lab_status(lab.topology).troubles if each.kind == "rest-protected"]
+        assert not [each for each in lab_status(lab.topology).problems if each.kind == "rest-protected"]
     finally:
         lab.nodes.run(lab.topology.postgres, RESTORE, timeout=60)
     assert incidents.heal(lab).ok
@@ -81,7 +81,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
     try:
         assert incidents.heal(lab).ok
         assert lab.etcd.has_quorum() and lab.etcd.get(lab.etcd.leader_key_path) == lab.patroni.leader()
-        assert not lab_status(lab.topology).troubles
+        assert not lab_status(lab.topology).problems
     finally:
         lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
         lab.nodes.run(arbiters, "mv /root/before-test /etc/default/etcd; systemctl restart etcd", timeout=90)
@@ -98,12 +98,12 @@ def test_cluster_that_pg_hba_keeps_without_a_leader_says_so(lab: Lab) -> None:
     lab.nodes.run(lab.topology.postgres, restart, timeout=60)
 
     def told() -> bool:
-        return {each.node for each in lab_status(lab.topology).troubles if each.kind == "own-login"} == {
+        return {each.node for each in lab_status(lab.topology).problems if each.kind == "own-login"} == {
             *lab.topology.postgres
         }
 
     try:
-        wait_until(told, what="the line about pg_hba", within=90, every=2.0)
+        wait_until(told, what="the line about pg_hba", timeout=90, every=2.0)
     finally:
         lab.patroni.patch_config({"postgresql": {"pg_hba": before}})
         lab.nodes.run(lab.topology.postgres, restart, timeout=60)

@@ -53,7 +53,7 @@ def lab() -> Iterator[Lab]:
     _restart(lab, last, MOVE.replace("LEADER", leader))
     yield lab
     _restart(lab, last, MOVE_BACK)
-    lab.patroni.wait_for_healthy(*lab.topology.postgres, within=90)
+    lab.patroni.wait_for_healthy(*lab.topology.postgres, timeout=90)
     lab.close()
 
 
@@ -70,20 +70,20 @@ NO_SHOP = "systemctl stop patroni@17-shop; pg_dropcluster --stop 17 shop; rm /et
 def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
     lab = eyes.cluster_lab()
     assert incidents.heal(lab).ok
-    shop, node = lab.beside("17-shop", 5433), lab.topology.replicas(lab.patroni.wait_for_leader())[0]
+    shop, node = lab.for_instance("17-shop", 5433), lab.topology.replicas(lab.patroni.wait_for_leader())[0]
 
     def postmasters() -> list[str]:
         return lab.nodes[node].run("head -qn 1 /var/lib/postgresql/17/{main,shop}/postmaster.pid").stdout.split()
 
     lab.nodes[node].run(SHOP)
     try:
-        shop.patroni.wait_for_healthy(node, within=90)
+        shop.patroni.wait_for_healthy(node, timeout=90)
         shop.patroni.patch_config({"loop_wait": 1})
-        tiles = {tile.node: str(tile) for tile in panel_state(incidents.engine(shop).situation()).tiles}
+        tiles = {tile.node: str(tile) for tile in panel_state(incidents.engine(shop).lab_state()).tiles}
         assert [name for name in lab.topology.postgres if "leader" in tiles[name].lower()] == [node]
         main, crashed = postmasters()
         assert incidents.inject(shop, "postgres-crash").nodes == (node,)
-        wait_until(lambda: not incidents.active(lab), what="the end of the incident", within=40)
+        wait_until(lambda: not incidents.active(lab), what="the end of the incident", timeout=40)
         assert incidents.heal(shop).ok
         assert postmasters()[0] == main and postmasters()[1] != crashed
     finally:
@@ -95,18 +95,18 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     first, second, last = lab.topology.postgres
     main, standby = lab.cluster(), lab.cluster(STANDBY)
 
-    [leader] = standby.patroni.wait_for_healthy(within=60).members
+    [leader] = standby.patroni.wait_for_healthy(timeout=60).members
     assert (leader.node, leader.role, leader.state) == (last, "standby_leader", "streaming")
     assert standby.patroni.wait_for_leader() == last
     key = standby.leader_key()
     assert key is not None and key.holder == last
     assert standby.health().ok and standby.health(first).ailing == (first,)
 
-    with recording.recording(lab, "standby", clients=(), cluster=STANDBY) as recorded:
+    with recording.record(lab, "standby", clients=(), cluster=STANDBY) as recorded:
         assert recorded.header.scope == STANDBY
         assert recorded.recording.keys[-1].holder == last
 
-    main.patroni.wait_for_healthy(within=60)
+    main.patroni.wait_for_healthy(timeout=60)
     key = main.leader_key()
     assert key is not None and key.holder == first
     assert [member.node for member in main.health().streaming] == [second]
@@ -115,4 +115,4 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert survey(incidents.engine(lab).driver).members == (first, second)
 
     status = lab_status(lab.topology)
-    assert [each.scope for each in status.others] == [STANDBY] and not status.troubles
+    assert [each.scope for each in status.others] == [STANDBY] and not status.problems

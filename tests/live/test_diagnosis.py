@@ -10,7 +10,7 @@ import pytest
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
-from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
@@ -32,11 +32,11 @@ def lab() -> Iterator[Lab]:
     lab.close()
 
 
-def trouble(lab: Lab, kind: str, within: float = 60) -> Trouble:
-    def seen() -> Trouble | None:
-        return next((each for each in lab_status(lab.topology).troubles if each.kind == kind), None)
+def problem_of(lab: Lab, kind: str, timeout: float = 60) -> Problem:
+    def seen() -> Problem | None:
+        return next((each for each in lab_status(lab.topology).problems if each.kind == kind), None)
 
-    return wait_until(seen, what=kind, within=within, every=1.0, seen=lambda: str(lab_status(lab.topology).troubles))
+    return wait_until(seen, what=kind, timeout=timeout, every=1.0, seen=lambda: str(lab_status(lab.topology).problems))
 
 
 def inode(lab: Lab, node: str) -> str:
@@ -52,9 +52,9 @@ def test_setting_that_keeps_postgresql_from_starting_is_named_with_its_line(lab:
     before = inode(lab, node)
     lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": "900GB"}}})
     try:
-        wait_until(partial(restart_pending, lab, node), what="a pending restart", within=60)
+        wait_until(partial(restart_pending, lab, node), what="a pending restart", timeout=60)
         lab.nodes[node].run("systemctl restart patroni@17-main", timeout=60)
-        found = trouble(lab, "start-failed")
+        found = problem_of(lab, "start-failed")
     finally:
         lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": None}}})
     assert found.node == node and not found.diverged and "Cannot allocate memory" in found.line
@@ -74,7 +74,7 @@ def test_member_that_was_promoted_aside_says_both_timelines_and_is_made_again(la
         "pg_ctlcluster 17 main stop -m fast\nsystemctl start patroni@17-main",
         timeout=120,
     )
-    found = trouble(lab, "diverged")
+    found = problem_of(lab, "diverged")
     assert found.node == node and found.diverged and found.text.count("timeline") >= 2
     report = incidents.heal(lab)
     assert report.ok and any(node in said for said in report.repaired), report
@@ -102,10 +102,10 @@ def test_replica_that_was_written_to_by_hand_is_seen_on_the_leaders_own_timeline
         timeout=120,
     )
     if is_overtaken:
-        lab.patroni.wait_for_healthy(within=60)
+        lab.patroni.wait_for_healthy(timeout=60)
         eyes.sql(lab, lab.patroni.wait_for_leader(), "select pg_logical_emit_message(false, '', repeat('x', 2000000))")
-        wait_until(lambda: trouble(lab, "diverged").line, what="the line that it repeats", within=60)
-    found = trouble(lab, "diverged")
+        wait_until(lambda: problem_of(lab, "diverged").line, what="the line that it repeats", timeout=60)
+    found = problem_of(lab, "diverged")
     assert found.node == node and found.diverged and "too, at" in found.text
     assert [finding.node for finding in run_check(lab, "04.cluster").findings] == [node]
     assert is_made_again(lab, node)
@@ -124,7 +124,7 @@ def test_two_histories_with_the_same_number_are_told_apart(lab: Lab) -> None:
     )
     lab.patroni.switchover(other)
     lab.nodes[node].run("systemctl start patroni@17-main")
-    found = trouble(lab, "diverged")
+    found = problem_of(lab, "diverged")
     assert found.node == node and found.diverged and "too, at" in found.text
     assert is_made_again(lab, node)
 
@@ -132,13 +132,13 @@ def test_two_histories_with_the_same_number_are_told_apart(lab: Lab) -> None:
 def test_suspended_postmaster_of_the_leader_is_named_with_its_process(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader()
     lab.nodes[leader].run(f"kill -STOP $(head -n 1 {DATA}/postmaster.pid)")
-    found = trouble(lab, "postgres-hangs")
+    found = problem_of(lab, "postgres-hangs")
     assert found.node == leader and found.remedy.startswith("kill -CONT ")
     for name in ("04.replication", "04.cluster", "04.client"):
         assert "postgres-hangs" in [finding.key for finding in run_check(lab, name).findings], name
     report = incidents.heal(lab)
     assert report.ok and any(leader in said for said in report.repaired), report
-    assert lab_status(lab.topology).troubles == ()
+    assert lab_status(lab.topology).problems == ()
 
 
 def test_a_disk_of_the_trainees_own_stays(lab: Lab) -> None:
@@ -161,18 +161,18 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
                          "systemctl reload patroni@17-main")  # fmt: skip
     try:
         wait_until(lambda: all(member.tags.get("nofailover") is True for member in lab.patroni.cluster().members),
-                   what="the tags in use", within=60)  # fmt: skip
+                   what="the tags in use", timeout=60)  # fmt: skip
         [cut] = incidents.inject(lab, "primary-power-cut").nodes
-        found = trouble(lab, "no-leader-nofailover")
+        found = problem_of(lab, "no-leader-nofailover")
         left = [node for node in nodes if node != cut]
         assert "nofailover" in found.text and all(node in found.text for node in left)
         lab.nodes.run(left, f"mv {CONFIG}.kept {CONFIG}; systemctl reload patroni@17-main")
-        assert lab.patroni.wait_for_leader(*left, within=60)
+        assert lab.patroni.wait_for_leader(*left, timeout=60)
     finally:
         incidents.heal(lab, wait=False)
         lab.nodes.run(nodes, f"if [ -e {CONFIG}.kept ]; then mv {CONFIG}.kept {CONFIG}; fi; "
                              "systemctl reload patroni@17-main")  # fmt: skip
-        lab.patroni.wait_for_leader(within=60)
+        lab.patroni.wait_for_leader(timeout=60)
         lab.patroni.patch_config({name: present.get(name) for name in quick})
     assert incidents.heal(lab).ok
 
@@ -182,7 +182,7 @@ def test_removed_arbiter_is_a_member_again_and_the_others_keep_their_keys(lab: L
     cluster = lab.etcd.status("e1").cluster_id
     # For some seconds after a member came, etcd lets none go.
     lab.nodes["e1"].run(f"until etcdctl member remove {removed}; do sleep 0.5; done", timeout=30)
-    found = trouble(lab, "etcd-removed")
+    found = problem_of(lab, "etcd-removed")
     assert found.node == "e3" and "removed from the cluster" in found.line
     result = run_check(lab, "03.cluster")
     assert any("member add e3" in finding.command for finding in result.findings), result
@@ -197,8 +197,8 @@ def test_alarm_that_stops_all_writes_is_told_and_ended(lab: Lab) -> None:
     """Raised by hand; the cluster looks well, and nobody could take the lead."""
     alarm = '{"action": "ACTIVATE", "alarm": "NOSPACE"}'
     lab.nodes["e1"].run(f"curl -sf http://127.0.0.1:2379/v3/maintenance/alarm -d '{alarm}'")
-    assert lab.patroni.wait_for_healthy(within=30)
-    assert "NOSPACE" in trouble(lab, "etcd-full").text
+    assert lab.patroni.wait_for_healthy(timeout=30)
+    assert "NOSPACE" in problem_of(lab, "etcd-full").text
     assert "etcd-full" in [finding.key for finding in run_check(lab, "04.cluster").findings]
     report = incidents.heal(lab)
     assert report.ok and report.repaired, report

@@ -104,7 +104,7 @@ def test_services_refuse_strange_questions(lab: Lab) -> None:
     @hostile(raw_words, raw_words)
     def try_all(word: str, other: str) -> None:
         assert lab.etcd.get(f"/fuzz/{word}") is None
-        refused(lambda: lab.patroni.switchover(f"no-{word}", within=1))
+        refused(lambda: lab.patroni.switchover(f"no-{word}", timeout=1))
         refused(lambda: lab.postgres.query("pg-1", word, user="app", dbname=f"no-{other}"))
 
     try_all()

@@ -66,8 +66,8 @@ def healthy_afterwards(lab: Lab, family: None) -> Iterator[None]:
     assert report.ok, report
 
 
-def eventually(look: Callable[[], bool], what: str, within: float = 20) -> None:
-    assert wait_until(look, what=what, within=within, every=0.3)
+def eventually(look: Callable[[], bool], what: str, timeout: float = 20) -> None:
+    assert wait_until(look, what=what, timeout=timeout, every=0.3)
 
 
 def postmaster(lab: Lab, node: str) -> str:
@@ -81,11 +81,11 @@ def processes(lab: Lab, node: str, name: str) -> list[str]:
 
 def led_by(lab: Lab) -> tuple[str, int]:
     """The leader and its timeline, once there is one."""
-    leader = lab.patroni.wait_for_leader(within=60)
+    leader = lab.patroni.wait_for_leader(timeout=60)
     return leader, int(eyes.sql(lab, leader, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"), 16)
 
 
-def came_out_as_foreseen(lab: Lab, running: incidents.Incident, before: tuple[str, int]) -> None:
+def came_out_as_predicted(lab: Lab, running: incidents.Incident, before: tuple[str, int]) -> None:
     """``before``: :func:`led_by` before the incident."""
     (leader, timeline), after = before, led_by(lab)
     if running.prediction.another_leader:
@@ -97,7 +97,7 @@ def came_out_as_foreseen(lab: Lab, running: incidents.Incident, before: tuple[st
 def is_clean(lab: Lab) -> None:
     """Nothing left, by others' eyes and by our own."""
     assert eyes.left_behind(lab) == []
-    assert incidents.residues(lab) == []
+    assert incidents.leftovers(lab) == []
 
 
 @pytest.mark.parametrize("kind", eyes.FREEZING)
@@ -111,7 +111,7 @@ def test_frozen_nodes_are_frozen_for_lxc_and_thawed(lab: Lab, kind: str) -> None
     assert incidents.heal(lab).ok
     is_clean(lab)
     if running.prediction.mechanism == "none":  # the others, ended before anything came of them, prove nothing
-        came_out_as_foreseen(lab, running, before)
+        came_out_as_predicted(lab, running, before)
 
 
 @pytest.mark.parametrize("kind", ["primary-power-cut", "replica-power-cut", "primary-shutdown"])
@@ -119,13 +119,13 @@ def test_node_without_power_is_stopped_and_comes_back(lab: Lab, kind: str) -> No
     before = led_by(lab)
     running = incidents.inject(lab, kind)
     [node] = running.nodes
-    eventually(lambda: eyes.lxc_state(lab, node) == "STOPPED", f"{node} stopped", within=60)
+    eventually(lambda: eyes.lxc_state(lab, node) == "STOPPED", f"{node} stopped", timeout=60)
     if kind == "primary-shutdown":
-        lab.patroni.wait_for_leader(*(name for name in lab.topology.postgres if name != node), within=60)
+        lab.patroni.wait_for_leader(*(name for name in lab.topology.postgres if name != node), timeout=60)
     assert incidents.heal(lab).ok
     is_clean(lab)
     if kind != "primary-power-cut":
-        came_out_as_foreseen(lab, running, before)
+        came_out_as_predicted(lab, running, before)
 
 
 def test_the_links_give_this_machine_no_addresses(lab: Lab) -> None:
@@ -140,12 +140,12 @@ def test_crashed_postgresql_is_started_again_by_patroni(lab: Lab, kind: str) -> 
     led = led_by(lab)
     leader, before = led[0], postmaster(lab, led[0])
     running = incidents.inject(lab, kind)
-    eventually(lambda: incidents.active(lab) == [], "the incident to be over by itself", within=60)
+    eventually(lambda: incidents.active(lab) == [], "the incident to be over by itself", timeout=60)
     assert eyes.sql(lab, leader, "select 1") == "1", "over, and PostgreSQL is still down"
     assert postmaster(lab, leader) not in ("", before)
     assert incidents.heal(lab).ok
     is_clean(lab)
-    came_out_as_foreseen(lab, running, led)
+    came_out_as_predicted(lab, running, led)
 
 
 def test_replica_that_was_held_at_its_start_is_let_go(lab: Lab) -> None:
@@ -154,7 +154,7 @@ def test_replica_that_was_held_at_its_start_is_let_go(lab: Lab) -> None:
     lab.containers.kill(replica)
     lab.containers.start(replica)
     lab.containers.hold(replica)
-    assert [residue.node for residue in incidents.residues(lab)] == [replica]
+    assert [residue.node for residue in incidents.leftovers(lab)] == [replica]
     assert incidents.heal(lab).ok
     is_clean(lab)
 
@@ -162,7 +162,7 @@ def test_replica_that_was_held_at_its_start_is_let_go(lab: Lab) -> None:
 @pytest.mark.parametrize("kind", ["patroni-crash"])
 def test_crashed_patroni_leaves_postgresql_writable(lab: Lab, kind: str) -> None:
     [node] = incidents.inject(lab, kind).nodes
-    eventually(lambda: processes(lab, node, "patroni") == [], "Patroni's end, its zombie's too", within=5)
+    eventually(lambda: processes(lab, node, "patroni") == [], "Patroni's end, its zombie's too", timeout=5)
     assert eyes.sql(lab, node, "select pg_is_in_recovery()") == "f"
     assert incidents.heal(lab).ok
     assert processes(lab, node, "patroni")
@@ -188,8 +188,8 @@ def test_killed_patroni_that_systemd_starts_again_keeps_the_leader_key(lab: Lab)
         running, began = incidents.inject(lab, "patroni-crash"), time.monotonic()
         assert running.prediction.mechanism == "none"
         ttl = lab.patroni.config()["ttl"]
-        wait_until(lambda: time.monotonic() - began > ttl + 5, what="the end of a lease", within=ttl + 10)
-        came_out_as_foreseen(lab, running, before)
+        wait_until(lambda: time.monotonic() - began > ttl + 5, what="the end of a lease", timeout=ttl + 10)
+        came_out_as_predicted(lab, running, before)
     finally:
         eyes.inside(lab, leader, f"rm -r {drop_in} && systemctl daemon-reload")
     assert incidents.heal(lab).ok
@@ -233,28 +233,28 @@ def test_leader_cut_off_from_its_replicas_still_reaches_etcd(lab: Lab, kind: str
     assert eyes.reaches(lab, leader, "e1", 2379)
     assert incidents.heal(lab).ok
     is_clean(lab)
-    came_out_as_foreseen(lab, running, before)
+    came_out_as_predicted(lab, running, before)
 
 
 @with_each_family_if_long
 @pytest.mark.parametrize("kind", ["partition"])
 def test_leader_in_the_minority_stops_and_the_majority_elects_another(lab: Lab, kind: str) -> None:
     lab.patroni.switchover(lab.topology.postgres[0])  # the first to be asked for the cluster
-    lab.patroni.wait_for_healthy(within=60)
+    lab.patroni.wait_for_healthy(timeout=60)
     before = led_by(lab)
     running = incidents.inject(lab, kind)
     (arbiter, leader), (*_, one, other) = running.sides
     assert leader == before[0] and eyes.reaches(lab, leader, arbiter, 2379) and eyes.reaches(lab, one, other, 5432)
     assert not eyes.reaches(lab, leader, one, 5432) and not eyes.reaches(lab, one, leader, 5432)
     writes = "select not pg_is_in_recovery()"
-    eventually(lambda: "t" in (eyes.sql(lab, one, writes), eyes.sql(lab, other, writes)), "another leader", within=90)
+    eventually(lambda: "t" in (eyes.sql(lab, one, writes), eyes.sql(lab, other, writes)), "another leader", timeout=90)
     assert eyes.sql(lab, leader, writes) != "t", "two leaders"
     seen_there = lab.patroni.cluster(leader).leader
     assert seen_there is not None and seen_there.node == leader, "its arbiter knows better: nothing is tried here"
     assert lab.patroni.leader() in (one, other)
     assert incidents.heal(lab).ok
     is_clean(lab)
-    came_out_as_foreseen(lab, running, before)
+    came_out_as_predicted(lab, running, before)
 
 
 @with_each_family
@@ -284,7 +284,7 @@ def test_client_cut_off_from_the_leader_reaches_the_others(lab: Lab, kind: str) 
     assert incidents.heal(lab).ok
     assert namespace not in eyes.command("ip", "netns").stdout
     is_clean(lab)
-    came_out_as_foreseen(lab, running, before)
+    came_out_as_predicted(lab, running, before)
 
 
 @pytest.mark.parametrize("kind", ["replica-lag"])
@@ -292,18 +292,18 @@ def test_lagging_replica_receives_and_does_not_replay_for_longer_than_patronis_l
     before = led_by(lab)
     running = incidents.inject(lab, kind)
     [node] = running.nodes
-    leader = lab.patroni.wait_for_leader(within=30)
+    leader = lab.patroni.wait_for_leader(timeout=30)
     replayed = eyes.sql(lab, node, "select pg_last_wal_replay_lsn()")
     began = time.monotonic()
     eyes.sql(lab, leader, "create table if not exists lag(i int); insert into lag select generate_series(1, 20000)")
     behind = "select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 100000"
     eventually(lambda: eyes.sql(lab, node, behind) == "t", "a lag in bytes")
-    wait_until(lambda: time.monotonic() - began > 13, what="a loop of Patroni's", within=20)
+    wait_until(lambda: time.monotonic() - began > 13, what="a loop of Patroni's", timeout=20)
     assert eyes.sql(lab, node, "select pg_last_wal_replay_lsn()") == replayed
     assert incidents.heal(lab).ok
     eventually(lambda: eyes.sql(lab, node, behind) == "f", "the lag to go")
     is_clean(lab)
-    came_out_as_foreseen(lab, running, before)
+    came_out_as_predicted(lab, running, before)
 
 
 @pytest.mark.parametrize("kind", ["replica-slow-link"])
@@ -316,7 +316,7 @@ def test_slow_link_is_shaped(lab: Lab, kind: str) -> None:
     assert incidents.heal(lab).ok
     assert "tbf" not in eyes.command("tc", "qdisc", "show", "dev", link).stdout
     is_clean(lab)
-    came_out_as_foreseen(lab, running, before)
+    came_out_as_predicted(lab, running, before)
 
 
 WAL_DISK = "df -m --output=fstype,size /var/lib/postgresql/17/main/pg_wal | tail -n 1"
@@ -332,8 +332,8 @@ def test_wal_moves_to_a_small_disk_and_back_without_a_loss(lab: Lab, kind: str) 
     assert eyes.inside(lab, leader, f"sudo -u postgres touch {recycled}").returncode == 0
     running = incidents.inject(lab, kind)
     assert eyes.inside(lab, leader, WAL_DISK).stdout.split() == ["tmpfs", "320"]
-    eventually(lambda: eyes.sql(lab, leader, "insert into kept values (2) returning 1") == "1", "writes", within=60)
-    came_out_as_foreseen(lab, running, before)
+    eventually(lambda: eyes.sql(lab, leader, "insert into kept values (2) returning 1") == "1", "writes", timeout=60)
+    came_out_as_predicted(lab, running, before)
     assert incidents.heal(lab).ok
     assert "tmpfs" not in eyes.inside(lab, leader, WAL_DISK).stdout
     assert eyes.sql(lab, leader, "select sum(i) from kept") == "3"
@@ -347,11 +347,11 @@ def test_wal_writer_writes_until_it_is_stopped(lab: Lab, kind: str) -> None:
     running = incidents.inject(lab, kind)
     position = "select pg_current_wal_lsn() - '0/0'"
     begun = int(eyes.sql(lab, before[0], position))
-    eventually(lambda: int(eyes.sql(lab, before[0], position)) > begun + 50_000_000, "50 MB of WAL", within=60)
+    eventually(lambda: int(eyes.sql(lab, before[0], position)) > begun + 50_000_000, "50 MB of WAL", timeout=60)
     assert incidents.heal(lab).ok
     assert eyes.inside(lab, before[0], "systemctl is-active workshop-wal-writer").stdout.strip() == "inactive"
     is_clean(lab)
-    came_out_as_foreseen(lab, running, before)
+    came_out_as_predicted(lab, running, before)
 
 
 def test_dead_replica_fills_the_leaders_small_disk(lab: Lab) -> None:
@@ -361,13 +361,13 @@ def test_dead_replica_fills_the_leaders_small_disk(lab: Lab) -> None:
     """
     leader = led_by(lab)[0]
     incidents.inject(lab, "small-disk")
-    lab.patroni.wait_for_healthy(within=60)
+    lab.patroni.wait_for_healthy(timeout=60)
     lab.patroni.patch_config({"primary_start_timeout": 0})
     try:
         incidents.inject(lab, "replica-power-cut")
         incidents.inject(lab, "wal-writer")
         others = [node for node in lab.topology.postgres if node != leader]
-        successor = lab.patroni.wait_for_leader(*others, within=180)
+        successor = lab.patroni.wait_for_leader(*others, timeout=180)
         # A replica whose last record broke off at the end of a file waits for the leader's next file.
         eyes.sql(lab, successor, "select pg_switch_wal()")
     finally:
@@ -379,13 +379,13 @@ def test_dead_replica_fills_the_leaders_small_disk(lab: Lab) -> None:
 def test_residue_left_on_purpose_is_found_and_healed(lab: Lab) -> None:
     """The positive control: without it, a check that finds nothing proves nothing."""
     path = str(lab.topology.lxc_path)
-    leader = lab.patroni.wait_for_leader(within=30)
+    leader = lab.patroni.wait_for_leader(timeout=30)
     replica = lab.topology.replicas(leader)[0]
     eyes.command("lxc-freeze", "-P", path, "-n", "e3")
     eyes.inside(lab, replica, "systemctl stop patroni@17-main")
     eyes.command("nft", "add", "table", "bridge", lab.topology.group.replace("-", "_"))
     eyes.command("ip", "link", "set", lab.topology.node("backup").interface, "down")
-    found = {residue.kind for residue in incidents.residues(lab)}
+    found = {residue.kind for residue in incidents.leftovers(lab)}
     assert found >= {"frozen", "service-down", "rules", "link-down"}, found
     seen = "\n".join(eyes.left_behind(lab))
     assert "e3: FROZEN" in seen and "table bridge" in seen and "-backup" in seen, seen
@@ -447,9 +447,9 @@ def kernel(lab: Lab, *kinds: str) -> subprocess.Popen[str]:
     return process
 
 
-def seconds_until_thawed(lab: Lab, node: str, within: float = 30) -> float:
+def seconds_until_thawed(lab: Lab, node: str, timeout: float = 30) -> float:
     began = time.monotonic()
-    eventually(lambda: eyes.lxc_state(lab, node) == "RUNNING", f"{node} thawed", within=within)
+    eventually(lambda: eyes.lxc_state(lab, node) == "RUNNING", f"{node} thawed", timeout=timeout)
     return time.monotonic() - began
 
 
@@ -472,7 +472,7 @@ def test_command_line_breaks_and_heals(lab: Lab) -> None:
     code, said = ended(workshop("break", "--lab", lab.name, "replica-frosen"))
     assert code == 2 and "replica-frozen" in said
     healing = workshop("heal", "--lab", lab.name, "--json")
-    healed = read_document(healing.communicate(timeout=180)[0], json_output.Heal)
+    healed = read_document(healing.communicate(timeout=180)[0], json_output.HealJson)
     assert healing.returncode == 0 and healed["healthy"] and len(healed["undone"]) == 1
     code, said = ended(workshop("heal", "--lab", lab.name))
     assert code == 0 and "Nothing to undo" in said
@@ -485,7 +485,7 @@ def test_incident_is_undone_within_ten_seconds_of_its_kernels_death(lab: Lab) ->
     process.kill()
     process.wait()
     assert seconds_until_thawed(lab, node) < 10
-    eventually(lambda: incidents.residues(lab) == [], "a clean lab", within=CLEAN_WITHIN_SECONDS)
+    eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_WITHIN_SECONDS)
 
 
 def test_ctrl_c_reaches_the_kernel_and_not_the_auto_undo(lab: Lab) -> None:
@@ -494,7 +494,7 @@ def test_ctrl_c_reaches_the_kernel_and_not_the_auto_undo(lab: Lab) -> None:
     os.killpg(process.pid, signal.SIGINT)
     process.wait(30)
     assert auto_undo is not None and Path(f"/proc/{auto_undo}").exists()
-    eventually(lambda: incidents.residues(lab) == [], "a clean lab", within=CLEAN_WITHIN_SECONDS)
+    eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_WITHIN_SECONDS)
 
 
 def test_incident_is_undone_after_its_time(lab: Lab) -> None:
@@ -506,7 +506,7 @@ def test_incident_is_undone_after_its_time(lab: Lab) -> None:
 def test_more_time_is_more_time(lab: Lab) -> None:
     running = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
     assert incidents.extend(lab, running, 1).remaining_seconds > 50
-    wait_until(lambda: running.age_seconds > 9, what="the first time to be over", within=15)
+    wait_until(lambda: running.age_seconds > 9, what="the first time to be over", timeout=15)
     assert eyes.lxc_state(lab, running.nodes[0]) == "FROZEN"
 
 
@@ -515,10 +515,10 @@ def test_auto_undo_is_one_and_goes_when_there_is_nothing_to_watch(lab: Lab) -> N
     before = incidents.auto_undo.pid(lab)
     assert before is not None
     incidents.auto_undo.start(lab.name, lab.paths.log)
-    wait_until(lambda: running.age_seconds > 6, what="a second one's start", within=15)
+    wait_until(lambda: running.age_seconds > 6, what="a second one's start", timeout=15)
     assert incidents.auto_undo.pid(lab) == before
     incidents.heal(lab, running)
-    eventually(lambda: not incidents.auto_undo.is_running(lab), "the automatic undo's end", within=30)
+    eventually(lambda: not incidents.auto_undo.is_running(lab), "the automatic undo's end", timeout=30)
 
 
 def test_plain_lxc_freeze_of_a_cell_is_adopted_and_undone_with_its_notebook(lab: Lab) -> None:
@@ -526,7 +526,7 @@ def test_plain_lxc_freeze_of_a_cell_is_adopted_and_undone_with_its_notebook(lab:
     incidents.auto_undo.ensure(lab, notebook.pid)
     eventually(lambda: incidents.auto_undo.is_running(lab), "the automatic undo")
     eyes.command("lxc-freeze", "-P", str(lab.topology.lxc_path), "-n", "e2")
-    eventually(lambda: [i.kind for i in incidents.active(lab)] == [BY_HAND], "the adoption", within=15)
+    eventually(lambda: [i.kind for i in incidents.active(lab)] == [BY_HAND], "the adoption", timeout=15)
     notebook.kill()
     notebook.wait()
     assert seconds_until_thawed(lab, "e2") < 10
@@ -576,7 +576,7 @@ def test_a_auto_undo_whose_clone_is_gone_undoes_and_heals(lab: Lab, tmp_path: Pa
             [*python, "auto_undo", "--lab", lab.name], cwd="/", stdout=said, stderr=said,
             env={**os.environ, "PYTHONPATH": f"{clone}:{clone / 'libraries'}"},
         )  # fmt: skip
-        eventually(lambda: incidents.auto_undo.pid(lab) == auto_undo.pid, "the clone's process", within=30)
+        eventually(lambda: incidents.auto_undo.pid(lab) == auto_undo.pid, "the clone's process", timeout=30)
         clone.rename(tmp_path / "moved")
         assert incidents.active(lab), f"{running} was over too early to prove anything"
 

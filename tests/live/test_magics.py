@@ -53,9 +53,9 @@ class Notebook:
     def start(self, code: str) -> str:
         return str(self.client.execute(code, store_history=False, allow_stdin=False))
 
-    def finish(self, message: str, within: float = CELL_SECONDS) -> Shown:
+    def finish(self, message: str, timeout: float = CELL_SECONDS) -> Shown:
         shown = Shown()
-        deadline = time.monotonic() + within
+        deadline = time.monotonic() + timeout
         while True:
             got = self.client.get_iopub_msg(timeout=max(0.1, deadline - time.monotonic()))
             if got["parent_header"].get("msg_id") != message:
@@ -85,7 +85,7 @@ def lab() -> Iterator[Lab]:
     lab = cluster_lab.cluster_lab()
     assert incidents.heal(lab).ok
     lab.patroni.switchover("pg-1")  # the incidents' tests leave the lead where it fell
-    lab.patroni.wait_for_healthy(within=90)
+    lab.patroni.wait_for_healthy(timeout=90)
     yield lab
     lab.close()
 
@@ -122,7 +122,7 @@ def test_a_failure_is_one_sentence_and_the_other_nodes_stay_visible(notebook: No
     shown = notebook.run("%%on e1 e2\n[ $(hostname) = e1 ] && echo fine || { echo 'no such key' >&2; exit 3; }")
     assert shown.error is not None
     name, sentence, traceback = shown.error
-    assert name == "CommandFailed"
+    assert name == "CommandFailedError"
     assert "e2" in sentence and "exit status 3" in sentence and "no such key" in sentence
     assert len(traceback) == 1
     assert "fine" in shown.text
@@ -132,7 +132,7 @@ def test_wrong_arguments_are_our_own_error(notebook: Notebook) -> None:
     for code in ("%%on e9\ntrue", "%%on --bogus e1\ntrue", "%%on\ntrue", "%watch e1 --until nonsense -- date"):
         shown = notebook.run(code)
         assert shown.error is not None, code
-        assert shown.error[0] in ("UnknownNode", "UsageProblem")
+        assert shown.error[0] in ("UnknownNodeError", "UsageError")
         assert "UsageError" not in shown.stderr
 
 
@@ -169,22 +169,22 @@ def test_an_interrupt_ends_the_command_and_leaves_kernel_and_node_usable(
         return lab.nodes["e1"].try_run(f"pgrep -fx '{name}'").ok
 
     message = notebook.start(code)
-    wait_until(running, what=name, within=20)
+    wait_until(running, what=name, timeout=20)
     notebook.manager.interrupt_kernel()
-    shown = notebook.finish(message, within=30)
-    assert shown.error is not None and shown.error[0] == "Interrupted"
+    shown = notebook.finish(message, timeout=30)
+    assert shown.error is not None and shown.error[0] == "CellInterruptedError"
     assert "interrupted" in shown.text
-    wait_until(lambda: not running(), what=f"no {name}", within=20)
+    wait_until(lambda: not running(), what=f"no {name}", timeout=20)
     assert notebook.run("%%on e1 e2\necho again").text.count("again") == 2
 
 
 def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None:
     message = notebook.start("%%host\nsleep 274 & sleep 275")
     asked = ["pgrep", "-fx", "sleep 275"]
-    wait_until(lambda: not subprocess.run(asked, capture_output=True, check=False).returncode, what="it", within=20)
+    wait_until(lambda: not subprocess.run(asked, capture_output=True, check=False).returncode, what="it", timeout=20)
     notebook.manager.interrupt_kernel()
-    shown = notebook.finish(message, within=30)
-    assert shown.error is not None and shown.error[0] == "Interrupted"
+    shown = notebook.finish(message, timeout=30)
+    assert shown.error is not None and shown.error[0] == "CellInterruptedError"
     assert notebook.run("%%host --expect-failure\npgrep -fx 'sleep 27[45]'").error is None
 
 
@@ -197,7 +197,7 @@ def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
 
 def test_a_watch_in_vain_says_what_it_saw(notebook: Notebook) -> None:
     shown = notebook.run("%watch pg-1 --until no-leader --within 2 -- hostname")
-    assert shown.error is not None and shown.error[0] == "WaitTimeout"
+    assert shown.error is not None and shown.error[0] == "WaitTimeoutError"
     assert "pg-1 leader running" in shown.error[1]
 
 
@@ -220,7 +220,7 @@ def test_a_file_is_written_on_the_other_nodes_while_one_is_silent(notebook: Note
     try:
         message = notebook.start("%%file /root/magic.conf e1 e2 e3\nname={{ node }}")
         written = "grep -qx name=e3 /root/magic.conf"
-        wait_until(lambda: lab.nodes["e3"].try_run(written).ok, what="the file on e3", within=15)
+        wait_until(lambda: lab.nodes["e3"].try_run(written).ok, what="the file on e3", timeout=15)
         shown = notebook.finish(message)
     finally:
         lab.containers.unfreeze("e1")
@@ -257,7 +257,7 @@ def test_a_refused_statement_is_one_sentence_or_the_lesson(notebook: Notebook) -
     assert "read-only transaction" in shown.error[1]
     assert notebook.run(f"%%sql replicas --as-postgres --expect-failure\n{write}").error is None
     shown = notebook.run("%%sql leader --as-postgres --expect-failure\nselect 1")
-    assert shown.error is not None and shown.error[0] == "CommandSucceeded"
+    assert shown.error is not None and shown.error[0] == "CommandSucceededError"
 
 
 def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(notebook: Notebook, lab: Lab) -> None:
@@ -267,17 +267,17 @@ def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(noteboo
         return "pg_sleep" in cluster_lab.sql(lab, "pg-2", "select query from pg_stat_activity where usename = 'app'")
 
     message = notebook.start("%%sql pg-2 pg-3 --timeout 22\nselect pg_sleep(15)")
-    wait_until(asleep, what="the statement to run", within=40, every=0.1)
+    wait_until(asleep, what="the statement to run", timeout=40, every=0.1)
     lab.containers.freeze("pg-2")
     try:
-        shown = notebook.finish(message, within=60)
+        shown = notebook.finish(message, timeout=60)
     finally:
         lab.containers.unfreeze("pg-2")
     assert shown.error is not None and shown.error[1].startswith("The statement failed")
     assert "pg-2" in shown.error[1] and "within 25 s" in shown.error[1]
     assert "pg-3:" not in shown.error[1]
     assert shown.stderr == ""
-    lab.patroni.wait_for_healthy(within=60)
+    lab.patroni.wait_for_healthy(timeout=60)
 
 
 def test_completion_knows_nodes_options_and_checks(notebook: Notebook) -> None:
@@ -298,7 +298,7 @@ def test_help_of_a_magic_lists_its_options(notebook: Notebook) -> None:
 
 def test_a_chapter_done_already_is_told_and_its_lab_is_open(notebook: Notebook) -> None:
     shown = notebook.run("%chapter 03")
-    assert shown.error is not None and shown.error[0] == "WrongState"
+    assert shown.error is not None and shown.error[0] == "WrongStateError"
     assert "%goto 03" in shown.error[1]
     assert notebook.run("lab.name").text == f"'{LAB}'"
     shown = notebook.run("%chapter 05")
@@ -309,7 +309,7 @@ def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> No
     lab.nodes["pg-2"].run("systemctl disable patroni@17-main")
     try:
         shown = notebook.run("%check 04.enabled")
-        assert shown.error is not None and shown.error[0] == "CheckFailed"
+        assert shown.error is not None and shown.error[0] == "CheckFailedError"
         assert "pg-2" in shown.text and "systemctl enable" not in shown.text
         assert "start is for now" in notebook.run("%hint 04.enabled").text
         assert "systemctl enable" in notebook.run("%hint 04.enabled").text
@@ -380,7 +380,7 @@ def test_a_wrong_state_is_caught_by_its_check(lab: Lab, node: str, spoil: str, m
     finally:
         lab.nodes[node].run(mend)
     assert (key, node) in found
-    wait_until(lambda: run_check(lab, check).passed, what=f"{check} to pass again", within=60, every=1)
+    wait_until(lambda: run_check(lab, check).passed, what=f"{check} to pass again", timeout=60, every=1)
 
 
 def test_a_second_lab_that_is_half_gone_is_caught(lab: Lab) -> None:

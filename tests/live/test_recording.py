@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from labhelpers import incidents, recording
-from labhelpers.common.errors import Busy, LabError, UnknownNode
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.errors import BusyError, LabError, UnknownNodeError
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
@@ -48,7 +48,7 @@ def healthy(lab: Lab) -> Iterator[None]:
     """Each test begins on a healthy cluster; a member that has forked is built anew."""
     lab.containers.unfreeze(*lab.topology.names)
     incidents.heal(lab)
-    lab.patroni.wait_for_healthy(within=120)
+    lab.patroni.wait_for_healthy(timeout=120)
     yield
     lab.containers.unfreeze(*lab.topology.names)
 
@@ -65,16 +65,16 @@ def acknowledged(session: recording.Session, client: str, since: float = 0.0) ->
     ]
 
 
-def wait_for_commits(session: recording.Session, count: int = 20, since: float = 0.0, within: float = 30) -> None:
+def wait_for_commits(session: recording.Session, count: int = 20, since: float = 0.0, timeout: float = 30) -> None:
     name = session.clients[0].name
     wait_until(
         lambda: len(acknowledged(session, name, since)) >= count,
-        what=f"{count} commits of {name}", within=within, every=0.5,
+        what=f"{count} commits of {name}", timeout=timeout, every=0.5,
     )  # fmt: skip
 
 
 def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
-    with recording.recording(lab, "steady") as session:
+    with recording.record(lab, "steady") as session:
         wait_for_commits(session, 60)
     seen = session.recording
     leader = lab.patroni.leader()
@@ -93,13 +93,13 @@ def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
 
 
 def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) -> None:
-    leader = lab.patroni.wait_for_leader(within=30)
-    with recording.recording(lab, "frozen", [recording.ClientSpec(), recording.ClientSpec(leader)]) as session:
+    leader = lab.patroni.wait_for_leader(timeout=30)
+    with recording.record(lab, "frozen", [recording.ClientSpec(), recording.ClientSpec(leader)]) as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, "primary-frozen", leader)
         after = time.monotonic()
-        new = lab.patroni.wait_for_leader(*others(lab, leader), within=90)
+        new = lab.patroni.wait_for_leader(*others(lab, leader), timeout=90)
         wait_for_commits(session, since=after)
         incidents.heal(lab, incident)
         thawed = time.monotonic()
@@ -111,7 +111,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
     assert outage.fault_source == "lxc"
     assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
     assert outage.promoted_source == "history file"
-    told, busy = outage.prediction, PROMOTION_SECONDS * slowness()
+    told, busy = outage.prediction, PROMOTION_SECONDS * timeout_factor()
     assert told and outage.seconds and told.low_seconds - 1 <= outage.seconds <= told.high_seconds + 1 + busy
     api = next(e.at for e in session.recording.events if e.node == new and e.what == "leads")
     assert outage.promoted_at is not None
@@ -134,16 +134,16 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
 
 
 def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab) -> None:
-    with recording.recording(lab, "watch") as session:
+    with recording.record(lab, "watch") as session:
         wait_for_commits(session)
         through = session.sampler.watch.known
         assert through is not None
         assert through.via is not None
         lab.containers.freeze(through.via)
-        leader = lab.patroni.wait_for_leader(within=60)
+        leader = lab.patroni.wait_for_leader(timeout=60)
         candidate = others(lab, leader)[0]
         begin = time.monotonic()
-        lab.patroni.switchover(candidate, within=90)
+        lab.patroni.switchover(candidate, timeout=90)
         end = time.monotonic()
         lab.containers.unfreeze(through.via)
     change = next(key for key in session.recording.keys if key.holder == candidate)
@@ -153,9 +153,9 @@ def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab
 
 
 def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
-    leader = lab.patroni.wait_for_leader(within=30)
+    leader = lab.patroni.wait_for_leader(timeout=30)
     silent, other = others(lab, leader)
-    with recording.recording(lab, "silent") as session:
+    with recording.record(lab, "silent") as session:
         wait_for_commits(session)
         incidents.inject(lab, "replica-frozen", silent)
         begin = time.monotonic()
@@ -164,19 +164,19 @@ def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
     for member in (leader, other):
         stamps = [s.at for s in session.recording.samples if s.member == member and begin <= s.at <= end]
         pauses = sorted(after - before for before, after in pairwise(stamps))
-        assert pauses[len(pauses) // 2] <= 0.5 * slowness(), f"{member} is looked at four times a second"
+        assert pauses[len(pauses) // 2] <= 0.5 * timeout_factor(), f"{member} is looked at four times a second"
     last = [s for s in session.recording.samples if s.member == silent][-1]
     assert (last.node_state, last.timeline, last.lag_bytes) == ("frozen", None, None)
 
 
 def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
-    leader = lab.patroni.wait_for_leader(within=30)
-    with recording.recording(lab, "no-patroni") as session:
+    leader = lab.patroni.wait_for_leader(timeout=30)
+    with recording.record(lab, "no-patroni") as session:
         wait_for_commits(session)
         incidents.inject(lab, "patroni-crash", leader)
         seen = wait_until(
             lambda: [s for s in session.recording.samples if s.member == leader and s.source == "postgres"],
-            what="PostgreSQL to be asked directly", within=30, every=0.5,
+            what="PostgreSQL to be asked directly", timeout=30, every=0.5,
         )  # fmt: skip
     assert (seen[-1].role, seen[-1].in_recovery) == ("leader", False)
     assert seen[-1].timeline is not None
@@ -184,17 +184,17 @@ def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
 
 @pytest.mark.parametrize("kind", ["primary-shutdown", pytest.param("primary-power-cut", marks=pytest.mark.long)])
 def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) -> None:
-    leader = lab.patroni.wait_for_leader(within=30)
-    with recording.recording(lab, kind) as session:
+    leader = lab.patroni.wait_for_leader(timeout=30)
+    with recording.record(lab, kind) as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, kind, leader)
         done = time.monotonic()
-        lab.patroni.wait_for_leader(*others(lab, leader), within=90)
+        lab.patroni.wait_for_leader(*others(lab, leader), timeout=90)
         wait_for_commits(session, since=done)
         new = wait_until(
             lambda: [a for a in acknowledged(session, session.clients[0].name, done) if a.node != leader],
-            what="a commit on the new leader", within=60, every=0.5,
+            what="a commit on the new leader", timeout=60, every=0.5,
         )  # fmt: skip
         incidents.heal(lab, incident)
     outage = session.outage()
@@ -207,27 +207,27 @@ def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) 
 
 
 def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
-    with pytest.raises(UnknownNode):
+    with pytest.raises(UnknownNodeError):
         recording.start(lab, "failed", [recording.ClientSpec(own_network=True), recording.ClientSpec("pg-99")])
     assert not ClientNetwork(lab.topology).exists
     recording.start(lab, "after", []).stop()
 
 
 def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
-    with recording.recording(lab, "first", []), pytest.raises(Busy, match=LAB):
+    with recording.record(lab, "first", []), pytest.raises(BusyError, match=LAB):
         recording.start(lab, "second", [])
     recording.start(lab, "third", []).stop()
 
 
 def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
-    leader = lab.patroni.wait_for_leader(within=30)
-    with recording.recording(lab, "own-network", [recording.ClientSpec(own_network=True)]) as session:
+    leader = lab.patroni.wait_for_leader(timeout=30)
+    with recording.record(lab, "own-network", [recording.ClientSpec(own_network=True)]) as session:
         wait_for_commits(session)
         with incidents.incident(lab, "primary-cut-from-client", leader):
             begin = time.monotonic()
             wait_until(
                 lambda: [a for a in session.recording.attempts if a.at > begin and a.outcome == "refused"],
-                what="a refused attempt", within=30, every=0.5,
+                what="a refused attempt", timeout=30, every=0.5,
             )  # fmt: skip
             sampled = [s for s in session.recording.samples if s.member == leader and s.at > begin]
             assert any(sample.answered for sample in sampled), "the sampler still sees"
@@ -251,17 +251,17 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     )
     assert starter.stdout is not None
     path, pid = starter.stdout.readline().split()
-    wait_until(lambda: recording.Recording.load(path).attempts, what="a first attempt", within=20)
+    wait_until(lambda: recording.Recording.load(path).attempts, what="a first attempt", timeout=20)
     starter.send_signal(signal.SIGKILL)
     starter.wait()
-    wait_until(lambda: not Path(f"/proc/{pid}").exists(), what="the client to end", within=15)
+    wait_until(lambda: not Path(f"/proc/{pid}").exists(), what="the client to end", timeout=15)
     assert recording.Recording.load(path).samples, "nothing that was seen is lost"
     recording.start(lab, "after", []).stop()
     assert command("true").returncode == 0
 
 
 def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) -> None:
-    leader = lab.patroni.wait_for_leader(within=60)
+    leader = lab.patroni.wait_for_leader(timeout=60)
     compared = 0
     for path in sorted(lab.paths.recordings.glob("*.jsonl"))[-10:]:
         seen = recording.Recording.load(path)
@@ -277,7 +277,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
 def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost(lab: Lab) -> None:
     session = recording.start(lab, "moved")
     client = session.clients[0].name
-    wait_until(lambda: len(acknowledged(session, client)) > 5, what="some commits", within=30)
+    wait_until(lambda: len(acknowledged(session, client)) > 5, what="some commits", timeout=30)
 
     end_recording(lab.paths.recordings, "goto")
 
@@ -287,7 +287,7 @@ def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost
     with pytest.raises(LabError, match="put into another state"):
         experiment.wait_for_writes(session)
     assert "put into another state" in session.summary()
-    leader = lab.patroni.wait_for_leader(within=30)
+    leader = lab.patroni.wait_for_leader(timeout=30)
     lab.postgres.query(leader, f"truncate {TABLE}")  # what a goto does to its rows
     assert session.account() == [account]
     session.stop()

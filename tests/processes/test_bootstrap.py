@@ -111,11 +111,11 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     assert typed(link).stdout == typed(link, "--help").stdout
     assert typed(link, _WORKSHOP_COMPLETE="bash_source").stdout == ""
     assert re.search(r"^[✓→] root ", typed(link, "doctor").stdout, re.MULTILINE)
-    assert read_document(typed(link, "doctor", "--json").stdout, json_output.Doctor)["machine"]
+    assert read_document(typed(link, "doctor", "--json").stdout, json_output.DoctorJson)["machine"]
     assert set(clone.rglob("*")) == before
 
 
-@pytest.mark.parametrize("module", ["support.commands", "lab.doctor", "support.site_pip"])
+@pytest.mark.parametrize("module", ["cli.help_texts", "lifecycle.doctor", "lifecycle.site_pip"])
 def test_what_runs_before_the_environment_needs_pythons_own_library_alone(module: str) -> None:
     subprocess.run([sys.executable, "-S", "-c", f"import labhelpers.{module}"], cwd=ROOT, check=True)
 

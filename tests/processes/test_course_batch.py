@@ -16,11 +16,11 @@ from typing import Any
 import nbformat
 import pytest
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import decode
 from labhelpers.course.authoring.chapter_index import chapter_files, clone_root, foundations, read_course
-from labhelpers.course.authoring.errors import NotebooksMissing
+from labhelpers.course.authoring.errors import NotebooksMissingError
 from labhelpers.course.authoring.generate import generate
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.execution.execute import CellStarted, first_line
@@ -152,15 +152,15 @@ def test_parameters_reach_the_chapters_that_have_them(tmp_path: Path) -> None:
     assert '"papermill": {"parameters": {"ttl"' not in (tmp_path / "out" / "00_without.ipynb").read_text(
         encoding="utf-8"
     )
-    with pytest.raises(UsageProblem, match="ttl"):
+    with pytest.raises(UsageError, match="ttl"):
         run(tmp_path, tmp_path / "out", parameters={"tll": 20})
-    with pytest.raises(UsageProblem, match="ttl 60"):
+    with pytest.raises(UsageError, match="ttl 60"):
         run(tmp_path, tmp_path / "out", parameters={"ttl": 120})
 
 
 def test_a_chapter_that_was_not_generated_is_named_before_anything_runs(tmp_path: Path) -> None:
     add_chapter(tmp_path, "00_first", "1")
-    with pytest.raises(NotebooksMissing, match=r"en/00_first\.ipynb"):
+    with pytest.raises(NotebooksMissingError, match=r"en/00_first\.ipynb"):
         runner.run_batch(
             list(zip(chapter_files(tmp_path), read_course(tmp_path), strict=True)),
             foundations={},
@@ -354,7 +354,7 @@ def test_the_time_waited_is_told_apart_from_the_rest(tmp_path: Path) -> None:
     import time
     from labhelpers.common.waiting import wait_until
     until = time.monotonic() + 1
-    wait_until(lambda: time.monotonic() > until, what="it", within=5);
+    wait_until(lambda: time.monotonic() > until, what="it", timeout=5);
     """
     add_chapter(tmp_path, "00_waits", wait)
     add_chapter(tmp_path, "01_works", "import time\ntime.sleep(0.5)", header="builds_on: []")

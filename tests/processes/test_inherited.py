@@ -140,10 +140,10 @@ def test_root_imports_nothing_from_the_directory_where_a_person_stands(tmp_path:
         (theirs / file).write_text(f"open({str(tmp_path / 'imported')!r}, 'w')\n")
     script = (
         "import os\nfrom pathlib import Path\n"
-        "from labhelpers.lifecycle.snapshots.disks import DiskProblem, call\n"
+        "from labhelpers.lifecycle.snapshots.disks import DiskError, call\n"
         "from labhelpers.common.paths import LabPaths\n"
         f"os.chdir({str(theirs)!r})\nos.environ['PYTHONPATH'] = {str(theirs)!r}\n"
-        "try:\n    call(LabPaths('test-x'), 'no-such-verb', {})\nexcept DiskProblem: print('answered')\n"
+        "try:\n    call(LabPaths('test-x'), 'no-such-verb', {})\nexcept DiskError: print('answered')\n"
     )
     done = subprocess.run(
         [sys.executable, "-P", "-c", script], env={**os.environ, "WORKSHOP_STATE": str(tmp_path / "state")},

@@ -126,13 +126,13 @@ def drawn(dice: random.Random, directory: Path) -> tuple[str, int]:
     """Something to do with what is there, and by whom."""
     below = [str(path.relative_to(directory)) for path in sorted(directory.glob("*/**/*"))]
     one, other = dice.choice([*below, "person/a"]), dice.choice([*below, "root", "person"])
-    beside, within, near = (
+    beside, timeout, near = (
         f"{place}/{dice.choice('abcdefgh')}" for place in (Path(one).parent, one, Path(other).parent)
     )
     step = dice.choice([
         f"rename {one} {beside}", f"rename {one} {other}/x", f"rename {one} {near}", f"rename {one} {other}",
         f"link {one} {other}/x", f"link {one} {near}", f"point {one} {near}", f"remove {one}", f"clear {one}",
-        f"make {within}", f"make {near}", f"write {one} {dice.random()}", f"write {within} {dice.random()}",
+        f"make {timeout}", f"make {near}", f"write {one} {dice.random()}", f"write {timeout} {dice.random()}",
     ])  # fmt: skip
     # An ordinary user may clear a part of a directory; which part depends on its order.
     return step, 0 if step.startswith("clear") else dice.choice([0, PERSON])

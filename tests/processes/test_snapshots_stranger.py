@@ -19,7 +19,7 @@ from tests.support.disk_lab import NEW, NODES, OLD, disk, go, make_lab, run
 
 NODE = NODES[3]
 AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="whiteouts and trusted attributes are root's")
-SAVE: dict[str, Any] = {"name": "mine", "layers": ["aaaaaaaa"]}
+SNAPSHOT: dict[str, Any] = {"name": "mine", "layers": ["aaaaaaaa"]}
 """What a save orders."""
 
 
@@ -68,7 +68,7 @@ def test_the_key_of_this_machine_does_not_become_the_nodes(lab: Path, secret: Pa
     (upper / "etc").mkdir()
     (upper / "etc" / "ssh").symlink_to(secret)
     before = contents(lab / "keys" / "host")
-    status, _, said = go(lab, **SAVE)
+    status, _, said = go(lab, **SNAPSHOT)
     assert status == 0, said
     assert contents(lab / "keys" / "host") == before
     assert "AAAAHOST" in (lab / "keys" / "known_hosts").read_text()
@@ -176,7 +176,7 @@ def test_a_layer_outside_the_lab_changes_nothing(lab: Path) -> None:
 def test_an_emptied_public_key_is_nobodys_trouble(lab: Path) -> None:
     public = make_key(disk(lab, NODE) / HOST_KEY)
     (disk(lab, NODE) / f"{HOST_KEY}.pub").write_text("")
-    status, _, said = go(lab, **SAVE)
+    status, _, said = go(lab, **SNAPSHOT)
     assert status == 0, said
     assert f"{NODE},192.0.2.9 {public}\n" in (lab / "keys" / "known_hosts").read_text()
     assert (lab / "keys" / "host" / f"{NODE}.pub").read_text() == f"{public}\n"
@@ -187,7 +187,7 @@ def test_an_emptied_public_key_is_nobodys_trouble(lab: Path) -> None:
 def test_for_a_key_that_is_none_the_node_gets_the_labs(lab: Path, content: bytes, where: str) -> None:
     """Saved, or gone to: nobody could log in there otherwise."""
     key_in(lab / where.format(NODE), content)
-    status, _, said = go(lab, **(SAVE if OLD in where else {}))
+    status, _, said = go(lab, **(SNAPSHOT if OLD in where else {}))
     assert status == 0, said
     ours = lab / "keys" / "host" / NODE
     assert (disk(lab, NODE, NEW) / HOST_KEY).read_bytes() == ours.read_bytes() != content
@@ -223,7 +223,7 @@ def bottomless(lab: Path) -> Iterator[None]:
 
 
 def test_directories_to_any_depth_stop_no_command(lab: Path, bottomless: None) -> None:
-    assert go(lab, **SAVE)[0] == run(lab, "sizes")[0] == 0
+    assert go(lab, **SNAPSHOT)[0] == run(lab, "sizes")[0] == 0
     assert go(lab, "00000003", new_layers={})[0] == run(lab, "collect")[0] == 0
     assert not disk(lab, NODE).exists()
 

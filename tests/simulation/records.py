@@ -24,7 +24,7 @@ HERE = Path(__file__).parent
 MEMBERS = ("pg-1", "pg-2", "pg-3")
 LEADER, STANDBY, OTHER = MEMBERS
 """In a simulated run. The standby is the synchronous one, where there is one."""
-ARBITERS = ("e1", "e2", "e3")
+ETCD_MEMBERS = ("e1", "e2", "e3")
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +115,7 @@ _REPLICATION: Mapping[str, Mapping[str, Any]] = {
 
 def predicted(record: Record, runs: int = RUNS) -> Prediction:
     """What the lab predicts for the live run, with its settings."""
-    state = healthy(MEMBERS, ARBITERS, Settings.from_config({**DEBIANS.written, **record.dynamic}))
+    state = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config({**DEBIANS.written, **record.dynamic}))
     members = tuple(one if one.is_leader else replace(one, tags=record.tags) for one in state.cluster.members)
     *present, fault = faults(record)
     question = replace(
@@ -145,9 +145,10 @@ def _one(kind: Any) -> Any:
 _INCIDENTS: Mapping[str, Any] = {
     "primary-frozen": _frozen(LEADER), "primary-power-cut": _one("power-cut"), "primary-shutdown": _one("shutdown"),
     "postgres-crash": _one("crash-postgres"), "patroni-crash": _one("crash-patroni"),
-    "patroni-frozen": _one("stop-patroni"), "dcs-lost": _frozen(*ARBITERS), "dcs-majority-lost": _frozen("e2", "e3"),
+    "patroni-frozen": _one("stop-patroni"), "dcs-lost": _frozen(*ETCD_MEMBERS),
+    "dcs-majority-lost": _frozen("e2", "e3"),
     "etcd-leader-lost": _frozen("e1"), "standby-frozen": _frozen(STANDBY), "replica-frozen": _frozen(OTHER),
-    "primary-cut-from-etcd": lambda at: Fault("partition", groups=((LEADER,), ARBITERS), at=at),
+    "primary-cut-from-etcd": lambda at: Fault("partition", groups=((LEADER,), ETCD_MEMBERS), at=at),
 }  # fmt: skip
 
 
@@ -155,9 +156,9 @@ def _cut(text: str) -> Fault:
     """``leader,e1 | rest`` or ``leader → etcd``"""
     sides = [side.strip().split(",") for side in re.split(r"[|→]", text)]
     names = {
-        "leader": (LEADER,), "replica": (STANDBY,), "replicas": (STANDBY, OTHER), "etcd": ARBITERS,
+        "leader": (LEADER,), "replica": (STANDBY,), "replicas": (STANDBY, OTHER), "etcd": ETCD_MEMBERS,
         "clients": (CLIENT,),
     }  # fmt: skip
     groups = [tuple(one for name in side for one in names.get(name, (name,)) if one != "rest") for side in sides]
-    rest = tuple(name for name in (*MEMBERS, *ARBITERS) if not any(name in group for group in groups))
+    rest = tuple(name for name in (*MEMBERS, *ETCD_MEMBERS) if not any(name in group for group in groups))
     return Fault("partition", groups=tuple(group or rest for group in groups), one_way="→" in text)

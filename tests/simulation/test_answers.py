@@ -12,7 +12,15 @@ from labhelpers.common.state_files import decode
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents import precompute
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.prediction import Foresight, Prediction, Question, Settings, foresee, healthy, known
+from labhelpers.incidents.prediction import (
+    BackgroundPredictor,
+    Prediction,
+    Settings,
+    SimQuery,
+    cached_prediction,
+    healthy,
+    predict,
+)
 from labhelpers.incidents.prediction.cache import TABLE, simulated
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.incidents.prediction.worker import answer
@@ -21,8 +29,8 @@ from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.cluster_spec import Wishes, describe
 from labhelpers.simulation.report.formatting import span_text
-from labhelpers.simulation.report.pool import Rehearsal
-from labhelpers.simulation.report.scenarios import trouble_named
+from labhelpers.simulation.report.pool import SimulationJob
+from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 FROZEN = Fault("freeze", ("pg-1",))
@@ -43,7 +51,7 @@ def test_one_answer_serves_whoever_leads() -> None:
     first = healthy(MEMBERS, ARBITERS).ask(FROZEN)
     last = healthy(MEMBERS[::-1], ARBITERS).ask(Fault("freeze", ("pg-3",)))
     assert first and last and first.text == last.text
-    assert (set(foresee(first).leaders), set(foresee(last).leaders)) == ({"pg-2", "pg-3"}, {"pg-1", "pg-2"})
+    assert (set(predict(first).leaders), set(predict(last).leaders)) == ({"pg-2", "pg-3"}, {"pg-1", "pg-2"})
 
 
 def test_no_password_is_in_a_question() -> None:
@@ -55,28 +63,28 @@ def test_no_password_is_in_a_question() -> None:
 def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
     sound = healthy(MEMBERS, ARBITERS).ask(FROZEN)
     assert sound is not None
-    failed, after = (decode(each, Prediction) for each in simulated([(Question("[", ()), 1), (sound, 1)]))
+    failed, after = (decode(each, Prediction) for each in simulated([(SimQuery("[", ()), 1), (sound, 1)]))
     assert failed.mechanism == "unknown" and "JSONDecodeError" in failed.sentence()
     assert after.mechanism == "failover"
 
 
 def test_in_the_background_an_estimate_comes_first() -> None:
     question = healthy(MEMBERS, ARBITERS, Settings.from_config({"ttl": 47})).ask(FROZEN)
-    foresight = Foresight()
+    foresight = BackgroundPredictor()
     assert foresight.so_far(question) is None
     foresight.want([question])
-    assert wait_until(lambda: foresight.so_far(question), what="an estimate", within=300, every=0.01).all_runs == 1
-    assert wait_until(lambda: known(question), what="all runs", within=300).all_runs == RUNS
+    assert wait_until(lambda: foresight.so_far(question), what="an estimate", timeout=300, every=0.01).all_runs == 1
+    assert wait_until(lambda: cached_prediction(question), what="all runs", timeout=300).all_runs == RUNS
 
 
 @pytest.mark.parametrize("name", ["primary-frozen", "postgres-hung", "dcs-lost"])
 def test_panel_break_and_rehearse_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
-    [card] = [card for card in panel_state(engine.situation()).cards if card.key == name]
+    [card] = [card for card in panel_state(engine.lab_state()).cards if card.key == name]
     broken = engine.inject(name).prediction
     file = tmp_path / "settings.yml"
     file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")
     described = describe([str(file)], Wishes(etcd_has_two_names=True))
-    [effect] = Rehearsal(described, trouble_named(described, name), RUNS).run().effects
+    [effect] = SimulationJob(described, scenario_named(described, name), RUNS).run().effects
     span = effect.outage or effect.stops_after
-    assert foresee(card.question) == broken
+    assert predict(card.question) == broken
     assert span and (span_text(span), set(effect.writers)) == (broken.interval, set(broken.leaders))

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.simulation import Cluster, Fault, Situation, forecast
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster, predict
 
 QUICK = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6}
 LEADER, ARBITERS = ("pg-1",), ("e1", "e2", "e3")
@@ -70,8 +70,8 @@ CASES = (
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.what)
 def test_decision(case: Case) -> None:
-    cluster = Cluster({"pg-1": {}, "pg-2": {}, "pg-3": case.third or {}}, ARBITERS, case.settings)
-    told = forecast(cluster, case.faults, Situation("pg-1"), RUNS)
+    cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": case.third or {}}, ARBITERS, case.settings)
+    told = predict(cluster, case.faults, InitialState("pg-1"), RUNS)
     assert told.shares == {case.kind: 1.0}
     assert set(told.leaders) <= case.writers and bool(told.leaders) == bool(case.writers)
     if case.seconds:

@@ -13,9 +13,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labhelpers.simulation import Cluster, Fault, Forecast, Situation, forecast, simulate
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster, SimulationSummary, predict, simulate
 
-CLUSTER = Cluster({"pg-1": {}, "pg-2": {}}, ("e1",), {"ttl": 20})
+CLUSTER = SimulatedCluster({"pg-1": {}, "pg-2": {}}, ("e1",), {"ttl": 20})
 FROZEN = [Fault("freeze", ("pg-1",))]
 
 
@@ -39,7 +39,7 @@ def test_it_needs_nothing_that_only_some_machines_have() -> None:
         "sys.modules |= dict.fromkeys(['fcntl', 'termios', 'resource', 'pwd', 'grp', '_multiprocessing', 'psutil',\n"
         "                              'psycopg', 'psycopg2', 'lxc', 'fabric'])\n"
         "from labhelpers.simulation import *\n"
-        "told = simulate(Cluster({'a': {}, 'b': {}}, ('e',)), [Fault('freeze', ('a',))], Situation('a'))\n"
+        "told = simulate(SimulatedCluster({'a': {}, 'b': {}}, ('e',)), [Fault('freeze', ('a',))], InitialState('a'))\n"
         "print(told.outcome.kind)"
     )
     assert printed_by(script) == "another\n"
@@ -58,7 +58,7 @@ def test_patroni_itself_stays_as_it_is() -> None:
         return [*names, umask, random.getstate(), dict(os.environ), logging.getLogger("patroni").handlers]
 
     before = state()
-    simulate(CLUSTER, FROZEN, Situation("pg-1"))
+    simulate(CLUSTER, FROZEN, InitialState("pg-1"))
     assert state() == before
 
 
@@ -74,35 +74,35 @@ def test_a_configuration_that_names_files_scripts_and_devices_touches_none(tmp_p
         },
     }  # fmt: skip
     settings = {"postgresql": {"pre_promote": str(script), "callbacks": {"on_role_change": str(script)}}}
-    simulate(Cluster({"pg-1": own, "pg-2": own}, ("e1",), settings), FROZEN, Situation("pg-1"))
+    simulate(SimulatedCluster({"pg-1": own, "pg-2": own}, ("e1",), settings), FROZEN, InitialState("pg-1"))
     assert list(tmp_path.iterdir()) == [script]
 
 
 def test_the_environment_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    told = simulate(CLUSTER, FROZEN, Situation("pg-1"))
+    told = simulate(CLUSTER, FROZEN, InitialState("pg-1"))
     monkeypatch.setenv("PATRONI_NAME", "somebody-else")
     monkeypatch.setenv("PATRONI_ETCD3_HOSTS", "'10.0.0.1:2379'")
-    assert simulate(CLUSTER, FROZEN, Situation("pg-1")) == told
+    assert simulate(CLUSTER, FROZEN, InitialState("pg-1")) == told
 
 
 def test_two_threads_may_simulate_at_the_same_time() -> None:
-    alone = [simulate(CLUSTER, FROZEN, Situation("pg-1"), seed) for seed in range(4)]
+    alone = [simulate(CLUSTER, FROZEN, InitialState("pg-1"), seed) for seed in range(4)]
     with ThreadPoolExecutor(4) as pool:
-        together = pool.map(lambda seed: simulate(CLUSTER, FROZEN, Situation("pg-1"), seed), range(4))
+        together = pool.map(lambda seed: simulate(CLUSTER, FROZEN, InitialState("pg-1"), seed), range(4))
     assert list(together) == alone
 
 
 def test_a_story_is_plain_data() -> None:
     """It goes through JSON to another process or page, and comes back the same."""
-    told = forecast(CLUSTER, FROZEN, Situation("pg-1"), runs=2)
-    assert msgspec.json.decode(msgspec.json.encode(told), type=Forecast) == told
+    told = predict(CLUSTER, FROZEN, InitialState("pg-1"), runs=2)
+    assert msgspec.json.decode(msgspec.json.encode(told), type=SimulationSummary) == told
 
 
 def test_the_same_seed_tells_the_same_story_whatever_the_hash_seed() -> None:
     script = (
         "from labhelpers.simulation import *\n"
-        "cluster = Cluster({'pg-1': {}, 'pg-2': {}, 'pg-3': {}}, settings={'synchronous_mode': 'quorum'})\n"
-        "print(simulate(cluster, [Fault('freeze', ('pg-1',))], Situation('pg-1'), 3))"
+        "cluster = SimulatedCluster({'pg-1': {}, 'pg-2': {}, 'pg-3': {}}, settings={'synchronous_mode': 'quorum'})\n"
+        "print(simulate(cluster, [Fault('freeze', ('pg-1',))], InitialState('pg-1'), 3))"
     )
     told = {
         subprocess.run(

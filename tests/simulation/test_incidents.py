@@ -9,15 +9,15 @@ import pytest
 
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.prediction import Prediction, Settings, foresee
+from labhelpers.incidents.prediction import Prediction, Settings, predict
 from labhelpers.lab.cluster_state import Cluster
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
 
 def predicted(engine: Engine, name: str) -> Prediction:
-    situation = engine.situation()
+    situation = engine.lab_state()
     kind = CATALOGUE[name]
-    return foresee(kind.question(situation, *engine.targets(kind, (), situation)))
+    return predict(kind.question(situation, *engine.targets(kind, (), situation)))
 
 
 @pytest.mark.parametrize(("restart", "mechanism"), [("no", "two-leaders"), ("always", "none"), ("on-failure", "none")])

@@ -6,58 +6,61 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.simulation import (
     CLIENT,
-    Cluster,
     Fault,
-    Forecast,
-    ImpossibleSituation,
-    NotSimulated,
-    Situation,
-    forecast,
+    ImpossibleStateError,
+    InitialState,
+    NotSimulatedError,
+    SimulatedCluster,
+    SimulationSummary,
+    predict,
     simulate,
 )
 
 MEMBERS: dict[str, dict[str, Any]] = {"pg-1": {}, "pg-2": {}, "pg-3": {}}
 LEADER, ONE, OTHER = MEMBERS
-ARBITERS = ("e1", "e2", "e3")
+ETCD_MEMBERS = ("e1", "e2", "e3")
 QUICK = {
     "ttl": 20, "loop_wait": 6, "retry_timeout": 6, "check_timeline": True, "postgresql": {"use_pg_rewind": True},
 }  # fmt: skip
-CLUSTER = Cluster(MEMBERS, ARBITERS, QUICK)
+CLUSTER = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK)
 FROZEN = Fault("freeze", (LEADER,))
 
 
-def told(*faults: Fault, situation: Situation | None = None, cluster: Cluster = CLUSTER) -> Forecast:
-    return forecast(cluster, faults, situation or Situation(LEADER), runs=3)
+def told(
+    *faults: Fault, situation: InitialState | None = None, cluster: SimulatedCluster = CLUSTER
+) -> SimulationSummary:
+    return predict(cluster, faults, situation or InitialState(LEADER), runs=3)
 
 
 # Clusters
 
 
 def test_a_single_member_is_started_again() -> None:
-    alone = Cluster({"db": {}}, ("dcs",))
-    assert told(Fault("crash-postgres", ("db",)), situation=Situation("db"), cluster=alone).shares == {"resumed": 1}
+    alone = SimulatedCluster({"db": {}}, ("dcs",))
+    assert told(Fault("crash-postgres", ("db",)), situation=InitialState("db"), cluster=alone).shares == {"resumed": 1}
 
 
 def test_names_are_a_persons_own() -> None:
     names = ("Paris 1", "Paris/2", "lyon_1", "LYON-2", "é")
-    large = Cluster({name: {} for name in names}, tuple("abcde"), {"synchronous_mode": "on"})
+    large = SimulatedCluster({name: {} for name in names}, tuple("abcde"), {"synchronous_mode": "on"})
     site = Fault("power-cut", ("Paris 1", "Paris/2", "a", "b"))
-    assert set(told(site, situation=Situation("Paris 1"), cluster=large).leaders) <= set(names[2:])
+    assert set(told(site, situation=InitialState("Paris 1"), cluster=large).leaders) <= set(names[2:])
 
 
 def test_an_etcd_node_may_be_a_member_s_machine() -> None:
-    shared = Cluster(MEMBERS, tuple(MEMBERS), QUICK)
+    shared = SimulatedCluster(MEMBERS, tuple(MEMBERS), QUICK)
     assert told(Fault("power-cut", (LEADER,)), cluster=shared).shares == {"another": 1}
     assert told(Fault("power-cut", (ONE, OTHER)), cluster=shared).shares == {"read-only": 1}
 
 
 def test_patroni_reads_the_settings_itself() -> None:
-    quoted = Cluster(MEMBERS, ARBITERS, QUICK | {"ttl": "20", "loop_wait": "6", "check_timeline": "on"})
+    quoted = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"ttl": "20", "loop_wait": "6", "check_timeline": "on"})
     assert (
-        simulate(quoted, [FROZEN], Situation(LEADER)).outcome == simulate(CLUSTER, [FROZEN], Situation(LEADER)).outcome
+        simulate(quoted, [FROZEN], InitialState(LEADER)).outcome
+        == simulate(CLUSTER, [FROZEN], InitialState(LEADER)).outcome
     )
 
 
@@ -65,9 +68,11 @@ def test_a_watchdog_resets_a_leader_whose_patroni_hangs() -> None:
     watched = {name: {"watchdog": {"mode": "required"}} for name in MEMBERS}
     suspended = Fault("stop-patroni", (LEADER,))
     assert told(suspended).shares == {"both": 1}
-    assert told(suspended, cluster=Cluster(watched, ARBITERS, QUICK, frozenset(MEMBERS))).shares == {"another": 1}
-    with pytest.raises(ImpossibleSituation, match="watchdog could not be activated"):
-        told(suspended, cluster=Cluster(watched, ARBITERS, QUICK))
+    assert told(suspended, cluster=SimulatedCluster(watched, ETCD_MEMBERS, QUICK, frozenset(MEMBERS))).shares == {
+        "another": 1
+    }
+    with pytest.raises(ImpossibleStateError, match="watchdog could not be activated"):
+        told(suspended, cluster=SimulatedCluster(watched, ETCD_MEMBERS, QUICK))
 
 
 # What is already there
@@ -84,7 +89,7 @@ def test_runs_in_which_it_would_be_over_by_now_do_not_count() -> None:
 
 
 def test_a_former_leader_that_is_still_frozen_can_not_help() -> None:
-    before = Situation(ONE, timeline=3, led_before=LEADER)
+    before = InitialState(ONE, timeline=3, led_before=LEADER)
     asleep = Fault("freeze", (LEADER,), at=-60)
     assert told(asleep, Fault("freeze", (ONE,)), situation=before).leaders == {OTHER: 1}
     assert told(asleep, Fault("power-cut", (ONE, OTHER)), situation=before).shares == {"nobody": 1}
@@ -93,11 +98,11 @@ def test_a_former_leader_that_is_still_frozen_can_not_help() -> None:
 @pytest.mark.parametrize(
     ("situation", "reason"),
     [
-        (Situation(LEADER, lag_bytes={ONE: 50_000_000, OTHER: 50_000_000}), "exceeds maximum replication lag"),
-        (Situation(LEADER, timeline=4, stuck={ONE: 2, OTHER: 3}), "is behind last known cluster timeline 4"),
+        (InitialState(LEADER, lag_bytes={ONE: 50_000_000, OTHER: 50_000_000}), "exceeds maximum replication lag"),
+        (InitialState(LEADER, timeline=4, stuck={ONE: 2, OTHER: 3}), "is behind last known cluster timeline 4"),
     ],
 )
-def test_who_is_left_behind_is_not_promoted(situation: Situation, reason: str) -> None:
+def test_who_is_left_behind_is_not_promoted(situation: InitialState, reason: str) -> None:
     nobody = told(FROZEN, situation=situation)
     assert nobody.shares == {"nobody": 1}
     assert nobody.typical.reason is not None and reason in nobody.typical.reason.text
@@ -120,7 +125,7 @@ def test_a_replica_that_is_not_well_does_not_take_over(fault: Fault) -> None:
 
 @pytest.mark.parametrize(("until", "is_back"), [(40, True), (None, False)])
 def test_a_copy_lasts_as_long_as_its_fault(until: float | None, is_back: bool) -> None:
-    story = simulate(CLUSTER, [Fault("copy", (ONE,), at=-10, until=until)], Situation(LEADER), watch_seconds=90)
+    story = simulate(CLUSTER, [Fault("copy", (ONE,), at=-10, until=until)], InitialState(LEADER), watch_seconds=90)
     back = [state.at for state in story.states if state.member == ONE and state.role == "replica"]
     assert bool(back) == is_back and all(at >= 40 for at in back)
 
@@ -128,7 +133,8 @@ def test_a_copy_lasts_as_long_as_its_fault(until: float | None, is_back: bool) -
 def test_a_replica_that_does_not_replay_may_be_chosen_and_then_nobody_writes() -> None:
     """Patroni compares what replicas have received."""
     stories = [
-        simulate(CLUSTER, [Fault("pause-replay", (ONE,), at=-10), FROZEN], Situation(LEADER), seed) for seed in range(8)
+        simulate(CLUSTER, [Fault("pause-replay", (ONE,), at=-10), FROZEN], InitialState(LEADER), seed)
+        for seed in range(8)
     ]
     assert {(story.keys[-1].holder, story.outcome.kind) for story in stories} == {(ONE, "nobody"), (OTHER, "another")}
 
@@ -144,7 +150,7 @@ def test_a_slow_link_matters_where_much_is_written() -> None:
 
 @pytest.mark.parametrize("kind", ["freeze", "power-cut", "shutdown", "hang-postgres", "stop-patroni", "crash-patroni"])
 def test_after_healing_one_leads_and_all_follow(kind: Any) -> None:
-    story = simulate(CLUSTER, [Fault(kind, (LEADER,), until=60)], Situation(LEADER), watch_seconds=150)
+    story = simulate(CLUSTER, [Fault(kind, (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
     last = {state.member: state for state in story.states}
     assert len(story.outcome.writers) == 1
     assert sorted(state.role or "" for state in last.values()) == ["primary", "replica", "replica"]
@@ -152,20 +158,20 @@ def test_after_healing_one_leads_and_all_follow(kind: Any) -> None:
 
 
 def test_who_has_diverged_and_can_not_be_rewound_stays_behind() -> None:
-    closed = Cluster(MEMBERS, ARBITERS, QUICK, lets_members_in=False)
-    story = simulate(closed, [Fault("freeze", (LEADER,), until=60)], Situation(LEADER), watch_seconds=150)
+    closed = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK, lets_members_in=False)
+    story = simulate(closed, [Fault("freeze", (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
     assert {state.member: state.timeline for state in story.states} == {LEADER: 1, ONE: 2, OTHER: 2}
 
 
 def test_a_standby_whose_reports_still_arrive_may_be_waited_for_ten_seconds_longer() -> None:
-    cluster = Cluster(MEMBERS, ARBITERS, {**QUICK, "synchronous_mode": True})
+    cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, {**QUICK, "synchronous_mode": True})
     cut = Fault("partition", groups=((LEADER,), (ONE, OTHER)), one_way=True)
-    times = [simulate(cluster, [cut], Situation(LEADER), seed).outcome.seconds or 0 for seed in range(6)]
+    times = [simulate(cluster, [cut], InitialState(LEADER), seed).outcome.seconds or 0 for seed in range(6)]
     assert {seconds // 10 * 10 for seconds in times} == {60, 70}
 
 
 def test_a_client_that_is_cut_off_changes_nothing_in_the_cluster() -> None:
-    story = simulate(CLUSTER, [Fault("partition", groups=((CLIENT,), (LEADER,)), until=30)], Situation(LEADER))
+    story = simulate(CLUSTER, [Fault("partition", groups=((CLIENT,), (LEADER,)), until=30)], InitialState(LEADER))
     assert story.outcome.kind == "resumed" and [key.holder for key in story.keys] == [LEADER]
 
 
@@ -173,24 +179,24 @@ def test_a_client_that_is_cut_off_changes_nothing_in_the_cluster() -> None:
 
 
 def test_what_is_left_out_is_said() -> None:
-    with pytest.raises(NotSimulated, match="standby cluster"):
-        Cluster(MEMBERS, ARBITERS, {"standby_cluster": {"host": "elsewhere"}})
-    with pytest.raises(NotSimulated, match="full disk"):
+    with pytest.raises(NotSimulatedError, match="standby cluster"):
+        SimulatedCluster(MEMBERS, ETCD_MEMBERS, {"standby_cluster": {"host": "elsewhere"}})
+    with pytest.raises(NotSimulatedError, match="full disk"):
         told(Fault("small-disk", (LEADER,), at=-30), Fault("write-wal", (LEADER,)))
 
 
 def test_wrong_input_is_refused() -> None:
-    with pytest.raises(UsageProblem, match="each with a name of its own"):
-        Cluster({"pg": {}, "PG": {}})
-    with pytest.raises(UnknownNode):
+    with pytest.raises(UsageError, match="each with a name of its own"):
+        SimulatedCluster({"pg": {}, "PG": {}})
+    with pytest.raises(UnknownNodeError):
         told(Fault("freeze", ("pg-4",)))
-    with pytest.raises(UnknownNode):
+    with pytest.raises(UnknownNodeError):
         told(Fault("crash-postgres", ("e1",)))
-    with pytest.raises(ImpossibleSituation, match="pg-2 never leads"):
-        told(situation=Situation(ONE, led_before=LEADER))
+    with pytest.raises(ImpossibleStateError, match="pg-2 never leads"):
+        told(situation=InitialState(ONE, led_before=LEADER))
 
 
 def test_a_watchdog_does_not_start_a_machine_without_power() -> None:
-    cluster = Cluster({"alone": {}}, watchdogs=frozenset({"alone"}))
-    story = simulate(cluster, [Fault("power-cut", ("alone",))], Situation("alone"), watch_seconds=200)
+    cluster = SimulatedCluster({"alone": {}}, watchdogs=frozenset({"alone"}))
+    story = simulate(cluster, [Fault("power-cut", ("alone",))], InitialState("alone"), watch_seconds=200)
     assert story.outcome.kind == "nobody"

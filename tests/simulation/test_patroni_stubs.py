@@ -9,9 +9,9 @@ from importlib import import_module
 import pytest
 
 import labhelpers.simulation  # noqa: F401 (lets the next imports find Patroni's copy)
-from labhelpers.simulation import Cluster, Fault, Situation, simulate
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster, simulate
 from labhelpers.simulation.engine import patroni_stubs
-from labhelpers.simulation.engine.world import SimulationFault
+from labhelpers.simulation.engine.world import SimulationError
 
 
 def of_patroni(module: str, name: str) -> type:
@@ -58,19 +58,25 @@ def test_a_part_that_is_gone_is_named() -> None:
         "import labhelpers.simulation.engine.member"
     )
     ended = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
-    assert ended.stderr.strip().endswith("StandInBroken: this Patroni has no request.PatroniRequest")
+    assert ended.stderr.strip().endswith("StubBrokenError: this Patroni has no request.PatroniRequest")
 
 
 def test_an_exception_that_patroni_survives_is_not_an_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
     """Patroni logs it, and its next round goes on."""
     monkeypatch.delattr(patroni_stubs._Settings, "check_recovery_conf")
-    with pytest.raises(SimulationFault, match="_Settings has no check_recovery_conf"):
-        simulate(Cluster({"pg-1": {}, "pg-2": {}}, ("e1",)), [Fault("freeze", ("pg-1",))], Situation("pg-1"))
+    with pytest.raises(SimulationError, match="_Settings has no check_recovery_conf"):
+        simulate(
+            SimulatedCluster({"pg-1": {}, "pg-2": {}}, ("e1",)), [Fault("freeze", ("pg-1",))], InitialState("pg-1")
+        )
 
 
 def test_a_question_that_the_simulated_postgresql_does_not_know_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     from simulated_patroni.postgresql import Postgresql
 
     monkeypatch.setattr(Postgresql, "resume_wal_replay", lambda self: self._query("SELECT something_new()"))
-    with pytest.raises(SimulationFault, match="does not know: SELECT something_new"):
-        simulate(Cluster({"pg-1": {}, "pg-2": {}}, ("e1",)), [Fault("pause-replay", ("pg-2",))], Situation("pg-1"))
+    with pytest.raises(SimulationError, match="does not know: SELECT something_new"):
+        simulate(
+            SimulatedCluster({"pg-1": {}, "pg-2": {}}, ("e1",)),
+            [Fault("pause-replay", ("pg-2",))],
+            InitialState("pg-1"),
+        )

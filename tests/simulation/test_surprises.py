@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from benchmarks.surprises import OURS, broken, drawn, reduced
-from labhelpers.simulation import Cluster, Fault, Situation, forecast, simulate
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster, predict, simulate
 
 MEMBERS: dict[str, dict[str, Any]] = {"pg-1": {}, "pg-2": {}, "pg-3": {}}
-ARBITERS = ("e1", "e2", "e3")
+ETCD_MEMBERS = ("e1", "e2", "e3")
 QUICK = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6, "check_timeline": True}
 LEADER, STANDBY, OTHER = MEMBERS
 
@@ -24,8 +24,8 @@ def test_a_leader_that_slept_may_take_the_free_key_back_and_lose_commits(mode: b
         Fault("freeze", (LEADER,), until=120),
         Fault("power-cut", (STANDBY, OTHER), at=60),
     ]
-    cluster = Cluster(MEMBERS, ARBITERS, QUICK | {"synchronous_mode": mode})
-    stories = [simulate(cluster, faults, Situation(LEADER), seed) for seed in range(16)]
+    cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"synchronous_mode": mode})
+    stories = [simulate(cluster, faults, InitialState(LEADER), seed) for seed in range(16)]
     lost = [story for story in stories if story.outcome.writers == (LEADER,) and story.outcome.lost]
     assert 0 < len(lost) < len(stories)
 
@@ -36,21 +36,23 @@ def test_a_leader_that_slept_may_take_the_free_key_back_and_lose_commits(mode: b
 )
 def test_nobody_leads_if_the_leader_follows_a_replica_too_soon(mode: bool | str, gone: str, kind: str) -> None:
     """Until the lost replica's lease has ended, its vote is needed. In quorum mode this is so for each replica."""
-    situation = Situation(LEADER, synchronous=(STANDBY,) if mode is True else ())
+    situation = InitialState(LEADER, synchronous=(STANDBY,) if mode is True else ())
     faults = [Fault("power-cut", (gone,), at=-10), Fault("freeze", (LEADER,))]
-    told = forecast(Cluster(MEMBERS, ARBITERS, QUICK | {"synchronous_mode": mode}), faults, situation, runs=6)
+    told = predict(
+        SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"synchronous_mode": mode}), faults, situation, runs=6
+    )
     assert told.shares == {kind: 1.0}
 
 
 def test_somebody_leads_if_the_lost_replica_has_been_given_up() -> None:
     faults = [Fault("power-cut", (OTHER,), at=-60), Fault("freeze", (LEADER,))]
-    cluster = Cluster(MEMBERS, ARBITERS, QUICK | {"synchronous_mode": "quorum"})
-    assert forecast(cluster, faults, Situation(LEADER), runs=6).shares == {"another": 1.0}
+    cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"synchronous_mode": "quorum"})
+    assert predict(cluster, faults, InitialState(LEADER), runs=6).shares == {"another": 1.0}
 
 
 def test_a_patroni_that_starts_while_etcd_has_no_quorum_ends_and_stays_away() -> None:
-    faults = [Fault("freeze", ARBITERS[1:], until=90), Fault("power-cut", (OTHER,), at=5, until=10)]
-    story = simulate(Cluster(MEMBERS, ARBITERS), faults, Situation(LEADER), watch_seconds=150)
+    faults = [Fault("freeze", ETCD_MEMBERS[1:], until=90), Fault("power-cut", (OTHER,), at=5, until=10)]
+    story = simulate(SimulatedCluster(MEMBERS, ETCD_MEMBERS), faults, InitialState(LEADER), watch_seconds=150)
     assert "EtcdConnectionFailed" in [line.text for line in story.lines if line.member == OTHER][-1]
     assert story.outcome.writers and OTHER not in story.could_lead
 
@@ -66,8 +68,8 @@ def test_a_finding_is_reduced_to_what_it_needs() -> None:
 
 @pytest.mark.parametrize(("ttl", "kind"), [(30, "read-only"), (40, "steady")])
 def test_a_watchdog_may_reset_the_leader_before_failsafe_mode_begins(ttl: int, kind: str) -> None:
-    cluster = Cluster(MEMBERS, ARBITERS, {"ttl": ttl, "failsafe_mode": True}, watchdogs=frozenset(MEMBERS))
-    assert forecast(cluster, [Fault("freeze", ARBITERS)], Situation(LEADER), runs=4).shares == {kind: 1.0}
+    cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, {"ttl": ttl, "failsafe_mode": True}, watchdogs=frozenset(MEMBERS))
+    assert predict(cluster, [Fault("freeze", ETCD_MEMBERS)], InitialState(LEADER), runs=4).shares == {kind: 1.0}
 
 
 def test_a_shutdown_that_is_undone_before_it_begins_is_no_finding() -> None:

@@ -19,7 +19,7 @@ FAILSAFE = replace(DEBIANS, timing=Timing(20, 6, 6), failsafe=True)
 def test_a_round_that_repeats_itself_is_told_once(capsys: pytest.CaptureFixture[str]) -> None:
     """A leader in failsafe mode logs four lines in each round, for as long as the simulation goes on."""
     question = healthy(MEMBERS, ARBITERS, FAILSAFE).ask(Fault("partition", groups=(("pg-1",), ARBITERS)))
-    experiment.tell(Mock(question=lambda: question))
+    experiment.explain(Mock(question=lambda: question))
     printed = capsys.readouterr().out
     assert printed.count("Error communicating with DCS") == 1
     assert printed.count("failsafe: Accepted") == 2

@@ -8,7 +8,7 @@ from typing import Any
 
 from playwright.sync_api import Browser, Page
 
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 
 PATIENCE_MILLISECONDS = 30_000
 PHONE = {"width": 390, "height": 800}
@@ -20,7 +20,7 @@ def reading(browser: Browser, address: str, home: str = "file:", **options: Any)
     """A page of the book; a request beyond its ``home`` or an error in a script fails the test."""
     context = browser.new_context(**{"viewport": WIDE, "color_scheme": "light", **options})
     page = context.new_page()
-    page.set_default_timeout(PATIENCE_MILLISECONDS * slowness())
+    page.set_default_timeout(PATIENCE_MILLISECONDS * timeout_factor())
     wrong: list[str] = []
     page.on("pageerror", lambda error: wrong.append(str(error)))
     page.on("request", lambda asked: None if asked.url.startswith((home, "data:")) else wrong.append(asked.url))

@@ -8,7 +8,7 @@ from functools import partial
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.up import ensure_up
@@ -71,11 +71,11 @@ def cluster_lab(name: str = LAB) -> Lab:
     lab.nodes.run(topology.postgres, _POSTGRES, timeout=600)
     first, *others = topology.postgres
     lab.nodes[first].run(_PRIMARY, timeout=120)
-    lab.patroni.wait_for_leader(first, within=90)
+    lab.patroni.wait_for_leader(first, timeout=90)
     lab.nodes.run(
         others, "rm -rf /var/lib/postgresql/17/main/*; systemctl enable -q --now patroni@17-main", timeout=120
     )
-    lab.patroni.wait_for_healthy(within=120)
+    lab.patroni.wait_for_healthy(timeout=120)
     return lab
 
 
@@ -89,14 +89,14 @@ def trial_lab(name: str = LAB) -> Lab:
     assert report.ok, report
     ensure_app(lab)
     _ensure_rewind(lab)
-    leader = lab.patroni.wait_for_leader(within=60)
+    leader = lab.patroni.wait_for_leader(timeout=60)
     lab.postgres.query(leader, "create table if not exists trial (id serial primary key)")
     return lab
 
 
 def replica_of(lab: Lab) -> str:
     """A replica; waits for a leader."""
-    return lab.topology.replicas(lab.patroni.wait_for_leader(within=60))[0]
+    return lab.topology.replicas(lab.patroni.wait_for_leader(timeout=60))[0]
 
 
 def ensure_app(lab: Lab) -> None:
@@ -104,7 +104,7 @@ def ensure_app(lab: Lab) -> None:
 
     A replica replays the role, and its Patroni takes the entry at its own next loop: after the leader.
     """
-    leader = lab.patroni.wait_for_leader(within=60)
+    leader = lab.patroni.wait_for_leader(timeout=60)
     network = f"{lab.topology.network}.0/24"
     entries = [
         "local all all peer", "local replication all peer", "host all all 127.0.0.1/32 scram-sha-256",
@@ -119,20 +119,20 @@ def ensure_app(lab: Lab) -> None:
         sql = f"create role app login password '{password}'; grant pg_monitor to app"
         lab.nodes[leader].run(f'psql -qc "{sql}" && createdb -O app app', user="postgres")
     for node in lab.topology.postgres:
-        wait_until(partial(_lets_app_in, lab, node), what=f"the role app to be let in on {node}", within=90)
+        wait_until(partial(_lets_app_in, lab, node), what=f"the role app to be let in on {node}", timeout=90)
 
 
 def _ensure_rewind(lab: Lab) -> None:
     """What chapter 07 makes for pg_rewind: the role, its entry in pg_hba, and its password in each member's file."""
     topology, entry = lab.topology, "host postgres rewind samenet scram-sha-256"
-    leader, entries = lab.patroni.wait_for_leader(within=60), lab.patroni.config()["postgresql"]["pg_hba"]
+    leader, entries = lab.patroni.wait_for_leader(timeout=60), lab.patroni.config()["postgresql"]["pg_hba"]
     lab.nodes[leader].run(_REWIND_ROLE, user="postgres")
     if entry not in entries:
         lab.patroni.patch_config({"postgresql": {"pg_hba": [*entries, entry]}})
     uncomment = f"sed -i '/^# *rewind:/,/password:/ s/^#//' {topology.patroni_config}"
     lab.nodes.run(topology.postgres, f"{uncomment} && systemctl reload {topology.patroni_unit}")
     logs_in = f"PGPASSWORD=rewind-pass psql -h {leader} -U rewind -d postgres -c 'select 1'"
-    wait_until(lambda: lab.nodes[leader].try_run(logs_in).ok, what="the role rewind to be let in", within=60)
+    wait_until(lambda: lab.nodes[leader].try_run(logs_in).ok, what="the role rewind to be let in", timeout=60)
 
 
 def _lets_app_in(lab: Lab, node: str) -> bool:
@@ -143,7 +143,7 @@ def _lets_app_in(lab: Lab, node: str) -> bool:
 
 
 def command(*argv: str, timeout: float = 20) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(argv, capture_output=True, text=True, timeout=timeout * slowness(), check=False)
+    return subprocess.run(argv, capture_output=True, text=True, timeout=timeout * timeout_factor(), check=False)
 
 
 def lxc_state(lab: Lab, node: str) -> str:

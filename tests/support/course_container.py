@@ -9,7 +9,7 @@ import time
 from typing import Any
 
 from labhelpers.common.paths import STATE
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.chapter_index import clone_root
 from tests.support.podman import ENGINE, Podman
 
@@ -31,9 +31,9 @@ class CourseContainer:
         """Replace the container by a new one; the seconds until the course is open."""
         self.podman("rm", "--force", "--ignore", NAME)
         began = time.monotonic()
-        given = (PRIVILEGED, VOLUME, "--publish=127.0.0.1:8888:8888", f"--env=WORKSHOP_SLOWNESS={slowness():g}")
+        given = (PRIVILEGED, VOLUME, "--publish=127.0.0.1:8888:8888", f"--env=WORKSHOP_SLOWNESS={timeout_factor():g}")
         self.podman.run("--detach", f"--name={NAME}", *given, *options, IMAGE)
-        wait_until(self.address, what="the course's address", within=90, every=0.2, seen=self.log)
+        wait_until(self.address, what="the course's address", timeout=90, every=0.2, seen=self.log)
         return time.monotonic() - began
 
     def stop(self) -> float:
@@ -81,4 +81,4 @@ class CourseContainer:
             states = sorted(member["state"] for member in members)
             return states == ["running", "streaming", "streaming"] and not seen["incidents"]
 
-        wait_until(is_healthy, what="a healthy cluster", within=60, every=1, seen=lambda: str(self.status()))
+        wait_until(is_healthy, what="a healthy cluster", timeout=60, every=1, seen=lambda: str(self.status()))

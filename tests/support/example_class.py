@@ -11,9 +11,9 @@ import msgspec
 
 from labhelpers.common.i18n import Language
 from labhelpers.course.checks import chapters, checks_of
-from labhelpers.lab.progress_log import Answer, Check, Hint, Line, Outage
-from labhelpers.trainer.classroom.inventory import Seat
-from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.lab.progress_log import AnswerEntry, CheckEntry, HintEntry, Line, OutageEntry
+from labhelpers.trainer.classroom.inventory import TraineeHost
+from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress_summary import tally
 
 NOW = datetime.datetime(2026, 3, 3, 14, 30, tzinfo=datetime.timezone(datetime.timedelta(hours=1)))
@@ -30,9 +30,9 @@ EXPERIMENTS = (
 )  # fmt: skip
 
 
-def seat(number: int, language: Language = "en", trainee: str | None = None) -> Seat:
+def seat(number: int, language: Language = "en", trainee: str | None = None) -> TraineeHost:
     trainee = trainee or f"{NAMES[number % 10]} {SURNAMES[(number // 10 + number) % 10]}"
-    return Seat(f"seat-{number + 1:02}", trainee, language, "vm.example.org", "trainee", 2201 + number)
+    return TraineeHost(f"seat-{number + 1:02}", trainee, language, "vm.example.org", "trainee", 2201 + number)
 
 
 def lab_document(**other: Any) -> dict[str, Any]:
@@ -51,15 +51,15 @@ def progress_document(*lines: Line) -> dict[str, Any]:
     return document
 
 
-def example_class(size: int) -> list[SeatStatus]:
+def example_class(size: int) -> list[HostStatus]:
     """Trainees at about chapter 07. Every 16th machine is unreachable, every 12th trainee is stuck."""
     dice = random.Random(7)
     return [_status(number, dice) for number in range(size)]
 
 
-def _status(number: int, dice: random.Random) -> SeatStatus:
+def _status(number: int, dice: random.Random) -> HostStatus:
     if number % 16 == 3:
-        return SeatStatus(seat(number), False, "ssh: connect to host vm.example.org: Connection timed out")
+        return HostStatus(seat(number), False, "ssh: connect to host vm.example.org: Connection timed out")
     frozen = {"id": "1", "kind": "primary-frozen", "nodes": ["pg-1"], "since": NOW.isoformat()}
     trouble = {
         "kind": "no-leader",
@@ -70,7 +70,7 @@ def _status(number: int, dice: random.Random) -> SeatStatus:
     }
     status = lab_document(incidents=[frozen] if number % 5 == 1 else [], troubles=[trouble] if number % 24 == 0 else [])
     lines = list(_ledger(min(8, max(4, round(dice.gauss(7, 0.9)))), number % 12 == 0, dice))
-    return SeatStatus(seat(number), True, "", status, progress_document(*lines))
+    return HostStatus(seat(number), True, "", status, progress_document(*lines))
 
 
 def _ledger(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]:
@@ -81,18 +81,18 @@ def _ledger(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]
             if question[0] == number:
                 right = dice.random() < question[2]
                 off = None if not question[3] else 0.0 if right else question[3] * dice.uniform(0.5, 2)
-                yield Answer(question[1], "a", "b", right, off, "s" if question[3] else "", at=at, chapter=number)
+                yield AnswerEntry(question[1], "a", "b", right, off, "s" if question[3] else "", at=at, chapter=number)
         for experiment in EXPERIMENTS:
             if experiment[0] == number:
                 seconds = 900.0 if dice.random() < 0.01 else dice.uniform(*experiment[3:])
                 lost = dice.choice((0, 0, 3, 11)) if experiment[1] == "07-freeze" else 0
-                yield Outage(*experiment[1:3], seconds, lost, at=at, chapter=number)
+                yield OutageEntry(*experiment[1:3], seconds, lost, at=at, chapter=number)
         checks = checks_of(number)
         for check in checks if int(number) < chapter else checks[: len(checks) // 2]:
             at += datetime.timedelta(minutes=3)
-            yield Check(check.name, True, at=at, chapter=number)
+            yield CheckEntry(check.name, True, at=at, chapter=number)
     if is_stuck:
         failing = checks_of(f"{chapter:02}")[-1].name
         at = NOW - datetime.timedelta(minutes=dice.randint(6, 40))
-        yield Check(failing, False, ("wrong",), at=at, chapter=f"{chapter:02}")
-        yield Hint(failing, 2, at=at, chapter=f"{chapter:02}")
+        yield CheckEntry(failing, False, ("wrong",), at=at, chapter=f"{chapter:02}")
+        yield HintEntry(failing, 2, at=at, chapter=f"{chapter:02}")

@@ -166,7 +166,9 @@ def execute(
         cell.execution_count = number
         cell.outputs = _outputs(cell.source)
     if stop:
-        cells[-1].outputs = [nbformat.v4.new_output("error", ename="WaitTimeout", evalue="waited 30 s", traceback=[])]
+        cells[-1].outputs = [
+            nbformat.v4.new_output("error", ename="WaitTimeoutError", evalue="waited 30 s", traceback=[])
+        ]
     notebook.metadata.papermill = {"end_time": at, "exception": stop or None}
     runs.mkdir(parents=True, exist_ok=True)
     nbformat.write(notebook, runs / f"{chapter}.ipynb")

@@ -78,7 +78,7 @@ class FreshMachine:
         )  # fmt: skip
         (self.directory / "config").write_text(config)
         _run(["lxc-start", "-P", str(WHERE), "-n", self.name])
-        wait_until(lambda: self._state() in ("running", "degraded"), what="systemd in the fresh machine", within=60)
+        wait_until(lambda: self._state() in ("running", "degraded"), what="systemd in the fresh machine", timeout=60)
         return self
 
     def __exit__(

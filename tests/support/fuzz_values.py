@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 
 LAB = "fuzz"
 """The stage's lab: described on the disk, and nothing of it runs."""
@@ -40,7 +40,7 @@ unknown_options = st.sampled_from(
 )
 
 
-def is_save_name(word: str) -> bool:
+def is_snapshot_name(word: str) -> bool:
     from labhelpers.common.errors import LabError
     from labhelpers.lifecycle.snapshots.records import checked_name
 
@@ -56,6 +56,6 @@ def _is_lab_name(word: str) -> bool:
 
     try:
         validate_lab_name(word)
-    except UsageProblem:
+    except UsageError:
         return False
     return True

@@ -21,16 +21,16 @@ import nbformat
 from playwright.sync_api import Browser, Locator, Page, Playwright, expect
 from playwright.sync_api import TimeoutError as PageTimeout
 
-from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.paths import LabPaths
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.chapter_index import clone_root
 
 T = TypeVar("T")
 CHROMIUM = Path(__file__).with_name("chromium")
 FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking"]
 SCREENSHOTS = Path(os.environ.get("WORKSHOP_SCREENSHOTS", "test-screenshots"))
-PATIENCE_MILLISECONDS = 60_000 * slowness()
+PATIENCE_MILLISECONDS = 60_000 * timeout_factor()
 NOTEBOOK = "[...window.jupyterapp.shell.widgets('main')].find(widget => widget.isVisible && widget.content?.activeCell)"
 """In the page: the panel of the notebook that is seen."""
 SETTLING_SECONDS = 10
@@ -114,7 +114,7 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
         server = subprocess.Popen([*argv, *options], stdout=log, stderr=log, env=environment, cwd=course)
     jupyterlab = JupyterLab(f"http://localhost:{port}", token, course / "notebooks")
     try:
-        wait_until(jupyterlab.answers, what="JupyterLab", within=90, every=0.3)
+        wait_until(jupyterlab.answers, what="JupyterLab", timeout=90, every=0.3)
         yield jupyterlab
     finally:
         server.terminate()
@@ -198,9 +198,9 @@ def await_in_cell(page: Page, text: str, selector: str) -> None:
 
     def is_visible() -> bool:
         shown = cell_with(page, text).locator(selector).first
-        return holds(lambda: expect(shown).to_be_visible(timeout=SETTLING_SECONDS * 1000 * slowness()))
+        return holds(lambda: expect(shown).to_be_visible(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
 
-    wait_until(is_visible, what=f"{selector} in the cell with {text}", within=60)
+    wait_until(is_visible, what=f"{selector} in the cell with {text}", timeout=60)
 
 
 def standing_still(look: Callable[[], T]) -> T:
@@ -211,7 +211,7 @@ def standing_still(look: Callable[[], T]) -> T:
         seen.append(look())
         return seen[-1] == seen[-2]
 
-    wait_until(is_still, what="the page to stand still", within=30, every=1.0)
+    wait_until(is_still, what="the page to stand still", timeout=30, every=1.0)
     return seen[-1]
 
 
@@ -278,8 +278,8 @@ def settled(read: Callable[[], T], wanted: object) -> T:
         found.append(read())
         return found[-1] == wanted
 
-    with suppress(WaitTimeout):
-        wait_until(is_wanted, what="the page", within=SETTLING_SECONDS)
+    with suppress(WaitTimeoutError):
+        wait_until(is_wanted, what="the page", timeout=SETTLING_SECONDS)
     return found[-1]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.paths import validate_lab_name
 
 
@@ -12,7 +12,7 @@ def lab_name(text: str) -> str:
     """The value of ``--lab``, for argparse."""
     try:
         return validate_lab_name(text)
-    except UsageProblem as error:
+    except UsageError as error:
         raise argparse.ArgumentTypeError(str(error)) from None
 
 

@@ -7,8 +7,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import CommandFailed, PatroniUnreachable
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import CommandFailedError, PatroniUnreachableError
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.journal import Journal
 from labhelpers.incidents.lab_driver import LabDriver
@@ -16,7 +16,7 @@ from labhelpers.incidents.network import Way
 from labhelpers.incidents.prediction import Settings
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.lab.cluster_state import Cluster, Member, health
-from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.nodes.topology import load_topology
 
 HEALTHY = Cluster(
@@ -68,17 +68,17 @@ class ScriptedNodes:
         self.said: list[tuple[str, str]] = []
         self.answers: dict[str, str] = {}
 
-    def run(self, names: Iterable[str], command: str, *, timeout: float = 60) -> list[Result]:
+    def run(self, names: Iterable[str], command: str, *, timeout: float = 60) -> list[CommandResult]:
         results = self.try_run(names, command, timeout=timeout)
         if any(result.failed for result in results):
-            raise CommandFailed(results)
+            raise CommandFailedError(results)
         return results
 
-    def try_run(self, names: Iterable[str], command: str, *, timeout: float = 60) -> list[Result]:
+    def try_run(self, names: Iterable[str], command: str, *, timeout: float = 60) -> list[CommandResult]:
         nodes = list(names)
         self.said += [(node, command) for node in nodes]
         return [
-            Result(node, command, 0, "answers\n" + self.answers.get(node, ""), "", 0)
+            CommandResult(node, command, 0, "answers\n" + self.answers.get(node, ""), "", 0)
             if self._containers[node] == "running"
             else silent(node, f"the node is {self._containers[node]}")
             for node in nodes
@@ -88,9 +88,9 @@ class ScriptedNodes:
         return [script for name, script in self.said if name == node]
 
 
-def silent(node: str, why: str) -> Result:
+def silent(node: str, why: str) -> CommandResult:
     """Of a node that never answered."""
-    return Result(node, "", None, "", "", 0, error=why)
+    return CommandResult(node, "", None, "", "", 0, error=why)
 
 
 class ScriptedNetwork:
@@ -163,7 +163,7 @@ class ScriptedCluster:
         """Until they stream."""
         self.strayed: set[str] = set()
         """Those that have diverged and stream nevertheless, until they are made again."""
-        self.ails: list[Trouble] = []
+        self.ails: list[Problem] = []
         """What else the nodes' logs say."""
         self.incurable: dict[str, Exception] = {}
         """By the kind of what ails."""
@@ -194,21 +194,21 @@ class ScriptedCluster:
     def postgres_started(self, node: str) -> datetime | None:
         return self.started.get(node)
 
-    def troubles(self) -> list[Trouble]:
+    def problems(self) -> list[Problem]:
         seen = self.look()
         well = {member.node for member in seen.members if member.works} if seen else set()
         diverged = sorted((self.diverged - well) | self.strayed)
-        there = [Trouble("diverged", node, "it has diverged", diverged=True) for node in diverged]
+        there = [Problem("diverged", node, "it has diverged", diverged=True) for node in diverged]
         return [*self.ails, *there]
 
-    def etcd_troubles(self) -> list[Trouble]:
+    def etcd_problems(self) -> list[Problem]:
         return [each for each in self.ails if each.kind.startswith("etcd-")]
 
     def reinitialize(self, node: str) -> None:
         self.reinitialised.append(node)
         if self.refusals:
             self.refusals -= 1
-            raise PatroniUnreachable(node, "503 no leader")
+            raise PatroniUnreachableError(node, "503 no leader")
         self.strayed.discard(node)
 
     def rejoin_etcd(self, node: str) -> None:

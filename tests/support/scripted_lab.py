@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labhelpers.common.command_output import Result
+from labhelpers.common.command_output import CommandResult
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.topology import Topology, load_topology
 
@@ -69,7 +69,7 @@ class ScriptedNodes:
         env: Mapping[str, str] | None = None,
         on_line: Callable[[str, str, str], None] | None = None,
         input: str | None = None,
-    ) -> list[Result]:
+    ) -> list[CommandResult]:
         self.asked.append({"nodes": list(names), "command": command, "user": user, "env": dict(env or {})})
         if self.interrupt_at is not None and len(self.asked) == self.interrupt_at:
             raise KeyboardInterrupt
@@ -82,7 +82,7 @@ class ScriptedNodes:
                     for line in text.splitlines():
                         on_line(name, line, stream)
             error = "no answer within 5 s" if exited is None else None
-            results.append(Result(name, command, exited, out, err, 0.1, error))
+            results.append(CommandResult(name, command, exited, out, err, 0.1, error))
         return results
 
 

@@ -53,7 +53,7 @@ def residues(lab: str) -> list[str]:
     found += [f"cgroup {path}" for path in (each / topology.group for each in cgroups) if path.is_dir()]
     found += [f"lock {path}" for path in (paths.lock, paths.lock.with_name(f".{lab}.playbook")) if path.exists()]
     if paths.root.exists():
-        found += [f"file {path}" for path in paths.root.iterdir() if path != paths.saves]
+        found += [f"file {path}" for path in paths.root.iterdir() if path != paths.snapshots]
     return found
 
 

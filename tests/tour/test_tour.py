@@ -31,7 +31,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
-from labhelpers.lifecycle.snapshots.records import Save, read_position, read_saves
+from labhelpers.lifecycle.snapshots.records import Snapshot, read_position, read_snapshots
 from tests.support import course_labs
 from tests.support.dice import dice
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
@@ -51,7 +51,7 @@ def lab() -> Iterator[Lab]:
     yield opened
     opened.close()
     if not os.environ.get(course_labs.KEEP):
-        for save in read_saves(opened.paths):
+        for save in read_snapshots(opened.paths):
             operations.delete(LAB, save.name)
     course_labs.leave(LAB)
 
@@ -96,7 +96,7 @@ def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) ->
 
     client = threading.Thread(target=write)
     client.start()
-    wait_until(lambda: len(acknowledged) > 100, what="a hundred rows", within=60)
+    wait_until(lambda: len(acknowledged) > 100, what="a hundred rows", timeout=60)
     arrival = start_states.goto(lab, "03")
     client.join(timeout=120)
     assert not client.is_alive()
@@ -106,7 +106,7 @@ def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) ->
     assert lab.patroni.wait_for_leader() == leader
     wait_until(
         lambda: all(set(acknowledged) <= rows_on(lab, node) for node in lab.topology.postgres),
-        what="all acknowledged rows on every node", within=30,
+        what="all acknowledged rows on every node", timeout=30,
     )  # fmt: skip
     print(f"{len(acknowledged)} rows acknowledged, all there on every node")
 
@@ -135,7 +135,7 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
     start_states.goto(lab, "05")
     lab.patroni.switchover("pg-2")  # not the one that starts first by itself
     lab.patroni.wait_for_leader("pg-2")
-    lab.patroni.wait_for_healthy(within=120)
+    lab.patroni.wait_for_healthy(timeout=120)
     lab.nodes["pg-2"].run('psql -Xc "create table if not exists there as select 1 as n"', user="postgres")
     with removed(lab, operations.save(lab, "led-by-pg-2").save) as target:
         start_states.goto(lab, "05")
@@ -153,7 +153,7 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
         assert lab.patroni.wait_for_leader() == "pg-2"
         assert streaming_by_postgresql(lab) == len(lab.topology.postgres) - 1
         lab.nodes["pg-2"].run('psql -Xc "select n from there"', user="postgres")
-        kept = [save for save in read_saves(lab.paths) if save.before == target.name]
+        kept = [save for save in read_snapshots(lab.paths) if save.before == target.name]
         assert kept
         operations.goto(lab, kept[-1].name)
         lab.nodes["pg-1"].run("test -e /root/before-the-goto")
@@ -183,7 +183,7 @@ def test_plain_papermill_takes_the_parameters_of_a_notebook(lab: Lab, tmp_path: 
 
 
 @contextmanager
-def removed(lab: Lab, save: Save | None) -> Iterator[Save]:
+def removed(lab: Lab, save: Snapshot | None) -> Iterator[Snapshot]:
     """The save is there for the test alone."""
     assert save is not None
     try:
@@ -192,7 +192,7 @@ def removed(lab: Lab, save: Save | None) -> Iterator[Save]:
         operations.delete(LAB, save.name)
 
 
-def kill_goto(lab: Lab, target: Save, *, switched: bool) -> None:
+def kill_goto(lab: Lab, target: Snapshot, *, switched: bool) -> None:
     """A goto in a process of its own, killed with all that it started before the switch or after it."""
     quiet = subprocess.DEVNULL
     command = [*WORKSHOP, "goto", "--lab", LAB, target.name]
@@ -202,7 +202,7 @@ def kill_goto(lab: Lab, target: Save, *, switched: bool) -> None:
         where = read_position(lab.paths)
         return where is not None and not where.settled and where.leaving != switched
 
-    wait_until(has_come_there, what="the moment to kill it", within=120, every=0.005)
+    wait_until(has_come_there, what="the moment to kill it", timeout=120, every=0.005)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
     assert is_cut_off(lab.paths)

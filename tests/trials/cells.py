@@ -25,7 +25,7 @@ from jupyter_client.manager import start_new_kernel
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files
 from labhelpers.course.chapters.preconditions import start_results
 from labhelpers.course.execution import start_states
@@ -35,10 +35,10 @@ from tests.support.cluster_lab import left_outside
 from tests.support.options import lab_to_break
 
 CHAPTERS = ("03", "04", "05", "08")
-CELL_SECONDS = 120.0 * slowness()
+CELL_SECONDS = 120.0 * timeout_factor()
 """For a cell that is not meant to be interrupted. It may install packages."""
 PATIENCES_SECONDS = (3.0, 10.0, 20.0)
-INTERRUPT_SECONDS = 20.0 * slowness()
+INTERRUPT_SECONDS = 20.0 * timeout_factor()
 FIRST, LAST = 5, 8
 DISTINCT = 4
 DRAWS_PER_SEQUENCE = 40
@@ -92,10 +92,10 @@ class Kernel:
         is_sentence = len(error) == 3 and "Traceback" not in told and bool(error[1].strip())
         return ("sentence" if is_sentence else "traceback"), f"{error[0]}: {error[1]}"
 
-    def _finish(self, message: str, within: float) -> list[str] | None:
+    def _finish(self, message: str, timeout: float) -> list[str] | None:
         """The error's name, value and traceback; nothing where there was none; None where the time is up."""
         error: list[str] = []
-        deadline = time.monotonic() + within
+        deadline = time.monotonic() + timeout
         while (left := deadline - time.monotonic()) > 0:
             try:
                 got = self.client.get_iopub_msg(timeout=min(left, 1.0))
@@ -186,7 +186,7 @@ def arrive(lab: Lab, chapter: str) -> str:
 
     try:
         start_states.goto(lab, chapter, keep=False)
-        wait_until(holds, what=f"the start of chapter {chapter}", within=60, every=1, seen=lambda: "; ".join(findings))
+        wait_until(holds, what=f"the start of chapter {chapter}", timeout=60, every=1, seen=lambda: "; ".join(findings))
     except LabError as error:
         return f"goto {chapter}: {error}"
     finally:

@@ -17,7 +17,7 @@ from typing import Any
 import psycopg
 
 from labhelpers.common.errors import LabError
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab.clients.postgres import answer_within
 from labhelpers.lab.lab import Lab
@@ -120,7 +120,7 @@ def judge(
     elif mechanism == "read-only":
         right = not writing
     elif mechanism == "none":
-        is_steady = _pause(acknowledged[old], fault, end, longest=PAUSE_SECONDS * slowness()) is None
+        is_steady = _pause(acknowledged[old], fault, end, longest=PAUSE_SECONDS * timeout_factor()) is None
         right, after = writing == {old} and is_steady, None
     else:
         right, after = not writing, None

@@ -20,7 +20,7 @@ from typing import Any
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.lease_settings import LEAST_TTL_SECONDS, Lease, set_lease
@@ -94,9 +94,9 @@ def drawn(trials: int, seed: int) -> list[Trial]:
 
 def run_trial(lab: Lab, trial: Trial) -> Result:
     with settings(lab, SETTINGS[trial.settings]):
-        old = lab.patroni.wait_for_leader(within=60)
+        old = lab.patroni.wait_for_leader(timeout=60)
         with Writers(lab) as writers:
-            wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", within=30)
+            wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", timeout=30)
             running = [_copy(lab) if kind == COPY else incidents.inject(lab, kind) for kind in trial.faults]
             fault = running[-1].acted_monotonic or running[-1].since_monotonic
             prediction = running[-1].prediction
@@ -111,7 +111,7 @@ def _copy(lab: Lab) -> incidents.Incident:
     lab.patroni.reinitialize(*slowed.nodes)
     wait_until(
         lambda: any(member.state == "creating replica" for member in lab.patroni.cluster().members),
-        what="the copy to begin", within=60, every=0.5,
+        what="the copy to begin", timeout=60, every=0.5,
     )  # fmt: skip
     return slowed
 
@@ -123,7 +123,7 @@ def _watch(prediction: Prediction, fault: float) -> float:
     until = (
         fault
         + (prediction.high_seconds + QUICK.loop_wait if prediction.has_interval else lasts)
-        + SETTLE_SECONDS * slowness()
+        + SETTLE_SECONDS * timeout_factor()
     )
     while (now := time.monotonic()) < until:
         time.sleep(min(0.5, until - now))
@@ -139,7 +139,7 @@ def _told(trial: Trial, prediction: Prediction, verdict: Verdict) -> Result:
 @contextmanager
 def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
     """A healthy cluster with these settings; afterwards it has its own again, and is healthy."""
-    replicas = lab.topology.replicas(lab.patroni.wait_for_leader(within=60))
+    replicas = lab.topology.replicas(lab.patroni.wait_for_leader(timeout=60))
     tags = dict(zip(replicas, wanted.get("tags", ()), strict=False))
     try:
         put_in_force(lab, wanted, tags)
@@ -147,7 +147,7 @@ def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
     finally:
         incidents.heal(lab, wait=False)
         changes = {name: QUICK.ttl if name == "ttl" else None for name in _shared(wanted)}
-        wait_until(lambda: _patched(lab, changes), what="the settings to be taken back", within=90)
+        wait_until(lambda: _patched(lab, changes), what="the settings to be taken back", timeout=90)
         _tag(lab, {node: {} for node in tags})
         report = incidents.heal(lab)
         if not report.ok:
@@ -160,7 +160,7 @@ def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping
     tagged = {node for node, own in tags.items() if own}
     wait_until(  # or the leader would choose a standby that is about to get the tag nosync
         lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == tagged,
-        what="the tags to be in the DCS", within=60, every=0.5,
+        what="the tags to be in the DCS", timeout=60, every=0.5,
     )  # fmt: skip
     set_lease(lab, QUICK.ttl)
     if changes := _shared(wanted):
@@ -180,8 +180,8 @@ def wait_until_in_force(lab: Lab, wanted: Mapping[str, Any]) -> None:
         is_active = bool(json.loads(lab.etcd.get(lab.etcd.patroni_key("sync")) or "{}").get("leader"))
         return is_chosen and (is_active or standby is None)
 
-    wait_until(in_force, what=f"{dict(wanted)} to be in force", within=60, every=0.5)
-    lab.patroni.wait_for_healthy(within=60)
+    wait_until(in_force, what=f"{dict(wanted)} to be in force", timeout=60, every=0.5)
+    lab.patroni.wait_for_healthy(timeout=60)
 
 
 def _shared(wanted: Mapping[str, Any]) -> dict[str, Any]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from tests.trials.trial import CLEAN_WITHIN_SECONDS, Outcome
 
 
@@ -24,7 +24,7 @@ def report(outcomes: Sequence[Outcome], seed: int, took_seconds: float) -> str:
     clean = sorted(outcome.clean_seconds for outcome in outcomes if outcome.clean_seconds is not None)
     lines = [
         f"{passed} of {len(outcomes)} trials ({_share(passed, len(outcomes))}) came back, healthy and clean within "
-        f"{CLEAN_WITHIN_SECONDS * slowness():g} s of the healing ({took_seconds / 60:.1f} min).",
+        f"{CLEAN_WITHIN_SECONDS * timeout_factor():g} s of the healing ({took_seconds / 60:.1f} min).",
         f"Again: python -m tests.trials --trials {len(outcomes)} --seed {seed}",
         f"From the blow until undone: median {_middle(healed)} s, longest {_last(healed)} s. "
         f"From then until healthy and clean: median {_middle(clean)} s, longest {_last(clean)} s.",

@@ -39,7 +39,7 @@ def test_a_traceback_is_found_and_a_sentence_is_none(kernel: Kernel) -> None:
     assert kernel.run("%load_ext labhelpers\n1 + 1") == ("result", "")
     assert kernel.run("outage.seconds") == ("sentence", "NameError: name 'outage' is not defined")
     ended, said = kernel.run("%%on pg-1\ntrue")
-    assert ended == "sentence" and said.startswith("LabAbsent:")
+    assert ended == "sentence" and said.startswith("LabNotFoundError:")
 
 
 def test_a_sequence_with_a_traceback_or_a_broken_lab_does_not_pass() -> None:

@@ -32,10 +32,10 @@ def test_lab_comes_back(lab: Lab, number: int) -> None:
 @pytest.mark.by_turns("en")
 def test_leader_that_had_not_sent_its_last_wal_comes_back_by_itself(lab: Lab) -> None:
     """Any trial with a power cut may meet this by chance: PostgreSQL writes some WAL without a client."""
-    old = lab.patroni.wait_for_leader(within=60)
+    old = lab.patroni.wait_for_leader(timeout=60)
     lab.nodes[old].run("kill -STOP $(psql -XAtc 'select pid from pg_stat_replication')", user="postgres")
     lab.nodes[old].run("psql -Xc 'create table unsent ()'", user="postgres")
     with incidents.incident(lab, "primary-power-cut"):
-        lab.patroni.wait_for_leader(*lab.topology.replicas(old), within=60)
+        lab.patroni.wait_for_leader(*lab.topology.replicas(old), timeout=60)
     wait_until_clean(lab)
     assert sql(lab, old, "select count(*) from pg_class where relname = 'unsent'") == "0"

@@ -18,7 +18,7 @@ from pexpect.fdpexpect import fdspawn
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.actions import POWEROFF_SECONDS
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.prediction import Prediction
@@ -127,25 +127,25 @@ def _carry_out(lab: Lab, outcome: Outcome, held: bool) -> None:
     try:
         watch = WriteWatch(lab, time.monotonic()) if held else None
         if watch is not None:
-            watch._since = wait_until(lambda: _acted_at(lab), what="the injection", within=30)
+            watch._since = wait_until(lambda: _acted_at(lab), what="the injection", timeout=30)
             [running] = incidents.active(lab)
             if running.prediction.mechanism in TO_BE_HELD:
                 _hold(watch)
             outcome.outage_seconds = watch.stop()
             if outcome.outage_seconds is not None:
-                _require_foreseen(lab, running.prediction, before)
+                _require_predicted(lab, running.prediction, before)
                 outcome.predicted = (running.prediction.low_seconds, running.prediction.high_seconds)
         else:
             deadline = time.monotonic() + outcome.moment_seconds
             wait_until(
-                lambda: time.monotonic() >= deadline, what="the moment", within=outcome.moment_seconds + 5, every=0.01
+                lambda: time.monotonic() >= deadline, what="the moment", timeout=outcome.moment_seconds + 5, every=0.01
             )
         outcome.nodes = tuple(node for running in incidents.active(lab) for node in running.nodes)
         struck = time.monotonic()
         _strike(lab, outcome.blow, terminal, process)
         # A node that shuts down in order is let finish before it is started again.
         undone = AUTO_UNDO_WITHIN_SECONDS + (POWEROFF_SECONDS if outcome.kind == "primary-shutdown" else 0)
-        wait_until(lambda: not incidents.active(lab), what="the healing", within=undone)
+        wait_until(lambda: not incidents.active(lab), what="the healing", timeout=undone)
         healed = time.monotonic()
         outcome.healed_seconds = healed - struck
         wait_until_clean(lab)
@@ -158,14 +158,14 @@ def _carry_out(lab: Lab, outcome: Outcome, held: bool) -> None:
 
 
 def wait_until_clean(lab: Lab) -> None:
-    """Wait until the lab is healthy without any help. Raises :class:`WaitTimeout`, with what is left."""
+    """Wait until the lab is healthy without any help. Raises :class:`WaitTimeoutError`, with what is left."""
     left: list[str] = []
 
     def is_well() -> bool:
         left[:] = left_behind(lab)
         return not left
 
-    wait_until(is_well, what="a healthy lab", within=CLEAN_WITHIN_SECONDS, every=0.5, seen=lambda: "; ".join(left))
+    wait_until(is_well, what="a healthy lab", timeout=CLEAN_WITHIN_SECONDS, every=0.5, seen=lambda: "; ".join(left))
 
 
 def _acted_at(lab: Lab) -> float | None:
@@ -173,19 +173,19 @@ def _acted_at(lab: Lab) -> float | None:
     return next((running.acted_monotonic for running in incidents.active(lab)), None)
 
 
-def _require_foreseen(lab: Lab, prediction: Prediction, before: str | None) -> None:
+def _require_predicted(lab: Lab, prediction: Prediction, before: str | None) -> None:
     """Writes are accepted again: by whom it was predicted? The DCS hears of it a moment later."""
 
     def as_foreseen() -> bool:
         leader = lab.patroni.known_leader()
         return leader in prediction.leaders and (leader != before) == prediction.another_leader
 
-    wait_until(as_foreseen, what=prediction.short(), within=15, seen=lambda: f"{lab.patroni.known_leader()} leads")
+    wait_until(as_foreseen, what=prediction.short(), timeout=15, seen=lambda: f"{lab.patroni.known_leader()} leads")
 
 
 def _hold(watch: WriteWatch) -> None:
     try:
-        wait_until(lambda: watch.served_at is not None, what="writes", within=HELD_SECONDS)
+        wait_until(lambda: watch.served_at is not None, what="writes", timeout=HELD_SECONDS)
     except LabError:
         return
 
@@ -199,7 +199,7 @@ def _start_victim(lab: Lab, kind: str) -> tuple[int, subprocess.Popen[bytes]]:
         preexec_fn=_take_terminal,
     )  # fmt: skip
     os.close(theirs)
-    fdspawn(ours, timeout=60 * slowness()).expect(b"injecting")
+    fdspawn(ours, timeout=60 * timeout_factor()).expect(b"injecting")
     return ours, process
 
 
@@ -233,7 +233,7 @@ def _strike(lab: Lab, blow: Blow, terminal: int, process: subprocess.Popen[bytes
         heal = subprocess.run(
             [sys.executable, "-m", "labhelpers.cli", "heal", "--lab", lab.name],
             env={**os.environ, "WORKSHOP_LANGUAGE": "en"},
-            capture_output=True, text=True, timeout=150 * slowness(), check=False,
+            capture_output=True, text=True, timeout=150 * timeout_factor(), check=False,
         )  # fmt: skip
         if blow == "heal at once":
             process.kill()  # it may have been about to inject while the healing looked

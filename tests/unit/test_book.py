@@ -12,8 +12,8 @@ import pytest
 from bs4 import BeautifulSoup, Tag
 
 from labhelpers.cli.main import main
-from labhelpers.common.errors import UsageProblem
-from labhelpers.common.i18n import LANGUAGES, Language, Message
+from labhelpers.common.errors import UsageError
+from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.course.authoring.chapter_index import notebooks_directory
 from labhelpers.trainer.book import Book, build_book
 from labhelpers.trainer.book.build import _put
@@ -89,10 +89,10 @@ def test_stopped_run_is_better_than_none_and_its_page_says_so(course: Path, tmp_
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_chapter_without_a_run_says_so_on_its_page_and_in_the_contents(book: Book, language: Language) -> None:
-    notice = Message("This chapter was not executed for this edition, so its cells have no outputs.")
-    assert first(soup(book, f"{language}/06_loss.html"), ".notice").get_text() == notice.told(language)
+    notice = LazyText("This chapter was not executed for this edition, so its cells have no outputs.")
+    assert first(soup(book, f"{language}/06_loss.html"), ".notice").get_text() == notice.translate(language)
     listed = [item.get_text() for item in soup(book, f"{language}/index.html").select(".chapters li")]
-    assert [Message("without outputs").told(language) in item for item in listed] == [False, True, False]
+    assert [LazyText("without outputs").translate(language) in item for item in listed] == [False, True, False]
 
 
 def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
@@ -101,7 +101,7 @@ def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
 
 def test_nothing_executed_names_the_command(course: Path, tmp_path: Path) -> None:
     shutil.copytree(course, tmp_path / "runs")
-    with pytest.raises(UsageProblem, match=r"No executed notebook .* \./workshop run"):
+    with pytest.raises(UsageError, match=r"No executed notebook .* \./workshop run"):
         build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
     assert not (tmp_path / "book").exists()
 
@@ -129,7 +129,7 @@ def test_what_is_no_notebook_is_passed_over_and_told(course: Path, runs: Path, t
 def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "book.json").write_text('{"kind": "diary"}', encoding="utf-8")
-    with pytest.raises(UsageProblem, match="exists and is not a book of this course") as refused:
+    with pytest.raises(UsageError, match="exists and is not a book of this course") as refused:
         build_book([runs], tmp_path / "mine", notebooks=course)
     assert refused.value.exit_code == 2
     assert [path.name for path in (tmp_path / "mine").iterdir()] == ["book.json"]
@@ -137,22 +137,22 @@ def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_pa
 
 def test_file_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").write_text("a diary", encoding="utf-8")
-    with pytest.raises(UsageProblem, match="exists and is not a book of this course"):
+    with pytest.raises(UsageError, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "mine", notebooks=course)
-    with pytest.raises(UsageProblem, match="Name another directory"):
+    with pytest.raises(UsageError, match="Name another directory"):
         build_book([runs], tmp_path / "mine" / "book", notebooks=course)
     assert (tmp_path / "mine").read_text(encoding="utf-8") == "a diary"
 
 
 def test_link_to_a_book_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(build_book([runs], tmp_path / "book", notebooks=course).directory)
-    with pytest.raises(UsageProblem, match="exists and is not a book of this course"):
+    with pytest.raises(UsageError, match="exists and is not a book of this course"):
         build_book([runs], tmp_path / "link", notebooks=course)
     assert (tmp_path / "link").is_symlink()
 
 
 def test_impossible_name_is_told_in_one_sentence(course: Path, runs: Path, tmp_path: Path) -> None:
-    with pytest.raises(UsageProblem, match=r"--output DIR|Autre"):
+    with pytest.raises(UsageError, match=r"--output DIR|Autre"):
         build_book([runs], tmp_path / ("x" * 300), notebooks=course)
 
 

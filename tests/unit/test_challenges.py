@@ -13,7 +13,7 @@ from typing import cast
 import pytest
 
 from labhelpers.cli.main import main
-from labhelpers.common.errors import Busy, LabError, UsageProblem
+from labhelpers.common.errors import BusyError, LabError, UsageError
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.challenges import engine, faults
@@ -65,7 +65,7 @@ def test_each_chapter_from_03_on_has_two_and_three_of_them_end_with_one_that_spa
 @each_challenge
 def test_a_symptom_is_two_sentences_without_a_command_and_tells_only_what_can_be_seen(challenge: Challenge) -> None:
     values = challenge.draw(1, load_topology(LAB), "pg-1")
-    english, french = (challenge.tells.told(of) for of in LANGUAGES)
+    english, french = (challenge.tells.translate(of) for of in LANGUAGES)
     for text in (english, french):
         said = text.format_map(values)
         assert len(re.findall(r"[.!?](?: |$)", said)) == 2, said
@@ -174,7 +174,7 @@ def test_a_lab_that_is_not_well_is_left_alone_and_the_way_there_is_told(lab: Lab
 
 def test_one_challenge_at_a_time(lab: Lab) -> None:
     note(lab.paths, UNDER_WAY)
-    with pytest.raises(Busy, match="noon-reboot"):
+    with pytest.raises(BusyError, match="noon-reboot"):
         engine.begin_or_continue(lab, "deaf-arbiter")
     assert engine.begin_or_continue(lab, "noon-reboot") == engine.begin_or_continue(lab, None) == UNDER_WAY
 
@@ -229,7 +229,7 @@ def test_the_command_lists_them_without_a_lab(lab: Lab, capsys: pytest.CaptureFi
         main(["challenge", "--lab", "test-none"])
     said = capsys.readouterr().out
     assert ended.value.code == 0 and "06  noon-reboot " in said
-    with pytest.raises(UsageProblem, match=r"Did you mean 'noon-reboot'\?"):
+    with pytest.raises(UsageError, match=r"Did you mean 'noon-reboot'\?"):
         engine.find("noon-rebot")
 
 

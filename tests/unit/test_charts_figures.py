@@ -21,7 +21,7 @@ import pytest
 
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.charts.bands import Window
-from labhelpers.recording.charts.chart_data import digest_of
+from labhelpers.recording.charts.chart_data import chart_data_of
 from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 from labhelpers.recording.charts.incident import headline, incident_figure
 from labhelpers.recording.charts.live import SHOWN_SECONDS, LiveFigure, status
@@ -132,7 +132,7 @@ def test_a_prediction_that_another_incident_overtook_is_not_drawn() -> None:
 
 def test_the_band_says_only_when_where_there_is_no_room_for_who(recording: Recording) -> None:
     window = Window(50.0, 70.0, pixels=240)
-    notes = band_annotations(digest_of(recording.records), window)
+    notes = band_annotations(chart_data_of(recording.records), window)
     assert "predicted 20–43 s" in [note["text"] for note in notes]
 
 
@@ -289,7 +289,7 @@ def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> No
     for record in hour():
         batch.append(record)
         if len(batch) == 8 * 4 * 45:  # three quarters of a minute's records, then one update
-            live.digest.feed(batch)
+            live.chart_data.feed(batch)
             batch.clear()
             costs.append(bytecodes(lambda: live.update() or pytest.fail("nothing to draw")))
             sizes.append(sum(len(trace.get("x", ())) for trace in live.drawing.figure["data"]))
@@ -297,17 +297,17 @@ def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> No
     early, late = median(costs[fifth : 2 * fifth]), median(costs[-fifth:])
     assert late < 1.3 * early, "the median update of the last fifth costs what an early one did"
     assert max(sizes[-fifth:]) < 1.3 * max(sizes[fifth : 2 * fifth])
-    begin = live.digest.begin or 0.0
-    window = [at for at, _ in live.digest.acknowledged["pg-1"].points(begin + 3600 - SHOWN_SECONDS)]
+    begin = live.chart_data.begin or 0.0
+    window = [at for at, _ in live.chart_data.acknowledged["pg-1"].points(begin + 3600 - SHOWN_SECONDS)]
     assert len(window) >= 200, "the last minutes are drawn as densely as the first ones"
     assert all(later - earlier < 5.0 for earlier, later in pairwise(window))
-    assert len(live.digest.acknowledged["pg-1"]) <= live.digest.acknowledged["pg-1"].limit
-    assert len(live.digest.lag["pg-2"].points(begin + 3600 - SHOWN_SECONDS)) >= 50
+    assert len(live.chart_data.acknowledged["pg-1"]) <= live.chart_data.acknowledged["pg-1"].limit
+    assert len(live.chart_data.lag["pg-2"].points(begin + 3600 - SHOWN_SECONDS)) >= 50
 
 
 def test_live_figure_sends_nothing_where_nothing_changed() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
-    live.digest.feed(scenes.frozen_primary(end=30, thaw=29))
+    live.chart_data.feed(scenes.frozen_primary(end=30, thaw=29))
     assert live.update()
     assert not live.update()
 
@@ -321,9 +321,9 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
     live.start()
     try:
         assert not live.drawing.is_drawn
-        assert live.digest.begin is None
+        assert live.chart_data.begin is None
         live.drawing.drawn = 0  # what a browser says
-        wait_until(lambda: live.drawing.figure["number"] == 1, what="the first change", within=10)
+        wait_until(lambda: live.drawing.figure["number"] == 1, what="the first change", timeout=10)
         assert not live.drawing.is_drawn
         assert live.drawing.figure["layout"]["title"]["text"]
     finally:
@@ -342,7 +342,7 @@ def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None
     live.drawing.drawn = 0  # what a browser says
     live.start()
     try:
-        wait_until(lambda: live.drawing.figure["number"] == 1, what="the title", within=10)
+        wait_until(lambda: live.drawing.figure["number"] == 1, what="the title", timeout=10)
     finally:
         live.stop()
     title = live.drawing.figure["layout"]["title"]["text"].replace("<br>", " ")
@@ -381,7 +381,7 @@ def test_plotly_comes_beside_the_code_of_the_chart() -> None:
 
 def test_figure_is_numbered_json_without_a_kernels_help() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
-    live.digest.feed(scenes.frozen_primary())
+    live.chart_data.feed(scenes.frozen_primary())
     assert live.update()
     told = Drawing(live.drawing.figure).get_state("figure")["figure"]
     assert json.loads(json.dumps(told, allow_nan=False)) == told
@@ -391,11 +391,11 @@ def test_figure_is_numbered_json_without_a_kernels_help() -> None:
 def test_live_title_says_how_long_clients_have_been_waiting() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
     scene = sorted(scenes.frozen_primary(), key=lambda r: getattr(r, "finished", r.at))
-    live.digest.feed(record for record in scene if getattr(record, "finished", record.at) <= Z + 45)
-    assert status(live.digest) == "pg-1 holds the key; clients have been waiting for 25.0 s"
+    live.chart_data.feed(record for record in scene if getattr(record, "finished", record.at) <= Z + 45)
+    assert status(live.chart_data) == "pg-1 holds the key; clients have been waiting for 25.0 s"
 
 
 def test_live_title_says_that_two_accept_writes() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
-    live.digest.feed(sorted(scenes.two_leaders(), key=lambda r: r.at))
-    assert "pg-1 and pg-2 both accept writes" in status(live.digest)
+    live.chart_data.feed(sorted(scenes.two_leaders(), key=lambda r: r.at))
+    assert "pg-1 and pg-2 both accept writes" in status(live.chart_data)

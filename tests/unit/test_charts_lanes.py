@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labhelpers.recording.charts.axes import byte_ticks, fits, second_ticks
-from labhelpers.recording.charts.chart_data import Digest, digest_of
+from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.downsampling import Thinned, scattered, thin
 from labhelpers.recording.charts.lanes import MemberLane, Stretches, phase_of, words
 from labhelpers.recording.charts.palette import MEMBER_COLOURS, member_colour, rgba
@@ -128,20 +128,20 @@ def test_lane_that_flaps_for_ever_stays_bounded() -> None:
 
 
 def test_two_leaders_at_once_are_both_in_the_digest() -> None:
-    digest = digest_of(scenes.two_leaders())
+    digest = chart_data_of(scenes.two_leaders())
     now = Z + 50
     what = {name: [s.what for s in lane.stretches.between(now, now + 1)] for name, lane in digest.lanes.items()}
     assert what == {"pg-1": ["writable"], "pg-2": ["leader"], "pg-3": ["replica"]}
 
 
 def test_key_lane_shows_who_held_it_and_when_nobody_did() -> None:
-    digest = digest_of(scenes.frozen_primary())
+    digest = chart_data_of(scenes.frozen_primary())
     assert [(s.what, s.note) for s in digest.key.stretches] == [("held", "pg-1"), ("absent", ""), ("held", "pg-2")]
     assert digest.key.changes == [(Z + 50.7, "pg-2")]
 
 
 def test_clients_pause_is_a_gap_and_its_end_is_not_an_outage() -> None:
-    digest = Digest()
+    digest = ChartData()
     digest.feed([scenes.header(), ClientInfo(Z, "app", None, 20.0)])
     for at in (0.0, 0.05, 9.0, 9.05):
         digest.add(Attempt(Z + at, Z + at + 0.004, "app", 1, 1, "acknowledged", "pg-1", 3))
@@ -153,7 +153,7 @@ def test_clients_pause_is_a_gap_and_its_end_is_not_an_outage() -> None:
 
 
 def test_freeze_by_hand_becomes_a_mark_that_ends_with_the_thaw() -> None:
-    digest = Digest()
+    digest = ChartData()
     digest.feed([scenes.header(), NodeChange(Z, "e1", "running"), NodeChange(Z + 5, "e1", "frozen")])
     assert [(mark.nodes, mark.until) for mark in digest.shown_marks()] == [(("e1",), None)]
     digest.add(NodeChange(Z + 9, "e1", "running"))
@@ -161,7 +161,7 @@ def test_freeze_by_hand_becomes_a_mark_that_ends_with_the_thaw() -> None:
 
 
 def test_freeze_told_by_an_incident_is_not_told_twice_and_ends_with_the_thaw() -> None:
-    digest = Digest()
+    digest = ChartData()
     digest.feed([scenes.header(), NodeChange(Z, "pg-1", "running"), NodeChange(Z + 5, "pg-1", "frozen")])
     digest.add(Mark(Z + 4.6, "m1", "primary-frozen", ("pg-1",)))
     digest.add(NodeChange(Z + 9, "pg-1", "running"))
@@ -227,5 +227,5 @@ def test_members_keep_their_colour() -> None:
 def test_container_that_stops_after_a_clean_shutdown_does_not_move_its_mark() -> None:
     told = Mark(Z + 5, "m", "primary-shutdown", ("pg-1",))
     states = [NodeChange(Z, "pg-1", "running"), NodeChange(Z + 19, "pg-1", "stopped")]
-    digest = digest_of([scenes.header(), *states, told])
+    digest = chart_data_of([scenes.header(), *states, told])
     assert [(mark.id, mark.at) for mark in digest.shown_marks()] == [("m", Z + 5)]

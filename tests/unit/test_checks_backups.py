@@ -11,7 +11,7 @@ import pytest
 from labhelpers.common.errors import LabError
 from labhelpers.course.chapters.ch10 import judge_methods
 from labhelpers.course.checks import run_check
-from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadable
+from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadableError
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import Reply, ScriptedContainers, lab, probed
@@ -69,7 +69,9 @@ def test_the_file_that_pgbackrest_reads_first_is_the_one_that_is_mended() -> Non
 
 @pytest.mark.parametrize("name", ["09.stanza", "09.archiving", "09.backup", "10.backup-after", "start.backup"])
 def test_a_frozen_backup_node_is_named(name: str) -> None:
-    here = failing(BackupInfoUnreadable("backup", "no answer"), containers=ScriptedContainers({"backup": "frozen"}))
+    here = failing(
+        BackupInfoUnreadableError("backup", "no answer"), containers=ScriptedContainers({"backup": "frozen"})
+    )
     assert [(finding.key, finding.node) for finding in run_check(here, name).findings] == [("node-frozen", "backup")]
 
 

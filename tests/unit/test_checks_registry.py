@@ -10,14 +10,14 @@ import pytest
 from click.testing import CliRunner
 
 from labhelpers.cli.check import check as check_command
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES
-from labhelpers.course.authoring.errors import UnknownChapter
+from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.chapters.ch08 import _pending
 from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
-from labhelpers.course.checks import CheckFailed, chapters, checks_of, find_check, registry, run_check
+from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, registry, run_check
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask
+from labhelpers.course.checks.probes import run_probes
 from labhelpers.course.checks.registry import CheckResult
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.checkview import failed_html, merged, result_text
@@ -40,7 +40,7 @@ def test_names_say_the_chapter_and_steps_keep_their_order() -> None:
 def test_every_check_has_a_title_in_both_languages() -> None:
     for chapter in chapters():
         for check in checks_of(chapter):
-            english, french = (check.title.told(of) for of in LANGUAGES)
+            english, french = (check.title.translate(of) for of in LANGUAGES)
             assert english and french and english != french
 
 
@@ -51,15 +51,15 @@ def test_starts_name_checks_that_there_are() -> None:
 
 
 def test_an_unknown_check_names_those_of_its_chapter() -> None:
-    with pytest.raises(UsageProblem, match=r"03\.config"):
+    with pytest.raises(UsageError, match=r"03\.config"):
         find_check("03.zzz")
-    with pytest.raises(UsageProblem, match=r"02\.hosts"):
+    with pytest.raises(UsageError, match=r"02\.hosts"):
         find_check("77.zzz")
 
 
 def test_several_facts_come_in_one_round_trip() -> None:
     here = lab(answering(a="one\ntwo", b=""))
-    facts, silent = ask(here, ["e1", "e2"], {"a": "cat a", "b": "cat b"})
+    facts, silent = run_probes(here, ["e1", "e2"], {"a": "cat a", "b": "cat b"})
     assert silent == []
     assert facts["e2"]["a"] == "one\ntwo"
     assert facts["e1"].ok("b")
@@ -70,7 +70,7 @@ def test_a_frozen_node_is_a_finding_with_the_way_back() -> None:
     here: Any = ScriptedLab(
         ScriptedNodes(topology(), {"e2": (None, "", "")}), containers=ScriptedContainers({"e2": "frozen"})
     )
-    _, silent = ask(here, ["e2"], {"a": "true"})
+    _, silent = run_probes(here, ["e2"], {"a": "true"})
     assert silent[0].key == "node-frozen"
     assert "lxc-unfreeze" in silent[0].command
 
@@ -100,7 +100,7 @@ def test_a_node_that_has_not_heard_yet_gets_some_time(monkeypatch: pytest.Monkey
     answers = iter([[late], []])
     check = replace(find_check("11.settings"), body=lambda lab: next(answers))
     monkeypatch.setattr(registry, "find_check", lambda name: check)
-    assert run_check(lab(), "11.settings", within=5).passed
+    assert run_check(lab(), "11.settings", timeout=5).passed
 
 
 def test_a_hint_for_three_members_restarts_the_cluster_from_one() -> None:
@@ -119,7 +119,7 @@ def test_hints_come_one_after_the_other() -> None:
 
 
 def test_a_failed_check_names_node_and_next_hint() -> None:
-    error = CheckFailed([run_check(lab(answering(enabled="disabled")), "03.enabled")])
+    error = CheckFailedError([run_check(lab(answering(enabled="disabled")), "03.enabled")])
     assert "e1" in str(error)
     assert "%hint 03.enabled" in str(error)
 
@@ -166,7 +166,7 @@ def test_a_chapter_without_checks_is_no_error(capsys: pytest.CaptureFixture[str]
     assert "nothing to check in chapter 01" in capsys.readouterr().out
     done = CliRunner().invoke(check_command, ["01"], standalone_mode=False)
     assert done.return_value == 0 and "nothing to check in chapter 01" in done.output
-    with pytest.raises(UnknownChapter, match=r"no chapter '77'.*, 99"):
+    with pytest.raises(UnknownChapterError, match=r"no chapter '77'.*, 99"):
         CliRunner().invoke(check_command, ["77"], standalone_mode=False, catch_exceptions=False)
 
 

@@ -13,13 +13,13 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.class_options import seats_argument
-from labhelpers.common.errors import HostProblem, UsageProblem
+from labhelpers.cli.class_options import hosts_argument
+from labhelpers.common.errors import HostError, UsageError
 from labhelpers.trainer.classroom import preflight
-from labhelpers.trainer.classroom.ansible import Answer, answer_of, play, task_count
-from labhelpers.trainer.classroom.inventory import Classroom, Seat, read_class
+from labhelpers.trainer.classroom.ansible import HostResult, answer_of, play, task_count
+from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
 
-ADA = Seat("ada", "Ada", "en", "10.9.0.1", "trainee", 22, "/keys/class")
+ADA = TraineeHost("ada", "Ada", "en", "10.9.0.1", "trainee", 22, "/keys/class")
 
 TWO = """
 all:
@@ -69,23 +69,23 @@ def test_templates_of_the_inventory_are_filled_in(tmp_path: Path) -> None:
     ],
 )
 def test_an_unusable_inventory_is_refused_in_one_sentence(tmp_path: Path, text: str, named: str) -> None:
-    with pytest.raises(UsageProblem, match=named) as refused:
+    with pytest.raises(UsageError, match=named) as refused:
         read_class(inventory(tmp_path, text))
     assert "\n" not in str(refused.value)
 
 
 def test_a_missing_inventory_is_named(tmp_path: Path) -> None:
-    with pytest.raises(UsageProblem, match="no such file"):
+    with pytest.raises(UsageError, match="no such file"):
         read_class(tmp_path / "class.yml")
 
 
 def test_an_unknown_machine_is_refused_before_anything_is_run(tmp_path: Path) -> None:
-    with pytest.raises(UsageProblem, match="Did you mean 'ada'"):
+    with pytest.raises(UsageError, match="Did you mean 'ada'"):
         play(Classroom(tmp_path / "class.yml", (ADA,)), "check.yml", only=["adda"])
 
 
 @click.command()
-@seats_argument()
+@hosts_argument()
 def chosen(seats: list[str]) -> None:
     click.echo(seats)
 
@@ -126,14 +126,14 @@ def test_what_ansible_did_not_finish_is_no_success(tmp_path: Path) -> None:
     playbook = tmp_path / "killed.yml"
     playbook.write_text("- {hosts: all, gather_facts: false, tasks: [{raw: 'true'}, {raw: kill -9 $PPID}]}")
     here = read_class(inventory(tmp_path, "all: {hosts: {there: {ansible_connection: local}}}"))
-    with pytest.raises(HostProblem, match=r"did not finish .*killed\.yml"):
+    with pytest.raises(HostError, match=r"did not finish .*killed\.yml"):
         play(here, str(playbook))
 
 
 def test_a_failed_command_gives_its_own_sentence() -> None:
     said = "Starting the nodes … 3 s\nworkshop: There is no save 'x'."
     answer = answer_of(ADA, event("failed", stderr=said, msg="non-zero return code", rc=2))
-    assert answer == Answer(ok=False, reachable=True, problem="There is no save 'x'.")
+    assert answer == HostResult(ok=False, reachable=True, problem="There is no save 'x'.")
 
 
 def test_what_ssh_says_at_the_end_of_a_step_does_not_hide_why_it_failed() -> None:
@@ -186,7 +186,7 @@ def test_a_good_machine_has_no_problem() -> None:
 def test_a_machine_that_says_something_else_is_a_problem_of_its_own() -> None:
     good = json.dumps(msgspec.to_builtins(GOOD))
     said = {"ada": f"Welcome to ada\n{good}", "bob": "Please change your password", "eve": '{"system": 1}'}
-    answers = {name: Answer(ok=True, reachable=True, text=text) for name, text in said.items()}
+    answers = {name: HostResult(ok=True, reachable=True, text=text) for name, text in said.items()}
     assert preflight.facts(answers["ada"]) == GOOD
     assert set(preflight.unfit(answers)) == {"bob", "eve"}
 

@@ -18,21 +18,21 @@ from click.testing import CliRunner
 
 from labhelpers.cli import class_run
 from labhelpers.cli.classroom import class_
-from labhelpers.common.errors import UsageProblem, WaitTimeout
-from labhelpers.common.state_files import StateFileDamaged
+from labhelpers.common.errors import UsageError, WaitTimeoutError
+from labhelpers.common.state_files import StateFileDamagedError
 from labhelpers.course.authoring.chapter_index import clone_root
 from labhelpers.trainer.batch.resume import RunRequest, begin
 from labhelpers.trainer.classroom import batches, lab_transfer, selection
-from labhelpers.trainer.classroom.ansible import Answer, play
+from labhelpers.trainer.classroom.ansible import HostResult, play
 from labhelpers.trainer.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
-from labhelpers.trainer.classroom.inventory import Classroom, Seat, read_class
+from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
 from tests.support.scripted_lab import lab
-from tests.unit.test_snapshots_records import SAVE
+from tests.unit.test_snapshots_records import SNAPSHOT
 
 
 @pytest.fixture
 def classroom(tmp_path: Path) -> Classroom:
-    seats = (Seat(name, name, "en", f"{name}.example.org", None, 22) for name in ("ada", "bob"))
+    seats = (TraineeHost(name, name, "en", f"{name}.example.org", None, 22) for name in ("ada", "bob"))
     return Classroom(tmp_path / "class.yml", tuple(seats))
 
 
@@ -66,12 +66,12 @@ def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> N
 
 
 def test_the_last_batch_is_the_one_that_resume_means(classroom: Classroom) -> None:
-    with pytest.raises(UsageProblem, match="class run"):
+    with pytest.raises(UsageError, match="class run"):
         last_batch(classroom)
     batch = new_batch(classroom, ["bob"], ["06"], 3, "fr")
     assert last_batch(classroom) == batch and batch.seats == ("bob",)
     (batch.here(classroom) / BATCH).write_text("{", encoding="utf-8")
-    with pytest.raises(StateFileDamaged, match=BATCH):
+    with pytest.raises(StateFileDamagedError, match=BATCH):
         last_batch(classroom)
 
 
@@ -171,7 +171,7 @@ def test_next_command_is_for_the_same_class(
     monkeypatch.setattr(selection, "_selected", None)
     (tmp_path / file).write_text("all: {hosts: {ada: }}", encoding="utf-8")
     refused = CliRunner().invoke(class_, ["run", "--resume", "--inventory", file])
-    assert isinstance(refused.exception, UsageProblem)
+    assert isinstance(refused.exception, UsageError)
     assert str(refused.exception).endswith(f" class run{option}")
 
 
@@ -231,10 +231,10 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
 ) -> None:
     layers = ["bobs", "image"]
     monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
-    with pytest.raises(UsageProblem, match="class fetch ada"):
+    with pytest.raises(UsageError, match="class fetch ada"):
         lab_transfer.require_guest(classroom, lab(), "ada")
     lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
-    with pytest.raises(UsageProblem, match="is that of bob"):
+    with pytest.raises(UsageError, match="is that of bob"):
         lab_transfer.require_guest(classroom, lab(), "ada")
     note = classroom.directory / "saves" / "guest.json"
     noted = note.read_text(encoding="utf-8")
@@ -242,7 +242,7 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
     assert lab_transfer.guest(classroom, lab()) is None
     note.write_text(noted, encoding="utf-8")
     layers.remove("bobs")  # as after a `goto`: the trainer's own lab is nobody's
-    with pytest.raises(UsageProblem, match="class fetch bob"):
+    with pytest.raises(UsageError, match="class fetch bob"):
         lab_transfer.require_guest(classroom, lab(), "bob")
 
 
@@ -251,11 +251,11 @@ def test_a_returned_lab_is_still_its_trainees_after_a_save_that_merged_its_layer
 ) -> None:
     layers = ["bobs", "image"]
     monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
-    monkeypatch.setattr(lab_transfer.saves, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
-    monkeypatch.setattr(lab_transfer.saves, "find", lambda *_: replace(SAVE, layers=tuple(layers)))
+    monkeypatch.setattr(lab_transfer.operations, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
+    monkeypatch.setattr(lab_transfer.operations, "find", lambda *_: replace(SNAPSHOT, layers=tuple(layers)))
     monkeypatch.setattr(lab_transfer.archive, "export", lambda save, paths, file, **_: file)
     lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
-    lab_transfer.pack(classroom, lab(), "bob", Answer(ok=True, reachable=True))
+    lab_transfer.pack(classroom, lab(), "bob", HostResult(ok=True, reachable=True))
     assert lab_transfer.guest(classroom, lab()) == lab_transfer.Guest("bob", "merged", "mine")
 
 
@@ -266,13 +266,15 @@ def test_fetch_does_not_blame_the_trainee_for_a_lab_of_the_trainers(
     def open_here(classroom: Classroom, *_: object) -> None:
         if arrived:
             lab_transfer.note_guest(classroom, lab_transfer.Guest("ada", "adas", "mine"))
-        raise WaitTimeout("2 replicas", 60, "1")
+        raise WaitTimeoutError("2 replicas", 60, "1")
 
     monkeypatch.setattr("labhelpers.lab.lab.open_lab", lambda name: lab())
     monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: ("adas",))
-    monkeypatch.setattr(lab_transfer, "fetch", lambda *_: (Answer(ok=True, reachable=True), tmp_path / "ada.tar.gz"))
+    monkeypatch.setattr(
+        lab_transfer, "fetch", lambda *_: (HostResult(ok=True, reachable=True), tmp_path / "ada.tar.gz")
+    )
     monkeypatch.setattr(lab_transfer, "open_here", open_here)
     (tmp_path / "class.yml").write_text("all: {hosts: {ada: }}", encoding="utf-8")
     done = CliRunner().invoke(class_, ["fetch", "ada", "--inventory", str(tmp_path / "class.yml")])
-    assert isinstance(done.exception, WaitTimeout) != arrived
+    assert isinstance(done.exception, WaitTimeoutError) != arrived
     assert ("as broken here as it was there" in done.output) == arrived

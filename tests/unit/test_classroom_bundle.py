@@ -10,7 +10,7 @@ import pytest
 import yaml
 from jinja2 import Template
 
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.lab.nodes.topology import PLAYBOOK
 from labhelpers.trainer.classroom import bundle
 from labhelpers.trainer.classroom.ansible import PLAYBOOKS
@@ -84,7 +84,7 @@ def test_a_clone_without_its_history_is_refused_here_and_not_by_each_machine(
     shallow = tmp_path / "shallow"
     git(tmp_path, "clone", "-q", "--depth", "1", f"file://{course}", str(shallow))
     monkeypatch.setattr(bundle, "clone_root", lambda: shallow)
-    with pytest.raises(HostProblem, match="git fetch --unshallow"):
+    with pytest.raises(HostError, match="git fetch --unshallow"):
         bundle.prepare(tmp_path / "class")
 
 

@@ -16,14 +16,14 @@ from click.testing import CliRunner
 
 from labhelpers.cli.classroom import class_
 from labhelpers.course.checks import checks_of
-from labhelpers.lab.progress_log import Answer, Check, Line, Outage
+from labhelpers.lab.progress_log import AnswerEntry, CheckEntry, Line, OutageEntry
 from labhelpers.trainer.classroom.cloud_init import user_data
 from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.login import ssh_line
 from labhelpers.trainer.classroom.page import cards_page, class_page, write_page
 from labhelpers.trainer.classroom.statistics import experiments, progress, questions
-from labhelpers.trainer.classroom.status import SeatStatus
-from labhelpers.trainer.classroom.trainee_progress import Standing, standing
+from labhelpers.trainer.classroom.status import HostStatus
+from labhelpers.trainer.classroom.trainee_progress import TraineeProgress, standing
 from labhelpers.trainer.titles import titles
 from tests.support.example_class import NOW, example_class, lab_document, progress_document, seat
 
@@ -37,16 +37,16 @@ def ago(minutes: int) -> datetime.datetime:
     return NOW - datetime.timedelta(minutes=minutes)
 
 
-def at_work(number: int, *lines: Line, **lab: object) -> SeatStatus:
-    return SeatStatus(seat(number), True, "", lab_document(**lab), progress_document(*lines))
+def at_work(number: int, *lines: Line, **lab: object) -> HostStatus:
+    return HostStatus(seat(number), True, "", lab_document(**lab), progress_document(*lines))
 
 
-def standings(*seats: Sequence[Line]) -> list[Standing]:
+def standings(*seats: Sequence[Line]) -> list[TraineeProgress]:
     return [standing(at_work(number, *lines)) for number, lines in enumerate(seats)]
 
 
-def frozen(seconds: float | None, lost: int | None = 0) -> Outage:
-    return Outage("07-freeze", "primary-frozen", seconds, lost, chapter="07")
+def frozen(seconds: float | None, lost: int | None = 0) -> OutageEntry:
+    return OutageEntry("07-freeze", "primary-frozen", seconds, lost, chapter="07")
 
 
 def test_a_seat_tells_its_chapter_and_its_lab() -> None:
@@ -57,8 +57,8 @@ def test_a_seat_tells_its_chapter_and_its_lab() -> None:
         {"name": "pg-1", "state": "frozen"},
     ]
     lines: list[Line] = [
-        Check("05.leader", True, chapter="05", at=ago(9)),
-        Check("00.nodes", True, chapter="00", at=ago(30)),
+        CheckEntry("05.leader", True, chapter="05", at=ago(9)),
+        CheckEntry("00.nodes", True, chapter="00", at=ago(30)),
     ]
     found = standing(at_work(0, *lines, nodes=nodes, incidents=[incident]))
     assert found.present is not None and found.present.chapter == "05"
@@ -67,7 +67,7 @@ def test_a_seat_tells_its_chapter_and_its_lab() -> None:
 
 @pytest.mark.parametrize(("minutes", "is_stuck"), [(4, False), (5, True), (600, True)])
 def test_who_has_not_got_past_a_check_for_five_minutes_is_stuck(minutes: int, is_stuck: bool) -> None:
-    found = standing(at_work(0, Check("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
+    found = standing(at_work(0, CheckEntry("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
     assert (found is not None) == is_stuck
 
 
@@ -91,7 +91,7 @@ def test_a_seat_with_another_version_of_the_course_is_a_problem_of_its_own(docum
     ],
 )
 def test_what_a_trainee_wrote_by_hand_does_not_keep_the_page_from_the_trainer(outage: dict[str, Any]) -> None:
-    odd = at_work(0, frozen(30.0), Check("07.leader", False, chapter="07", at=ago(9)))
+    odd = at_work(0, frozen(30.0), CheckEntry("07.leader", False, chapter="07", at=ago(9)))
     assert odd.progress is not None
     odd.progress["outages"][0] |= outage
     odd.progress["stuck"]["since"] = outage.get("at", odd.progress["stuck"]["since"])
@@ -99,8 +99,8 @@ def test_what_a_trainee_wrote_by_hand_does_not_keep_the_page_from_the_trainer(ou
 
 
 def test_progress_counts_who_is_done_who_has_begun_and_who_is_here() -> None:
-    all_of_05 = [Check(check.name, True, chapter="05", at=ago(60)) for check in checks_of("05")]
-    further = Check("06.writers", False, chapter="06", at=ago(9))
+    all_of_05 = [CheckEntry(check.name, True, chapter="05", at=ago(60)) for check in checks_of("05")]
+    further = CheckEntry("06.writers", False, chapter="06", at=ago(9))
     found = progress(standings(all_of_05, [*all_of_05, further], all_of_05[:1], []), titles("en"))
     assert [(each.chapter, each.done, each.begun, each.here) for each in found][-2:] == [
         ("05", 2, 3, 2),
@@ -135,8 +135,8 @@ def test_experiments_that_disturbed_nobody_or_ended_for_nobody_have_a_figure() -
 def test_questions_have_their_text_and_the_answers_of_the_whole_class() -> None:
     def said(right: bool, off: float) -> list[Line]:
         return [
-            Answer("how_long", "a", "b", right, off, "s", chapter="07"),
-            Answer("gone", "a", "b", right, chapter="07"),
+            AnswerEntry("how_long", "a", "b", right, off, "s", chapter="07"),
+            AnswerEntry("gone", "a", "b", right, chapter="07"),
         ]
 
     how_long, gone = questions(standings(said(True, 0.0), said(False, 12.0), said(False, 20.0)), titles("en"))
@@ -145,8 +145,8 @@ def test_questions_have_their_text_and_the_answers_of_the_whole_class() -> None:
 
 
 def test_page_names_who_needs_help_the_longest_stuck_first() -> None:
-    late, later = (Check("05.leader", False, chapter="05", at=ago(minutes)) for minutes in (8, 70))
-    away = SeatStatus(seat(2), False, "No route to host")
+    late, later = (CheckEntry("05.leader", False, chapter="05", at=ago(minutes)) for minutes in (8, 70))
+    away = HostStatus(seat(2), False, "No route to host")
     page = BeautifulSoup(class_page([at_work(0, late), at_work(1, later), away, at_work(3)], NOW), "html.parser")
     rows = [row.get_text(" ", strip=True) for row in page.select("table[aria-labelledby=help] tbody tr")]
     assert [row.split()[0] for row in rows] == ["Grace", "Ada", "Linus"]
@@ -155,7 +155,7 @@ def test_page_names_who_needs_help_the_longest_stuck_first() -> None:
 
 
 def test_page_of_a_class_that_has_not_begun_says_that_all_is_well() -> None:
-    page = class_page([SeatStatus(seat(0), True, "", lab_document(), progress_document())], NOW)
+    page = class_page([HostStatus(seat(0), True, "", lab_document(), progress_document())], NOW)
     assert "Nobody is stuck" in page and "Progress by chapter" not in page
 
 
@@ -170,9 +170,9 @@ def test_page_needs_no_other_file_and_nobody_else_may_read_it(size: int, tmp_pat
 def test_what_comes_from_a_trainees_machine_is_text() -> None:
     bad = "<script>alert(1)</script>"
     lines: list[Line] = [
-        Outage(bad, bad, 3.0, chapter=bad),
-        Answer(bad, "", "", False, chapter=bad),
-        Check(bad, False, at=ago(9)),
+        OutageEntry(bad, bad, 3.0, chapter=bad),
+        AnswerEntry(bad, "", "", False, chapter=bad),
+        CheckEntry(bad, False, at=ago(9)),
     ]
     status = replace(at_work(0, *lines, troubles=[{"text": bad}], incidents=[{"kind": bad}]), seat=seat(0, trainee=bad))
     assert bad not in class_page([status, replace(status, reachable=False, problem=bad)], NOW)

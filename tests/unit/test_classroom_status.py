@@ -12,10 +12,10 @@ from invoke.exceptions import CommandTimedOut, Failure
 from paramiko import AuthenticationException, ECDSAKey, HostKeys, SSHException
 from paramiko.ssh_exception import NoValidConnectionsError
 
-from labhelpers.trainer.classroom.inventory import Seat
-from labhelpers.trainer.classroom.status import NO_COURSE, Limit, _ask, _connection, _known_hosts, seat_status
+from labhelpers.trainer.classroom.inventory import TraineeHost
+from labhelpers.trainer.classroom.status import NO_COURSE, Limit, _ask, _connection, _known_hosts, host_status
 
-ADA = Seat("ada", "Ada", "en", "10.9.0.1", "trainee", 22)
+ADA = TraineeHost("ada", "Ada", "en", "10.9.0.1", "trainee", 22)
 
 
 def answer(stdout: str = "", stderr: str = "", exited: int = 0) -> Result:
@@ -23,7 +23,7 @@ def answer(stdout: str = "", stderr: str = "", exited: int = 0) -> Result:
 
 
 def test_both_documents_are_taken() -> None:
-    seen = seat_status(ADA, answer('{"status": {"lab": "main"}, "progress": null}'))
+    seen = host_status(ADA, answer('{"status": {"lab": "main"}, "progress": null}'))
     assert (seen.reachable, seen.problem, seen.status, seen.progress) == (True, "", {"lab": "main"}, None)
 
 
@@ -45,7 +45,7 @@ def test_both_documents_are_taken() -> None:
     ],
 )
 def test_a_machine_without_an_answer_says_why(given: object, reachable: bool, said: str) -> None:
-    seen = seat_status(ADA, given)
+    seen = host_status(ADA, given)
     assert seen.reachable is reachable and said in seen.problem and seen.status is None
 
 
@@ -55,7 +55,7 @@ def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
     class Here:
         """This machine, whose shell starts as sshd starts one."""
 
-        def run(self, command: str, **options: object) -> dict[Seat, Result | None]:
+        def run(self, command: str, **options: object) -> dict[TraineeHost, Result | None]:
             settings = {"HOME": str(tmp_path), "SSH_CLIENT": "192.0.2.1 50000 22", "PATH": "/usr/bin:/bin"}
             return {ADA: Context().run(command, env=settings, replace_env=True, **options)}
 
@@ -66,7 +66,7 @@ def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
 def test_an_answer_without_end_is_cut_off() -> None:
     with pytest.raises(Failure) as ended:
         Context().run("yes", hide=True, in_stream=False, watchers=[Limit()], timeout=60)
-    seen = seat_status(ADA, ended.value)
+    seen = host_status(ADA, ended.value)
     assert seen.reachable and "(its answer has no end)" in seen.problem
 
 
@@ -91,6 +91,6 @@ def test_the_persons_ssh_configuration_decides_on_the_port_and_the_known_key(
     (tmp_path / ".ssh" / "config").write_text("Host ada\n  HostName 192.0.2.11\n  Port 2222\n", encoding="utf-8")
     known = HostKeys()
     known.add("[192.0.2.11]:2222", "ecdsa-sha2-nistp256", ECDSAKey.generate())
-    connection = _connection(Seat("ada", "Ada", "en", "ada", None, 22), known)
+    connection = _connection(TraineeHost("ada", "Ada", "en", "ada", None, 22), known)
     assert (connection.host, connection.port) == ("192.0.2.11", 2222)
     assert "[192.0.2.11]:2222" in connection.client.get_host_keys()

@@ -19,7 +19,7 @@ from labhelpers.cli import lab as lab_commands
 from labhelpers.cli.main import main
 from labhelpers.cli.printing import print_table
 from labhelpers.common import state_files
-from labhelpers.common.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.checks import chapters, checks_of, leaves_no_trace
 from labhelpers.incidents.actions import Freeze
@@ -29,10 +29,10 @@ from labhelpers.lifecycle import down
 from labhelpers.lifecycle.list_labs import state_of
 from labhelpers.lifecycle.provision import _work_on_image
 from labhelpers.lifecycle.snapshots import archive, operations
-from labhelpers.lifecycle.snapshots.records import read_saves, record_path
+from labhelpers.lifecycle.snapshots.records import read_snapshots, record_path
 from labhelpers.lifecycle.snapshots.restore import Transition
 from labhelpers.trainer.batch.parameters import require_in_range
-from tests.unit.test_snapshots_records import SAVE
+from tests.unit.test_snapshots_records import SNAPSHOT
 
 ABSENT = "test-absent"
 
@@ -71,12 +71,12 @@ def test_minutes_that_cannot_be_are_refused_before_anything_is_announced(capsys:
 @pytest.mark.parametrize(
     ("given", "error"),
     [
-        ({"ttl": 19}, UsageProblem),
-        ({"ttl": "long"}, UsageProblem),
-        ({"ttl": 61}, UsageProblem),
-        ({"pace": 4}, UsageProblem),
-        ({"pace": 1001}, UsageProblem),
-        ({"target": "pg-1"}, UsageProblem),
+        ({"ttl": 19}, UsageError),
+        ({"ttl": "long"}, UsageError),
+        ({"ttl": 61}, UsageError),
+        ({"pace": 4}, UsageError),
+        ({"pace": 1001}, UsageError),
+        ({"target": "pg-1"}, UsageError),
     ],
 )
 def test_values_out_of_range_are_told_before_the_first_cell(given: dict[str, object], error: type[Exception]) -> None:
@@ -108,9 +108,9 @@ def test_a_table_leaves_the_terminal_alone_whatever_is_in_it(capsys: pytest.Capt
 @pytest.fixture
 def paths(state: Path) -> LabPaths:
     paths = LabPaths("test")
-    paths.saves.mkdir(parents=True)
+    paths.snapshots.mkdir(parents=True)
     for number, (name, kind) in enumerate((("mine", "named"), ("auto-1", "automatic"), ("after-03", "state"))):
-        save = replace(SAVE, id=f"0000000{number}", name=name, kind=kind)  # type: ignore[arg-type]
+        save = replace(SNAPSHOT, id=f"0000000{number}", name=name, kind=kind)  # type: ignore[arg-type]
         state_files.write(record_path(paths, save), save)
     return paths
 
@@ -132,7 +132,7 @@ def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> No
     assert "Destroy it? [y/N]" in asked.stdout
     assert "Nothing was changed." in asked.stdout
     assert asked.returncode == 1
-    assert len(list(paths.saves.iterdir())) == 3
+    assert len(list(paths.snapshots.iterdir())) == 3
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="the lab's lock is made by root")
@@ -173,11 +173,11 @@ def test_where_one_may_not_write_is_told_before_packing(
 ) -> None:
     monkeypatch.setattr(os, "access", lambda path, mode: False)
     with pytest.raises(LabError, match="nothing was written"):
-        archive.export(SAVE, paths, tmp_path / "mine.tar.gz")
+        archive.export(SNAPSHOT, paths, tmp_path / "mine.tar.gz")
 
 
 def test_a_save_that_replaces_another_takes_its_place(paths: LabPaths, monkeypatch: pytest.MonkeyPatch) -> None:
-    [before] = [save for save in read_saves(paths) if save.name == "mine"]
+    [before] = [save for save in read_snapshots(paths) if save.name == "mine"]
 
     def kept(transition: Transition, name: str, kind: Any, **options: Any) -> None:
         after = replace(before, id="ffffffff", created_at="2026-02-02T03:04:05+00:00")
@@ -188,7 +188,7 @@ def test_a_save_that_replaces_another_takes_its_place(paths: LabPaths, monkeypat
     monkeypatch.setattr(operations, "call", lambda *_: None)
     monkeypatch.setattr(operations, "resume", lambda *_: None)
     operations.save(SimpleNamespace(name="test", paths=paths), "mine", replace=True)  # type: ignore[arg-type]
-    assert [save.id for save in read_saves(paths) if save.name == "mine"] == ["ffffffff"]
+    assert [save.id for save in read_snapshots(paths) if save.name == "mine"] == ["ffffffff"]
 
 
 def test_a_lab_is_what_its_nodes_are() -> None:

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.experiments import client_routing
-from labhelpers.course.experiments.client_routing import WAYS, Trial, compare, state_of
+from labhelpers.course.experiments.client_routing import WAYS, RoutingExperiment, compare, state_of
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.recording.events import Attempt, ClientInfo, Mark
 from labhelpers.recording.history import Recording
@@ -28,7 +28,7 @@ def idle(outcome: Any, seconds: float = 0.0) -> Attempt:
     return Attempt(10.0, 10.0 + seconds, "idle", 1, 1, outcome)
 
 
-def trial(name: str, fault: str, waited: dict[str, float]) -> Trial:
+def trial(name: str, fault: str, waited: dict[str, float]) -> RoutingExperiment:
     """Each client writes ten times a second, but for its outage, which begins at 5 s."""
     records: list[Any] = [Mark(5.0, fault, fault, ("pg-1",))]
     for way, client in NAMES.items():
@@ -42,7 +42,7 @@ def trial(name: str, fault: str, waited: dict[str, float]) -> Trial:
         clients=[SimpleNamespace(name=client) for client in NAMES.values()],
         outage=lambda client: measure_outage(recording, client=client),
     )
-    made = Trial(None, session, {})  # type: ignore[arg-type]
+    made = RoutingExperiment(None, session, {})  # type: ignore[arg-type]
     made.answers = {
         "libpq": idle("unknown", 5.0), "haproxy": idle("unknown", 5.1),
         "haproxy-closes": idle("unknown"), "pgbouncer": idle("acknowledged"),
@@ -76,7 +76,7 @@ def test_two_recordings_of_one_fault_are_told_apart_by_name(monkeypatch: pytest.
 
 
 def test_nothing_to_compare_is_one_sentence() -> None:
-    with pytest.raises(UsageProblem, match=r"client_ways\.compare\(switchover, freeze\)"):
+    with pytest.raises(UsageError, match=r"client_ways\.compare\(switchover, freeze\)"):
         compare()
 
 

@@ -16,8 +16,8 @@ from labhelpers.cli.help_texts import COMMANDS
 from labhelpers.cli.lab import _print_tables
 from labhelpers.cli.main import _not_permitted, main
 from labhelpers.cli.options import lab_option
-from labhelpers.common.command_hints import command, default_lab, program, selecting, shell_lab
-from labhelpers.common.errors import EtcdUnreachable, PatroniUnreachable
+from labhelpers.common.command_hints import command_hint, default_lab, program, selecting, shell_lab
+from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError
 from labhelpers.common.paths import STATE
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import new_incident
@@ -43,28 +43,28 @@ def shell(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 @click.argument("node")
 def thaw(lab: str, node: str) -> None:
     """As a command of ours; what it meets deep down does not know the lab."""
-    click.echo(f"{default_lab()} {load_topology().lab} {lab} {node} is stopped. Bring it back: {command('heal')}")
+    click.echo(f"{default_lab()} {load_topology().lab} {lab} {node} is stopped. Bring it back: {command_hint('heal')}")
 
 
 def test_the_trainees_lab_needs_no_option() -> None:
-    assert command("heal") == command("heal", "main") == "./workshop heal"
+    assert command_hint("heal") == command_hint("heal", "main") == "./workshop heal"
 
 
 def test_another_lab_is_named() -> None:
-    assert command("saves --delete mine", "scratch") == "./workshop saves --delete mine --lab scratch"
+    assert command_hint("saves --delete mine", "scratch") == "./workshop saves --delete mine --lab scratch"
 
 
 def test_a_notebooks_lab_needs_no_option_there_and_the_trainees_does(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LAB", "scratch")
     assert default_lab() == shell_lab() == "scratch"
-    assert command("heal") == command("heal", "scratch") == "./workshop heal"
-    assert command("heal", "main") == "./workshop heal --lab main"
+    assert command_hint("heal") == command_hint("heal", "scratch") == "./workshop heal"
+    assert command_hint("heal", "main") == "./workshop heal --lab main"
 
 
 def test_where_the_shell_finds_the_workshop_its_name_is_enough(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "workshop").touch(mode=0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert command("up", "scratch") == "workshop up --lab scratch"
+    assert command_hint("up", "scratch") == "workshop up --lab scratch"
 
 
 def test_what_lab_says_is_meant_in_all_that_the_command_says() -> None:
@@ -77,7 +77,7 @@ def test_what_lab_says_is_meant_in_all_that_the_command_says() -> None:
 def test_it_is_forgotten_after_the_command_also_where_that_failed(arguments: list[str]) -> None:
     CliRunner().invoke(thaw, arguments)
     assert default_lab() == "main"
-    assert command("heal") == "./workshop heal"
+    assert command_hint("heal") == "./workshop heal"
     assert (
         CliRunner().invoke(thaw, ["pg-1"]).output == "main main main pg-1 is stopped. Bring it back: ./workshop heal\n"
     )
@@ -91,13 +91,13 @@ def test_a_command_of_ours_names_the_lab_that_it_did_not_find(capsys: pytest.Cap
 
 
 def test_errors_that_are_told_the_lab_name_it_without_a_command() -> None:
-    assert str(PatroniUnreachable("pg-1", "refused", "scratch")).endswith("./workshop status --lab scratch")
-    assert str(PatroniUnreachable("pg-1", "refused")).endswith("./workshop status")
+    assert str(PatroniUnreachableError("pg-1", "refused", "scratch")).endswith("./workshop status --lab scratch")
+    assert str(PatroniUnreachableError("pg-1", "refused")).endswith("./workshop status")
 
 
 def test_a_process_of_a_lab_names_that_one() -> None:
     with selecting("scratch"):
-        assert str(EtcdUnreachable("e1", "frozen")).endswith("./workshop status --lab scratch")
+        assert str(EtcdUnreachableError("e1", "frozen")).endswith("./workshop status --lab scratch")
 
 
 def test_the_shell_that_started_jupyterlab_is_spoken_to_whatever_the_servers_environment(
@@ -107,7 +107,7 @@ def test_the_shell_that_started_jupyterlab_is_spoken_to_whatever_the_servers_env
     with selecting("scratch"), selecting("other"):
         monkeypatch.setenv("WORKSHOP_LAB", "other")
         monkeypatch.setenv("PATH", str(tmp_path))
-        assert command("start") == "./workshop start --lab other"
+        assert command_hint("start") == "./workshop start --lab other"
 
 
 def test_status_names_the_lab_of_an_incident(capsys: pytest.CaptureFixture[str]) -> None:

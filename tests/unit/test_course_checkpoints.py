@@ -11,9 +11,9 @@ import pytest
 from labhelpers.common.errors import LabError
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.batch.checkpoints import LabCheckpoints
-from tests.unit.test_snapshots_records import SAVE
+from tests.unit.test_snapshots_records import SNAPSHOT
 
 
 class ScriptedStates:
@@ -23,11 +23,11 @@ class ScriptedStates:
         self.failing = failing
         self.kept: list[tuple[str, bool]] = []
 
-    def prepare(self, lab: Any, chapter: str, *, progress: Callable[..., None], keep: bool) -> Arrival:
+    def prepare(self, lab: Any, chapter: str, *, progress: Callable[..., None], keep: bool) -> RestoreResult:
         self.kept.append((chapter, keep))
         if chapter in self.failing:
             raise LabError("the disk is nearly full")
-        return Arrival(SAVE, None, 1.0, {})
+        return RestoreResult(SNAPSHOT, None, 1.0, {})
 
 
 def prepared(checkpoints: LabCheckpoints, *chapters: str) -> None:

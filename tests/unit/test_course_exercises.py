@@ -10,7 +10,7 @@ import pytest
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.authoring.source import Chapter, read_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.checks.tasks import QUESTIONS, Question
+from labhelpers.course.checks.tasks import QUESTIONS, LookupTask
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 
@@ -53,7 +53,7 @@ def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
 @pytest.mark.parametrize(("given", "right"), [("30", True), ("30 s", True), ("30 secondes", True), ("30 ms", False)])
 def test_an_answer_may_have_its_unit(given: str, right: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     find_check("task.ttl")
-    monkeypatch.setattr(Question, "answers", lambda *_: ["30"])
+    monkeypatch.setattr(LookupTask, "answers", lambda *_: ["30"])
     monkeypatch.setattr(QUESTIONS["task.ttl"], "given", given)
     assert run_check(scripted_lab.lab(), "task.ttl").passed == right
 

@@ -10,7 +10,7 @@ import pytest
 from nbformat import NotebookNode
 
 from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
-from labhelpers.course.authoring.errors import SourceErrors, UnknownChapter
+from labhelpers.course.authoring.errors import InvalidSourcesError, UnknownChapterError
 from labhelpers.course.authoring.generate import differences, generate
 
 CHAPTER = """\
@@ -176,7 +176,7 @@ def test_chapters_are_chosen_by_number_in_the_courses_order(course: Path) -> Non
 
 @pytest.mark.parametrize("name", ["99", "etcd", "", "-1", "³", "0003"])
 def test_an_unknown_chapter_gets_the_list(course: Path, name: str) -> None:
-    with pytest.raises(UnknownChapter, match="00, 03, 90") as caught:
+    with pytest.raises(UnknownChapterError, match="00, 03, 90") as caught:
         choose([name], chapter_files(course))
     assert caught.value.exit_code == 2
 
@@ -195,7 +195,7 @@ def test_all_sources_errors_are_told_at_once(course: Path) -> None:
     write_chapter(course, "04_patroni", "Patroni", "Patroni", "\nbuilds_on: 07")
     write_chapter(course, "03_again", "etcd", "etcd")
     (course / "src" / "notes.md").write_text("nothing", encoding="utf-8")
-    with pytest.raises(SourceErrors) as caught:
+    with pytest.raises(InvalidSourcesError) as caught:
         read_course(course)
     told = str(caught.value)
     assert "04_patroni.md:1: builds_on names 07" in told

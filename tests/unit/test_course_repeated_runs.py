@@ -62,10 +62,10 @@ def test_an_outage_that_did_not_end_is_no_measure() -> None:
 
 
 def test_the_same_cause_with_other_figures_is_one_and_the_most_frequent_comes_first() -> None:
-    late = [run(chapter("failed", reason=f"WaitTimeout: no leader within {s} s")) for s in (40, 41.5)]
-    other = run(chapter("failed", reason="CommandFailed: pg-1", step="%%on pg-1"))
+    late = [run(chapter("failed", reason=f"WaitTimeoutError: no leader within {s} s")) for s in (40, 41.5)]
+    other = run(chapter("failed", reason="CommandFailedError: pg-1", step="%%on pg-1"))
     first, second = summarise([other, *late, run(chapter())], planned=4).causes
-    assert (first.count, first.runs, first.reason) == (2, (2, 3), "WaitTimeout: no leader within # s")
+    assert (first.count, first.runs, first.reason) == (2, (2, 3), "WaitTimeoutError: no leader within # s")
     assert (second.count, second.runs, second.step) == (1, (1,), "%%on pg-1")
 
 

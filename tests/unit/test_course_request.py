@@ -10,8 +10,8 @@ import pytest
 from click.testing import CliRunner
 
 from labhelpers.cli.run import run as run_command
-from labhelpers.common.errors import Busy, UsageProblem
-from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.common.errors import BusyError, UsageError
+from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
 from labhelpers.trainer.batch.report import write_report
 from labhelpers.trainer.batch.resume import (
@@ -75,13 +75,13 @@ def test_the_last_run_that_was_cut_off_is_found(tmp_path: Path) -> None:
     assert last_cut_off(tmp_path) == newer
     begun(tmp_path / "2", "passed", "passed")
     begun(tmp_path / "1", "passed", "passed")
-    with pytest.raises(NothingToResume, match="has finished"):
+    with pytest.raises(NothingToResumeError, match="has finished"):
         last_cut_off(tmp_path)
 
 
 def test_a_failure_can_be_resumed_by_name_and_a_success_not(tmp_path: Path) -> None:
     require_something_to_do(REQUEST, begun(tmp_path / "failed", "passed", "failed"))
-    with pytest.raises(NothingToResume, match="every chapter passed"):
+    with pytest.raises(NothingToResumeError, match="every chapter passed"):
         require_something_to_do(REQUEST, begun(tmp_path / "passed", "passed", "passed"))
 
 
@@ -94,7 +94,7 @@ def test_each_run_of_several_has_its_directory_and_the_order_is_cut_off_until_th
         write_report(record("passed", "passed"), each)
     require_something_to_do(request, tmp_path)
     write_report(record("passed", "passed"), last)
-    with pytest.raises(NothingToResume):
+    with pytest.raises(NothingToResumeError):
         require_something_to_do(request, tmp_path)
 
 
@@ -105,7 +105,7 @@ def test_a_new_order_in_the_same_directory_forgets_what_passed_before(tmp_path: 
 
 
 def test_two_processes_never_share_a_run(tmp_path: Path) -> None:
-    with held(tmp_path), pytest.raises(Busy, match="still under way"), held(tmp_path):
+    with held(tmp_path), pytest.raises(BusyError, match="still under way"), held(tmp_path):
         pass
     with held(tmp_path):
         pass
@@ -114,7 +114,7 @@ def test_two_processes_never_share_a_run(tmp_path: Path) -> None:
 @pytest.mark.parametrize("text", ["", "[]", '{"lab": 1}', '{"chapters": []'])
 def test_a_spoilt_order_is_a_sentence(tmp_path: Path, text: str) -> None:
     (tmp_path / "order.json").write_text(text, encoding="utf-8")
-    with pytest.raises(UsageProblem, match=r"order\.json can't be read"):
+    with pytest.raises(UsageError, match=r"order\.json can't be read"):
         read_request(tmp_path)
 
 
@@ -122,13 +122,13 @@ def test_a_spoilt_order_is_a_sentence(tmp_path: Path, text: str) -> None:
 def test_a_spoilt_report_is_a_sentence(tmp_path: Path, text: str) -> None:
     begun(tmp_path)
     (tmp_path / "report.json").write_text(text, encoding="utf-8")
-    with pytest.raises(UsageProblem, match=r"report\.json can't be read"):
+    with pytest.raises(UsageError, match=r"report\.json can't be read"):
         read_record(tmp_path)
 
 
 def test_resuming_what_is_no_run_is_wrong_usage(tmp_path: Path) -> None:
     done = CliRunner().invoke(run_command, ["--resume", str(tmp_path)])
-    assert isinstance(done.exception, NothingToResume) and done.exception.exit_code == 2
+    assert isinstance(done.exception, NothingToResumeError) and done.exception.exit_code == 2
 
 
 @pytest.mark.parametrize("given", [["--repeat", "2"], ["--language", "fr"], ["-p", "ttl", "20"], ["--lab", "test-x"]])
@@ -140,5 +140,5 @@ def test_a_resumed_run_takes_no_other_orders(tmp_path: Path, given: list[str]) -
 
 def test_an_unknown_parameter_is_told_before_anything_runs(tmp_path: Path) -> None:
     done = CliRunner().invoke(run_command, ["06", "-p", "tll", "20", "--output", str(tmp_path / "out")])
-    assert isinstance(done.exception, UsageProblem)
+    assert isinstance(done.exception, UsageError)
     assert not (tmp_path / "out").exists()

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.authoring.errors import SourceErrors
+from labhelpers.course.authoring.errors import InvalidSourcesError
 from labhelpers.course.authoring.source import Chapter, parse_chapter
 
 HEADER = """\
@@ -50,7 +50,7 @@ def parse(text: str, name: str = "05_switchover.md") -> Chapter:
 
 
 def errors_of(text: str) -> list[tuple[int, str]]:
-    with pytest.raises(SourceErrors) as caught:
+    with pytest.raises(InvalidSourcesError) as caught:
         parse(text)
     return [(error.line, error.why) for error in caught.value.errors]
 
@@ -194,12 +194,12 @@ def test_header_errors_are_all_told_at_once() -> None:
 
 
 def test_a_file_is_named_by_number_and_slug() -> None:
-    with pytest.raises(SourceErrors, match="NN_slug"):
+    with pytest.raises(InvalidSourcesError, match="NN_slug"):
         parse(HEADER + BODY, name="switchover.md")
 
 
 def test_broken_yaml_is_told_in_one_line() -> None:
-    with pytest.raises(SourceErrors) as caught:
+    with pytest.raises(InvalidSourcesError) as caught:
         parse("---\ntitle: {en: x\n---\n" + BODY)
     assert "\n" not in str(caught.value)
     assert str(caught.value).startswith("05_switchover.md:")

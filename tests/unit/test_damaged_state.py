@@ -22,18 +22,18 @@ from labhelpers.common.locks import Holder
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.state_files import set_aside_of, write, write_text
-from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.challenges.state import UnderWay, read_under_way
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.course.oncall import state
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import Journal, new_incident
 from labhelpers.lab.lab import Lab
-from labhelpers.lab.nodes.topology import Description, DescriptionDamaged, load_topology, read_description
+from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
 from labhelpers.lifecycle.snapshots import compatibility
 from labhelpers.lifecycle.snapshots.disks.survey import collect, keep_named
-from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Save, read_position, read_saves
+from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
 from labhelpers.trainer.batch.resume import RunRequest, last_cut_off, read_record, read_request
 from labhelpers.trainer.classroom.batches import Batch
@@ -74,7 +74,7 @@ def describe(state: Path, lab: str, content: bytes) -> Path:
 
 def test_a_lab_is_as_its_description_says(state: Path) -> None:
     describe(state, "test-x", json.dumps(DESCRIPTION).encode())
-    assert read_description("test-x") == Description("10.9.9", "w0909-br", "f32813df0490", 165536)
+    assert read_lab_config("test-x") == LabConfig("10.9.9", "w0909-br", "f32813df0490", 165536)
     assert load_topology("test-x").node("pg-1").address == "10.9.9.201"
 
 
@@ -88,14 +88,14 @@ def test_a_lab_without_a_sound_description_is_as_it_would_be_built(
     said = capfd.readouterr().err
     assert said.count(str(path)) == 1 and said.endswith("up --lab test-x\n")
     assert path.exists()  # the lab is still there
-    with pytest.raises(DescriptionDamaged):
-        read_description("test-x")
+    with pytest.raises(LabConfigDamagedError):
+        read_lab_config("test-x")
 
 
 def test_a_network_that_is_none_is_damage_too(state: Path) -> None:
     describe(state, "test-x", json.dumps({**DESCRIPTION, "network": "here"}).encode())
-    with pytest.raises(DescriptionDamaged, match="'here' is not a network"):
-        read_description("test-x")
+    with pytest.raises(LabConfigDamagedError, match="'here' is not a network"):
+        read_lab_config("test-x")
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
@@ -124,7 +124,7 @@ class Kept:
     """What it gives where the file is damaged."""
 
 
-SAVE = Save(
+SNAPSHOT = Snapshot(
     id="0a1b2c3d", name="mine", kind="named", created_at="2026-01-02T03:04:05+00:00", network="10.0.3",
     image="f32813df0490", packages="abc", nodes=("e1", "pg-1"), layers=("11111111",), expected=NOTHING_EXPECTED,
     secrets={"app": "s"},
@@ -146,14 +146,14 @@ def change_seen(paths: LabPaths) -> LabChange | None:
 
 FILES = [
     Kept("current/state.json", Position("0a1b2c3d", "mine", None, True, "f" * 64, NOTHING_EXPECTED), read_position),
-    Kept("saves/0a1b2c3d.json", SAVE, read_saves, [SAVE], []),
+    Kept("saves/0a1b2c3d.json", SNAPSHOT, read_snapshots, [SNAPSHOT], []),
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
     Kept("shift.json", state.Logbook(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
     Kept("challenge.json", CHALLENGE, read_under_way),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
 ]
-ELSEWHERE = {Description, RunRequest, RunRecord, Holder, Batch, Guest}
+ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, Guest}
 """Read with a sentence of their own, and tested apart: here, a lock's holder in ``test_locks.py``, and a class's in
 ``test_classroom_batches.py``."""
 
@@ -176,20 +176,20 @@ def test_a_damaged_file_is_set_aside_and_the_rest_goes_on(
 
 def test_a_sound_file_beside_a_damaged_one_is_used(state: Path) -> None:
     paths = LabPaths(LAB)
-    write(paths.saves / "0a1b2c3d.json", SAVE)
+    write(paths.snapshots / "0a1b2c3d.json", SNAPSHOT)
     write(paths.journal / f"{ENTRY.id}.json", ENTRY)
     write(paths.journal / "1.notebook", KERNEL)
     for name in ("saves/x.json", "journal/x.json", "journal/2.notebook"):
         (paths.root / name).write_text('"x"')
-    assert read_saves(paths) == [SAVE]
+    assert read_snapshots(paths) == [SNAPSHOT]
     assert Journal(paths.journal).entries() == [ENTRY] and Journal(paths.journal).notebooks() == [KERNEL]
 
 
 @pytest.mark.parametrize("created_at", [5, "yesterday", ""])
 def test_a_save_of_no_moment_is_damaged(state: Path, created_at: object) -> None:
     paths = LabPaths(LAB)
-    write(paths.saves / "0a1b2c3d.json", {**as_written(SAVE), "created_at": created_at})
-    assert read_saves(paths) == []
+    write(paths.snapshots / "0a1b2c3d.json", {**as_written(SNAPSHOT), "created_at": created_at})
+    assert read_snapshots(paths) == []
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
@@ -210,11 +210,11 @@ def test_commands_on_a_lab_whose_every_file_is_damaged_end_well(
 
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_layers_of_a_damaged_save_go_only_where_nothing_names_them(tmp_path: Path, damage: str) -> None:
-    saves, other = tmp_path / "saves", replace(SAVE, id="0b0b0b0b", layers=("22222222",))
+    saves, other = tmp_path / "saves", replace(SNAPSHOT, id="0b0b0b0b", layers=("22222222",))
     for layer in ("11111111", "22222222", "33333333"):
         (saves / "layers" / layer).mkdir(parents=True)
     write(saves / "0b0b0b0b.json", other)
-    content = damages({"layers": ["11111111"], **as_written(SAVE)})[damage]
+    content = damages({"layers": ["11111111"], **as_written(SNAPSHOT)})[damage]
     (saves / "0a1b2c3d.json").write_bytes(content)
     gone = {"33333333"} if b"11111111" in content else {"11111111", "33333333"}
     assert set(collect({"lab_dir": str(tmp_path)})["removed"]) == gone
@@ -234,9 +234,9 @@ def test_a_damaged_run_is_a_sentence_and_another_one_is_resumed(tmp_path: Path, 
     (tmp_path / "two" / "order.json").write_bytes(damages(as_written(REQUEST))[damage])
     (tmp_path / "three" / "report.json").write_bytes(damages(as_written(RECORD))[damage])
     os.utime(tmp_path / "one" / "order.json", (0, 0))
-    with pytest.raises(NothingToResume, match=r"order\.json can't be read"):
+    with pytest.raises(NothingToResumeError, match=r"order\.json can't be read"):
         read_request(tmp_path / "two")
-    with pytest.raises(NothingToResume, match=r"report\.json can't be read"):
+    with pytest.raises(NothingToResumeError, match=r"report\.json can't be read"):
         read_record(tmp_path / "three")
     assert last_cut_off(tmp_path) == tmp_path / "one"
 

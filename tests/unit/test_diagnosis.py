@@ -11,7 +11,7 @@ import pytest
 
 from labhelpers.lab.clients.patroni_answers import HistoryLine
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis import NodeReport, Trouble, listed, why_nobody_leads, why_not_following
+from labhelpers.lab.diagnosis import NodeReport, Problem, listed, why_nobody_leads, why_not_following
 from labhelpers.lab.diagnosis.members import why_not_listed
 from labhelpers.lab.diagnosis.node_reports import read
 from labhelpers.lab.nodes.topology import load_topology
@@ -37,7 +37,7 @@ def told(printed: str) -> NodeReport:
     return read("pg-1", printed, TOPOLOGY)
 
 
-def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None = None) -> Trouble:
+def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None = None) -> Problem:
     return why_not_following(member, "pg-1", LEADER, told(printed), own or {}, HISTORY, "17-main")
 
 
@@ -147,7 +147,7 @@ def test_a_stopped_patroni_and_another_systems_data_are_named() -> None:
 SYSTEM = "7720148257626834492"
 
 
-def unlisted(printed: str, *, scope: str = "17-main", leads: str = SYSTEM) -> Trouble | None:
+def unlisted(printed: str, *, scope: str = "17-main", leads: str = SYSTEM) -> Problem | None:
     control = f"control Database system identifier:           {SYSTEM}\n"
     return why_not_listed("pg-1", told(control + printed), {"patroni": {"scope": scope}}, leads, "17-main")
 
@@ -191,8 +191,8 @@ def test_a_journal_that_is_read_no_further_is_told_rather_than_patronis_complain
 
 
 def test_what_is_the_same_on_several_nodes_is_said_once() -> None:
-    refused = [Trouble("rest-protected", node, "the REST API refuses changes") for node in NAMES]
-    said = listed([Trouble("paused", None, "the cluster is paused"), *refused, Trouble("nostream", "pg-1", "so")])
+    refused = [Problem("rest-protected", node, "the REST API refuses changes") for node in NAMES]
+    said = listed([Problem("paused", None, "the cluster is paused"), *refused, Problem("nostream", "pg-1", "so")])
     assert said == ["the cluster is paused", "pg-1, pg-2 and pg-3: the REST API refuses changes", "pg-1: so"]
 
 
@@ -214,7 +214,7 @@ def nobody(
     paused: bool = False,
     states: Mapping[str, str] | None = None,
     reports: Mapping[str, NodeReport] | None = None,
-) -> dict[str, Trouble]:
+) -> dict[str, Problem]:
     now = {**dict.fromkeys(NAMES, "running"), **(states or {})}
     found = why_nobody_leads(
         Cluster("17-main", tuple(members.values()), paused), members, now,

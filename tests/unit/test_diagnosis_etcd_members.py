@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import EtcdUnreachable, LabError
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.course.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.lab.clients.etcd import Etcd, encode
-from labhelpers.lab.diagnosis import Trouble, why_etcd_fails
+from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import read
 from labhelpers.lab.nodes.topology import load_topology
 from tests.support import scripted_lab
@@ -53,7 +53,7 @@ class RecordedEtcd(Etcd):
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
         self.calls.append((node, call, body))
         if node in self.silent or call in self.refuses:
-            raise EtcdUnreachable(node, self.refuses.get(call, "Connection refused"))
+            raise EtcdUnreachableError(node, self.refuses.get(call, "Connection refused"))
         if call == "maintenance/status":
             header = {"cluster_id": str(7 if node in self.apart else 1), "member_id": str(IDS[node]), "revision": "27"}
             return {"header": header, "leader": self.leads, "errors": list(self.errors)}
@@ -73,11 +73,11 @@ class Nodes:
     def __init__(self, printed: Mapping[str, str]) -> None:
         self.printed = printed
 
-    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[Result]:
-        return [Result(name, command, 0, self.printed.get(name, ""), "", 0.1, None) for name in names]
+    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
+        return [CommandResult(name, command, 0, self.printed.get(name, ""), "", 0.1, None) for name in names]
 
 
-def why(etcd: Etcd, states: Mapping[str, str] | None = None, **printed: str) -> dict[str, Trouble]:
+def why(etcd: Etcd, states: Mapping[str, str] | None = None, **printed: str) -> dict[str, Problem]:
     found = why_etcd_fails(etcd, Nodes(printed), {**RUNNING, **(states or {})}, TOPOLOGY)
     return {trouble.kind: trouble for trouble in found}
 

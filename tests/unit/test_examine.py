@@ -8,12 +8,12 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import EtcdRefused
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import EtcdRefusedError
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis import Trouble, diagnose
+from labhelpers.lab.diagnosis import Problem, diagnose
 from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
@@ -30,12 +30,12 @@ class Nodes:
     def __init__(self) -> None:
         self.asked: list[str] = []
 
-    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[Result]:
+    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
         self.asked += names
-        return [Result(name, command, 0, "unit active enabled\n", "", 0.1) for name in names]
+        return [CommandResult(name, command, 0, "unit active enabled\n", "", 0.1) for name in names]
 
 
-def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3")) -> list[Trouble]:
+def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3")) -> list[Problem]:
     """What is found if ``pg-3`` has replayed so much, and the leader is at 200 and sends its WAL to ``fed``."""
     xlog = {"pg-1": {"location": 200}, "pg-2": {"replayed_location": 200}, "pg-3": {"replayed_location": replayed}}
 
@@ -70,8 +70,10 @@ class Logs(Nodes):
         super().__init__()
         self.printed = printed
 
-    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[Result]:
-        return [Result(name, command, 0, self.printed if name.startswith("pg") else "", "", 0.1) for name in names]
+    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
+        return [
+            CommandResult(name, command, 0, self.printed if name.startswith("pg") else "", "", 0.1) for name in names
+        ]
 
 
 class SmallEtcd(Etcd):
@@ -83,7 +85,7 @@ class SmallEtcd(Etcd):
 
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = 0) -> dict[str, Any]:
         if self.refusal:
-            raise EtcdRefused(node, self.refusal)
+            raise EtcdRefusedError(node, self.refusal)
         return {"header": {"cluster_id": "1", "member_id": node[1:]}, "leader": "1"}
 
 
@@ -111,7 +113,7 @@ def test_that_line_is_past_once_the_leader_sends_its_wal_and_a_cascade_is_no_pro
     assert examined(200, Nodes(), fed=["pg-2"]) == []
 
 
-def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list[Trouble]:
+def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list[Problem]:
     patroni = SimpleNamespace(node_status=lambda _: None, refusal=lambda *_: None, config=lambda *_: {})
     states = dict.fromkeys(TOPOLOGY.names, "running")
     return diagnose(cluster, cast(Patroni, patroni), etcd or SmallEtcd(), Logs(printed), states, TOPOLOGY)

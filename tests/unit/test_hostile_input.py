@@ -10,7 +10,7 @@ import math
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.waiting import bounded, wait_until
 from labhelpers.jupyter.magics.arguments import duration
 from labhelpers.jupyter.magics.errors import explain_missing_names
@@ -34,14 +34,14 @@ def test_option_refuses_a_time_that_never_ends(text: str) -> None:
 
 @pytest.mark.parametrize("seconds", [math.nan, math.inf, -math.inf])
 def test_wait_without_a_bound_is_refused(seconds: float) -> None:
-    with pytest.raises(UsageProblem, match="finite"):
-        wait_until(lambda: False, what="never", within=seconds)
+    with pytest.raises(UsageError, match="finite"):
+        wait_until(lambda: False, what="never", timeout=seconds)
     assert bounded(-1) == -1
 
 
 @pytest.mark.parametrize("name", ["", "../main/app", "a/b", ".hidden", "a\0b", "x" * 65])
 def test_secret_stays_in_its_directory(name: str) -> None:
-    with pytest.raises(UsageProblem, match="not a secret's name"):
+    with pytest.raises(UsageError, match="not a secret's name"):
         Lab(topology()).secret(name)
 
 

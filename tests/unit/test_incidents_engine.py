@@ -13,11 +13,16 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.incidents.actions import SMALL_DISK, Partition, SmallDisk
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import DEFAULT_MINUTES, Engine, checked_minutes
-from labhelpers.incidents.errors import AutoUndoAbsent, HealIncomplete, IncidentNotPossible, JournalUnwritable
+from labhelpers.incidents.errors import (
+    AutoUndoNotRunningError,
+    HealIncompleteError,
+    IncidentNotPossibleError,
+    JournalUnwritableError,
+)
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.incidents.network import CLIENT
 from labhelpers.lab.cluster_state import Cluster, Member
@@ -56,7 +61,7 @@ def test_undoing_twice_is_undoing_once(kind: str, engine: Engine, driver: Script
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))
 def test_undoing_what_was_never_done_changes_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     declared = CATALOGUE[kind]
-    targets = engine.targets(declared, (), engine.situation())
+    targets = engine.targets(declared, (), engine.lab_state())
     declared.act(driver.topology, *targets).undo(driver, "never")
     assert set(driver.containers.states().values()) == {"running"}
     assert not driver.network.table_exists()
@@ -92,7 +97,7 @@ def test_journal_tells_the_moment_at_which_the_act_was_done(driver: ScriptedDriv
 
 def test_journal_that_cannot_be_written_means_no_injection(engine: Engine, driver: ScriptedDriver) -> None:
     driver.journal.write_text("a file where the directory should be")
-    with pytest.raises(JournalUnwritable):
+    with pytest.raises(JournalUnwritableError):
         engine.inject("primary-frozen")
     assert set(driver.containers.states().values()) == {"running"}
 
@@ -131,21 +136,21 @@ def test_disk_that_fills_up_meanwhile_undoes_the_act(driver: ScriptedDriver) -> 
         def write(self, entry: Incident) -> None:
             if entry.acted_monotonic is not None:
                 frozen.append(driver.containers.states()["pg-1"])
-                raise JournalUnwritable(self.directory, "No space left on device")
+                raise JournalUnwritableError(self.directory, "No space left on device")
             super().write(entry)
 
     engine = engine_with(FillsUp, driver)
-    with pytest.raises(JournalUnwritable):
+    with pytest.raises(JournalUnwritableError):
         engine.inject("primary-frozen")
     assert frozen == ["frozen"] and driver.containers.states()["pg-1"] == "running" and engine.active() == []
 
 
 def test_without_an_auto_undo_nothing_is_injected(driver: ScriptedDriver) -> None:
     def absent() -> None:
-        raise AutoUndoAbsent(5, "auto_undo.log")
+        raise AutoUndoNotRunningError(5, "auto_undo.log")
 
     engine = Engine(driver, ensure_auto_undo=absent)
-    with pytest.raises(AutoUndoAbsent, match="Nothing was injected"):
+    with pytest.raises(AutoUndoNotRunningError, match="Nothing was injected"):
         engine.inject("primary-frozen")
     assert engine.active() == [] and set(driver.containers.states().values()) == {"running"}
 
@@ -198,7 +203,7 @@ def test_undoing_is_done_whole_before_an_interrupt_arrives(engine: Engine, drive
 def test_undoing_that_fails_stays_in_the_journal(engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject("primary-frozen")
     driver.containers.failing["unfreeze"] = RuntimeError("no")
-    with pytest.raises(HealIncomplete):
+    with pytest.raises(HealIncompleteError):
         engine.undo(entry.id)
     assert [found.id for found in engine.active()] == [entry.id]
     driver.containers.failing.clear()
@@ -227,7 +232,7 @@ def test_lost_majority_is_two_of_three(engine: Engine) -> None:
 
 def test_one_incident_a_node(engine: Engine) -> None:
     engine.inject("primary-frozen")
-    with pytest.raises(IncidentNotPossible, match="pg-1"):
+    with pytest.raises(IncidentNotPossibleError, match="pg-1"):
         engine.inject("primary-cut-from-etcd")
 
 
@@ -237,7 +242,7 @@ def test_wal_writer_joins_a_small_disk_and_nothing_else(engine: Engine) -> None:
     assert disk.nodes == writer.nodes == ("pg-1",)
     assert (disk.prediction.mechanism, writer.prediction.mechanism) == ("restart", "unknown")
     for kind in ("wal-writer", "small-disk", "primary-frozen"):
-        with pytest.raises(IncidentNotPossible, match="pg-1"):
+        with pytest.raises(IncidentNotPossibleError, match="pg-1"):
             engine.inject(kind)
     engine.undo(disk.id)
     engine.undo(writer.id)
@@ -352,7 +357,7 @@ def test_partition_leaves_the_leader_without_a_quorum_where_nobody_says_otherwis
 
 @pytest.mark.parametrize("groups", [["pg-1"], ["pg-1", "pg-1,e1"]])
 def test_groups_that_are_no_partition_are_wrong_usage(engine: Engine, groups: list[str]) -> None:
-    with pytest.raises(UsageProblem, match="pg-1,e1 pg-2,pg-3,e2,e3"):
+    with pytest.raises(UsageError, match="pg-1,e1 pg-2,pg-3,e2,e3"):
         engine.inject("partition", groups)
 
 
@@ -372,7 +377,7 @@ def test_power_cut_takes_the_link_before_the_processes(driver: ScriptedDriver, e
 
 
 def test_unknown_incident_lists_them() -> None:
-    with pytest.raises(UsageProblem, match="primary-frozen") as caught:
+    with pytest.raises(UsageError, match="primary-frozen") as caught:
         from labhelpers.incidents.catalogue import kind_of
 
         kind_of("primary-frosen")
@@ -380,24 +385,24 @@ def test_unknown_incident_lists_them() -> None:
 
 
 def test_unknown_node_is_wrong_usage(engine: Engine) -> None:
-    with pytest.raises(UnknownNode):
+    with pytest.raises(UnknownNodeError):
         engine.inject("primary-frozen", ["pg-9"])
 
 
 def test_node_of_another_role_is_wrong_usage(engine: Engine) -> None:
-    with pytest.raises(UsageProblem, match="Without a node it picks a suitable one") as caught:
+    with pytest.raises(UsageError, match="Without a node it picks a suitable one") as caught:
         engine.inject("primary-frozen", ["e1"])
     assert caught.value.exit_code == 2
 
 
 def test_node_that_does_not_lead_is_refused_with_the_leader(engine: Engine) -> None:
-    with pytest.raises(IncidentNotPossible, match="pg-1"):
+    with pytest.raises(IncidentNotPossibleError, match="pg-1"):
         engine.inject("primary-frozen", ["pg-2"])
 
 
 @pytest.mark.parametrize("minutes", [0, -1, 1000, float("nan")])
 def test_time_without_sense_is_refused(minutes: float) -> None:
-    with pytest.raises(UsageProblem):
+    with pytest.raises(UsageError):
         checked_minutes(minutes)
 
 

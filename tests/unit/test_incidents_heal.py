@@ -17,20 +17,20 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import Busy, LabError
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.process_identity import Owner
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.incidents.actions import REACH_SECONDS
 from labhelpers.incidents.auto_undo import AutoUndo, ensure_running
 from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
-from labhelpers.incidents.errors import AutoUndoAbsent, JournalUnwritable
+from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritableError
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.heal import HealReport, find_residues, heal, survey
+from labhelpers.incidents.heal import HealReport, find_leftovers, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lab.diagnosis import Problem
 from tests.support.clock import Clock
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with, silent
 
@@ -51,11 +51,11 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 
 def kinds(driver: ScriptedDriver) -> list[str]:
-    return [residue.kind for residue in find_residues(driver)]
+    return [residue.kind for residue in find_leftovers(driver)]
 
 
 def test_clean_lab_has_no_residue_and_healing_it_does_nothing(engine: Engine, driver: ScriptedDriver) -> None:
-    assert find_residues(driver) == []
+    assert find_leftovers(driver) == []
     report = heal(engine)
     assert report.ok and report.healthy and not report.undone and not report.repaired
 
@@ -66,7 +66,7 @@ def test_healing_undoes_all_and_twice_is_once(engine: Engine, driver: ScriptedDr
     first, second = heal(engine), heal(engine)
     assert len(first.undone) == 3 and first.ok
     assert not second.undone and not second.repaired and second.ok
-    assert find_residues(driver) == []
+    assert find_leftovers(driver) == []
 
 
 def test_undoing_that_fails_once_is_tried_again_and_leaves_nothing(engine: Engine, driver: ScriptedDriver) -> None:
@@ -146,14 +146,14 @@ def test_nodes_that_stay_silent_are_waited_for_side_by_side(
     monkeypatch.setenv("WORKSHOP_SLOWNESS", "0.02")
     results = [silent(node, "no route") for node in driver.topology.names]
 
-    def script(nodes: Sequence[str], script: str, **_: object) -> list[Result]:
+    def script(nodes: Sequence[str], script: str, **_: object) -> list[CommandResult]:
         return [result for result in results if result.node in nodes]
 
     driver.nodes.try_run = script  # type: ignore[method-assign, assignment]
     started = time.monotonic()
     report = heal(engine)
     assert len(report.unresolved) == len(results)
-    assert time.monotonic() - started < 7 * REACH_SECONDS * slowness()
+    assert time.monotonic() - started < 7 * REACH_SECONDS * timeout_factor()
 
 
 def test_a_cluster_that_its_members_do_not_confirm_is_not_healthy_yet(engine: Engine, driver: ScriptedDriver) -> None:
@@ -225,8 +225,8 @@ def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: Scripte
     assert len(progressed) == 5
 
 
-def etcd_ails(kind: str, node: str | None = None) -> Trouble:
-    return Trouble(kind, node, "what etcd says", lasts=True, endangers=True)
+def etcd_ails(kind: str, node: str | None = None) -> Problem:
+    return Problem(kind, node, "what etcd says", lasts=True, endangers=True)
 
 
 @pytest.mark.parametrize(("kind", "node"), [("etcd-removed", "e3"), ("etcd-full", None)])
@@ -317,7 +317,7 @@ def test_node_of_another_cluster_is_known_by_its_scope(driver: ScriptedDriver, c
 
 def test_service_that_a_chapter_has_not_set_up_yet_is_no_residue(driver: ScriptedDriver) -> None:
     driver.nodes.answers = {"e1": "has etcd\ndown etcd\n"}
-    assert find_residues(driver) == []
+    assert find_leftovers(driver) == []
 
 
 def test_without_a_cluster_nobody_waits_for_its_health(engine: Engine, driver: ScriptedDriver) -> None:
@@ -355,9 +355,9 @@ def test_replica_that_strayed_is_made_again_although_it_streams(
     assert report.ok and ["pg-3" in line for line in report.repaired] == [True]
 
 
-@pytest.mark.parametrize(("within", "made_again"), [(28, []), (36, ["pg-1"])])
+@pytest.mark.parametrize(("timeout", "made_again"), [(28, []), (36, ["pg-1"])])
 def test_rewind_gets_its_time_once_postgresql_has_started(
-    engine: Engine, driver: ScriptedDriver, clock: Clock, within: float, made_again: list[str]
+    engine: Engine, driver: ScriptedDriver, clock: Clock, timeout: float, made_again: list[str]
 ) -> None:
     """On a busy machine the start alone takes longer than a rewind, which Patroni begins only after it."""
     began = clock.now
@@ -368,7 +368,7 @@ def test_rewind_gets_its_time_once_postgresql_has_started(
 
     driver.cluster.look = look  # type: ignore[method-assign]
     driver.cluster.diverged = {"pg-1"}
-    heal(engine, within_seconds=within)
+    heal(engine, within_seconds=timeout)
     assert driver.cluster.reinitialised == made_again
 
 
@@ -429,18 +429,18 @@ def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "start failed"), *led_by_pg_2()))
     line = "FATAL:  could not map anonymous shared memory: Cannot allocate memory"
     driver.cluster.ails = [
-        Trouble("start-failed", "pg-1", "its PostgreSQL does not start", "the log", line, lasts=True)
+        Problem("start-failed", "pg-1", "its PostgreSQL does not start", "the log", line, lasts=True)
     ]
     began = clock.now
     report = heal(engine, within_seconds=90)
     assert driver.cluster.reinitialised == [] and not report.ok
     assert any("pg-1" in said and line in said for said in report.unresolved), report
-    assert clock.now - began < 60 * slowness(), "it waited for what does not come"
+    assert clock.now - began < 60 * timeout_factor(), "it waited for what does not come"
 
 
 def test_reason_for_which_nobody_leads_is_said(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = Cluster("17-main", tuple(Member(f"pg-{n}", "replica", "running", 3) for n in (1, 2, 3)))
-    driver.cluster.ails = [Trouble("no-leader-nofailover", None, "the tag nofailover forbids it: pg-1, pg-2 and pg-3")]
+    driver.cluster.ails = [Problem("no-leader-nofailover", None, "the tag nofailover forbids it: pg-1, pg-2 and pg-3")]
     report = heal(engine, within_seconds=1)
     assert not report.ok and any("nofailover" in said for said in report.unresolved)
 
@@ -449,26 +449,26 @@ def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_secon
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = None
-    driver.cluster.ails = [Trouble("not-yaml", name, "no YAML", lasts=True) for name in driver.topology.postgres]
+    driver.cluster.ails = [Problem("not-yaml", name, "no YAML", lasts=True) for name in driver.topology.postgres]
     began = clock.now
     report = heal(engine)
     assert not report.ok and any("no YAML" in said for said in report.unresolved)
-    assert clock.now - began < 20 * slowness()
+    assert clock.now - began < 20 * timeout_factor()
 
 
 def test_etcd_that_keeps_patroni_from_repairs_ends_the_wait_for_them(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
-    driver.cluster.ails = [etcd_ails("etcd-auth"), Trouble("not-following", "pg-1", "it waits")]
+    driver.cluster.ails = [etcd_ails("etcd-auth"), Problem("not-following", "pg-1", "it waits")]
     began = clock.now
     assert not heal(engine).ok
-    assert clock.now - began < 60 * slowness(), "it waited for what does not come"
+    assert clock.now - began < 60 * timeout_factor(), "it waited for what does not come"
 
 
 def test_pause_of_a_healthy_cluster_is_a_note(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.ails = [
-        Trouble("paused", None, "the cluster is paused", remedy="patronictl resume 17-main", lasts=True)
+        Problem("paused", None, "the cluster is paused", remedy="patronictl resume 17-main", lasts=True)
     ]
     report = heal(engine)
     assert report.ok and "patronictl resume 17-main" in str(report)
@@ -605,7 +605,7 @@ def test_auto_undo_undoes_first_and_outlives_an_adoption_that_fails(engine: Engi
 
     class Full(Journal):
         def write(self, entry: Incident) -> None:
-            raise JournalUnwritable(self.directory, "No space left on device")
+            raise JournalUnwritableError(self.directory, "No space left on device")
 
     assert AutoUndo(engine_with(Full, driver), lab_exists=lambda: True).look()
     assert driver.containers.states()["pg-1"] == "running" and engine.active() == []
@@ -620,7 +620,7 @@ def test_auto_undo_outlives_a_journal_that_is_busy(engine: Engine, driver: Scrip
 
     class Waiting(Engine):
         def close_if_gone(self, entry: Incident) -> bool:
-            raise Busy("Another process (another) has held the incident journal for 60 s.")
+            raise BusyError("Another process (another) has held the incident journal for 60 s.")
 
     assert AutoUndo(Waiting(driver, ensure_auto_undo=lambda: None), lab_exists=lambda: True).look()
     assert [entry.id for entry in engine.active()] == [first.id] and driver.containers.states()["e3"] == "running"
@@ -650,7 +650,7 @@ def test_auto_undo_heals_again_where_the_healing_failed(engine: Engine, driver: 
 def test_without_an_auto_undo_on_duty_there_is_a_sentence(tmp_path: Path) -> None:
     """One that dies as it starts: its lab is not there."""
     lab: Any = SimpleNamespace(name="test-absent", paths=SimpleNamespace(journal=tmp_path / "j", log=tmp_path / "log"))
-    with pytest.raises(AutoUndoAbsent, match="did not start"):
+    with pytest.raises(AutoUndoNotRunningError, match="did not start"):
         ensure_running(lab, within_seconds=0.2)
 
 

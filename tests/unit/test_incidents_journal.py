@@ -14,13 +14,13 @@ from typing import get_args
 
 import pytest
 
-from labhelpers.common.errors import Busy, LabError
+from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.locks import is_locked
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.state_files import set_aside_of
 from labhelpers.incidents import actions
-from labhelpers.incidents.actions import Act, Freeze, Partition, SlowLink
-from labhelpers.incidents.errors import JournalUnwritable
+from labhelpers.incidents.actions import Action, Freeze, Partition, SlowLink
+from labhelpers.incidents.errors import JournalUnwritableError
 from labhelpers.incidents.journal import Incident, Journal, new_incident
 
 
@@ -34,7 +34,7 @@ def entry_for(*nodes: str, minutes: float = 5, owner: Owner | None = None) -> In
 
 
 @pytest.mark.parametrize("act", [Freeze(("pg-1",)), Partition((("pg-1",), ("e1", "e2"))), SlowLink("pg-3", 256)])
-def test_entry_comes_back_from_the_disk_the_same(journal: Journal, act: Act) -> None:
+def test_entry_comes_back_from_the_disk_the_same(journal: Journal, act: Action) -> None:
     entry = replace(entry_for("pg-1", owner=Owner.of()), act=act, fault=act.fault)
     journal.write(entry)
     assert Journal(journal.directory).entries() == [entry]
@@ -74,7 +74,7 @@ def test_disk_without_room_is_said_and_leaves_nothing(tmp_path: Path) -> None:
     """A directory in which no file can be made stands for the full disk: for root too."""
     blocked = tmp_path / "journal"
     blocked.write_text("a file where the directory should be")
-    with pytest.raises(JournalUnwritable) as caught:
+    with pytest.raises(JournalUnwritableError) as caught:
         Journal(blocked).write(entry_for("pg-1"))
     assert "nothing was injected" in str(caught.value)
 
@@ -92,7 +92,7 @@ def test_full_disk_is_said_and_leaves_no_entry(tmp_path: Path) -> None:
         with (disk / "filler").open("wb") as filler, pytest.raises(OSError):
             filler.write(b"x" * 65536)
             filler.flush()
-        with pytest.raises(JournalUnwritable):
+        with pytest.raises(JournalUnwritableError):
             journal.write(entry_for("pg-1"))
         assert journal.entries() == []
     finally:
@@ -121,7 +121,7 @@ def test_second_injector_is_told_at_once(journal: Journal) -> None:
     with journal.injecting("first"):
         began = time.monotonic()
         with (
-            pytest.raises(Busy, match="Another incident is being injected at this very moment") as caught,
+            pytest.raises(BusyError, match="Another incident is being injected at this very moment") as caught,
             journal.injecting("second"),
         ):
             pytest.fail("both inject")
@@ -139,7 +139,7 @@ def test_error_inside_an_injection_passes_through(journal: Journal) -> None:
 def test_undoing_waits_for_a_bounded_time(journal: Journal) -> None:
     with (
         journal.locked("first"),
-        pytest.raises(Busy, match="has held the incident journal"),
+        pytest.raises(BusyError, match="has held the incident journal"),
         journal.locked("second", within_seconds=0.2),
     ):
         pytest.fail("both hold the journal")
@@ -194,10 +194,10 @@ def test_notebook_counts_while_its_kernel_lives(journal: Journal) -> None:
 
 
 def test_every_act_is_found_again_by_what_the_journal_calls_it() -> None:
-    """An act that is not in ``Act`` is injected, and no later process could undo it."""
+    """An act that is not in ``Action`` is injected, and no later process could undo it."""
     here = {act for act in vars(actions).values() if isinstance(act, type) and hasattr(act, "inject")}
     assert len(here) > 5
-    assert here == set(get_args(actions.Act)), "acts.py: name the new act in Act"
+    assert here == set(get_args(actions.Action)), "actions.py: name the new action in Action"
 
 
 def test_a_process_whose_name_is_no_utf8_is_known() -> None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import httpx
 
-from labhelpers.common.errors import PatroniUnreachable
+from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.incidents.live_cluster import LiveCluster
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster
@@ -33,7 +33,7 @@ class SilentPatroni(Patroni):
         assert (method, path) == ("GET", "cluster")
         self.asked.append(node)
         if node != self.answering:
-            raise PatroniUnreachable(node, "no answer")
+            raise PatroniUnreachableError(node, "no answer")
         return httpx.Response(200, json={"scope": self.scope, "members": self.members})
 
     def is_confirmed(self, cluster: Cluster) -> bool:

@@ -13,7 +13,7 @@ from ipywidgets import HTML
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.prediction import foresee
+from labhelpers.incidents.prediction import cache
 from labhelpers.jupyter.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
 from labhelpers.jupyter.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, told
 from labhelpers.jupyter.widgets.panel_result import LatestOutage
@@ -29,11 +29,11 @@ from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
 pytestmark = pytest.mark.usefixtures("english")
 
-FORESEEN = "Predicted: pg-2 or pg-3 leads after 23–33 s. The last commits may be lost."
+PREDICTED = "Predicted: pg-2 or pg-3 leads after 23–33 s. The last commits may be lost."
 
 
 def state_of(engine: Engine, busy: str = "") -> PanelState:
-    return panel_state(engine.situation(), busy=busy)
+    return panel_state(engine.lab_state(), busy=busy)
 
 
 def tile(state: PanelState, node: str) -> str:
@@ -69,7 +69,7 @@ def test_card_promises_no_new_leader_where_no_replica_is_left(engine: Engine, dr
         driver.containers[node] = "frozen"
     [card] = [card for card in state_of(engine).cards if card.key == "primary-frozen"]
     assert card.note == "Simulating …"
-    foresee(card.question)
+    cache.predict(card.question)
     assert state_of(engine).cards[0].note == "Predicted: Nobody can write until it is healed."
 
 
@@ -103,31 +103,31 @@ def test_node_frozen_by_hand_gets_a_card(engine: Engine, driver: ScriptedDriver)
 
 def test_clock_counts_until_another_leads(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
-    running = clock(engine.situation(), [(entry.since_monotonic - 50, "pg-1")])
+    running = clock(engine.lab_state(), [(entry.since_monotonic - 50, "pg-1")])
     assert running is not None and running.new_leader is None and running.band == (23, 33)
     leaders = [(entry.since_monotonic - 50, "pg-1"), (entry.since_monotonic + 31, "pg-2")]
-    done = clock(engine.situation(), leaders)
+    done = clock(engine.lab_state(), leaders)
     assert done is not None and done.new_leader_after_seconds == pytest.approx(31, abs=1)
     assert "<b>pg-2</b> leads after <b>31 s</b>" in clock_sentence(done)
 
 
 def test_no_clock_without_an_incident(engine: Engine) -> None:
-    assert clock(engine.situation(), []) is None
+    assert clock(engine.lab_state(), []) is None
 
 
 def test_result_says_how_long_the_recordings_client_waited_and_stays(engine: Engine) -> None:
     engine.inject("primary-frozen")
     outage = measure_outage(Recording(scenes.frozen_primary()))
-    counting = clock(engine.situation(), [])
+    counting = clock(engine.lab_state(), [])
     assert counting is not None and counting.counts
-    sentence = "Clients waited <b>32.2 s</b>, now served by <b>pg-2</b>. " + FORESEEN
+    sentence = "Clients waited <b>32.2 s</b>, now served by <b>pg-2</b>. " + PREDICTED
     assert clock_sentence(told(counting, outage)) == sentence
     assert clock_sentence(ended(counting, outage)) == sentence
 
 
 def test_result_without_a_recording_is_who_leads(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
-    seen = clock(engine.situation(), [(entry.since_monotonic + 31, "pg-2")])
+    seen = clock(engine.lab_state(), [(entry.since_monotonic + 31, "pg-2")])
     assert seen is not None
     assert "<b>pg-2</b> leads after <b>31 s</b>" in clock_sentence(ended(seen, None))
 
@@ -141,29 +141,29 @@ def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
     session = SimpleNamespace(lab=lab, recording=Recording(records), prediction=lambda _: predict("failover"))
     register(cast(Session, session))
     result = LatestOutage(cast(Lab, lab))
-    running = result.update(engine.situation(), [])
+    running = result.update(engine.lab_state(), [])
     engine.undo(entry.id)
-    over = result.update(engine.situation(), [])
+    over = result.update(engine.lab_state(), [])
     assert running is not None and over is not None
     assert not running.over and over.over
-    assert clock_sentence(over) == "Clients waited <b>32.2 s</b>, now served by <b>pg-2</b>. " + FORESEEN
+    assert clock_sentence(over) == "Clients waited <b>32.2 s</b>, now served by <b>pg-2</b>. " + PREDICTED
     assert [line for line in tail(lab.paths.log) if line.endswith("first commit acknowledged, after 32.2 s")]
     engine.inject("replica-frozen")
-    following = result.update(engine.situation(), [])
+    following = result.update(engine.lab_state(), [])
     assert following is not None and following.counts
 
 
 def test_clock_promises_nothing_that_the_card_did_not(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = replace(HEALTHY, paused=True)
     told = engine.inject("primary-frozen").prediction
-    running = clock(engine.situation(), [])
+    running = clock(engine.lab_state(), [])
     assert running is not None and running.prediction == told
     assert running.band is None and clock_sentence(running).endswith("Nobody can write until it is healed.")
 
 
 def test_message_stands_below_the_clock(engine: Engine) -> None:
     engine.inject("primary-frozen")
-    html = clock_html(clock(engine.situation(), []), "sudo asks for a password here.")
+    html = clock_html(clock(engine.lab_state(), []), "sudo asks for a password here.")
     assert html.index("Freeze the primary") < html.index("sudo asks")
 
 

@@ -14,7 +14,7 @@ from labhelpers.cli.main import main
 from labhelpers.common import json_output, state_files
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab import progress_log
-from labhelpers.lab.diagnosis import Trouble
+from labhelpers.lab.diagnosis import Problem
 from labhelpers.lifecycle import doctor, list_labs, status
 from labhelpers.simulation.report.clamped_settings import Correction
 from labhelpers.simulation.report.effects import Surprise
@@ -32,15 +32,16 @@ DOCUMENTS = {
 
 PROMISED = {
     doctor.MachineFact: "subject found remedy", status.NodeStatus: "name role address state",
-    Trouble: "kind node text log line", list_labs.LabOnMachine: "name state size_bytes",
+    Problem: "kind node text log line", list_labs.LabOnMachine: "name state size_bytes",
     Correction: "name given used", Surprise: "kind text faults",
     progress_summary.Tally: "chapters calibration outages challenges shifts answers stuck",
     progress_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
     progress_summary.Calibration: "answers right durations durations_right off_seconds",
     progress_summary.Stuck: "check since failures hints",
-    progress_log.Answer: "at chapter name said measured right off unit",
-    progress_log.Outage: "fault seconds lost", progress_log.Challenge: "solved seconds hints outage_seconds lost",
-    progress_log.Shift: "seed exam points most outage_seconds",
+    progress_log.AnswerEntry: "at chapter name said measured right off unit",
+    progress_log.OutageEntry: "fault seconds lost",
+    progress_log.ChallengeEntry: "solved seconds hints outage_seconds lost",
+    progress_log.ShiftEntry: "seed exam points most outage_seconds",
 }  # fmt: skip
 
 
@@ -90,7 +91,7 @@ def test_a_finding_has_the_hints_that_were_asked_for(lab: str, capfd: pytest.Cap
     told = []
     for options in ([], ["--hint"], ["--solution"]):
         _, out, _ = answer(capfd, "check", "--json", "--lab", lab, *options, "03")
-        finding = read_document(out, json_output.Check)["chapters"][0]["checks"][0]["findings"][0]
+        finding = read_document(out, json_output.CheckJson)["chapters"][0]["checks"][0]["findings"][0]
         told.append((len(finding["hints"]), finding["command"] is None))
     assert told == [(1, True), (2, True), (2, False)]
 
@@ -110,7 +111,7 @@ def test_an_error_is_a_document_with_the_same_sentence_and_status(
     assert exited and not nothing
     as_document, out, silence = answer(capfd, *words, "--json")
     assert as_document == exited and not silence
-    assert read_document(out, json_output.Problem)["error"] in err
+    assert read_document(out, json_output.ErrorJson)["error"] in err
 
 
 def test_the_option_of_a_command_on_a_node_is_not_ours(state: Path, capfd: pytest.CaptureFixture[str]) -> None:

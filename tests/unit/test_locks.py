@@ -45,7 +45,7 @@ def test_a_held_lock_says_who_holds_it(tmp_path: Path) -> None:
     path = tmp_path / "lock"
     with locks.held(path, "healing"):
         assert locks.is_locked(path)
-        with pytest.raises(locks.LockHeld, match=f"healing, pid {os.getpid()}"), locks.held(path):
+        with pytest.raises(locks.LockHeldError, match=f"healing, pid {os.getpid()}"), locks.held(path):
             pass
         holder = locks.holder_of(path)
         assert holder is not None and holder.process == Owner.of()

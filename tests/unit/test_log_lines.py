@@ -6,7 +6,7 @@ import pytest
 
 from labhelpers.lab.diagnosis.log_lines import KNOWN, why_it_fails
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport, read
-from labhelpers.lab.diagnosis.problem import Trouble, listed
+from labhelpers.lab.diagnosis.problem import Problem, listed
 from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
@@ -14,7 +14,7 @@ JOURNAL, LOG = "journalctl -u patroni@17-main", "/var/log/postgresql/postgresql-
 SYSTEMD = "patroni@17-main.service: Failed with result 'exit-code'."
 
 
-def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60, log: str = JOURNAL) -> Trouble | None:
+def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60, log: str = JOURNAL) -> Problem | None:
     """``lines`` are as old as ``age``, the last first; systemd's own line is a second old."""
     said = [LogLine(log, age + place, text) for place, text in enumerate(lines)]
     return why_it_fails(

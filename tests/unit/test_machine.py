@@ -15,13 +15,13 @@ import pytest
 
 from labhelpers.cli.main import run_guarded
 from labhelpers.cli.printing import by_state, steps
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import state_text
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.server_extension import ssh_destination
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes import host
-from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPassword, as_root
+from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPasswordError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import kernel, preflight
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
@@ -131,7 +131,7 @@ def test_a_command_that_fails_behind_sudo_is_not_sudos_refusal() -> None:
 
 
 def test_the_remedy_for_sudo_is_a_line_that_sudo_takes() -> None:
-    line = RootNeedsPassword().remedy.split("'")[1]
+    line = RootNeedsPasswordError().remedy.split("'")[1]
     checked = subprocess.run(["visudo", "-cf", "-"], input=f"{line}\n", capture_output=True, text=True, check=False)
     assert checked.returncode == 0, checked.stdout + checked.stderr
 
@@ -152,12 +152,12 @@ def test_progress_names_the_nodes_by_their_state() -> None:
 
 
 def test_a_log_has_a_step_as_it_begins_and_its_time_at_its_end(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(HostProblem), steps() as report:
+    with pytest.raises(HostError), steps() as report:
         report("Creating the nodes", {"e1": "absent"})
         report("Creating the nodes", {"e1": "running"})
         assert capsys.readouterr().err == "Creating the nodes … "
         report("Starting the nodes", {"e1": "running"})
-        raise HostProblem("no room")
+        raise HostError("no room")
     assert re.fullmatch(r"0\.\d s\nStarting the nodes … 0\.\d s\n", capsys.readouterr().err)
 
 
@@ -202,7 +202,7 @@ def test_a_failed_task_is_told_by_what_it_said_itself(failed: dict[str, str], re
 
 def test_time_of_a_root_command_is_bounded_behind_sudo_too(somebody_with_sudo: None) -> None:
     assert as_root(["echo", "done"]).stdout == "done\n"
-    with pytest.raises(HostProblem, match="sleep 60"):
+    with pytest.raises(HostError, match="sleep 60"):
         as_root(["sleep", "60"], timeout=0.2)
 
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.jupyter.magics.arguments import answers_of, interpolate, nodes_of, parse, split, split_command
 from labhelpers.jupyter.magics.commands import CommandMagics
 from labhelpers.jupyter.magics.files import FileMagics
@@ -23,7 +23,7 @@ def test_quotes_group_words_and_backslashes_stay() -> None:
 
 
 def test_an_open_quote_is_a_usage_problem() -> None:
-    with pytest.raises(UsageProblem, match="quote"):
+    with pytest.raises(UsageError, match="quote"):
         split("pg-1 --input 'y")
 
 
@@ -34,12 +34,12 @@ def test_options_may_stand_between_nodes() -> None:
 
 @pytest.mark.parametrize("line", ["pg-1 --bogus", "pg-1 --timeout soon", "pg-1 --user"])
 def test_a_wrong_option_is_our_own_error_and_names_the_form(line: str) -> None:
-    with pytest.raises(UsageProblem, match=r"%%on: .*Usage: %%on \[--user USER\]"):
+    with pytest.raises(UsageError, match=r"%%on: .*Usage: %%on \[--user USER\]"):
         parse(CommandMagics.on, line)
 
 
 def test_file_needs_a_path_and_a_node() -> None:
-    with pytest.raises(UsageProblem, match="required"):
+    with pytest.raises(UsageError, match="required"):
         parse(FileMagics.file, "/etc/x")
 
 
@@ -60,19 +60,19 @@ def test_groups_and_functions_name_nodes_in_node_order() -> None:
 
 
 def test_no_node_and_no_leader_are_told() -> None:
-    with pytest.raises(UsageProblem, match="at least one node"):
+    with pytest.raises(UsageError, match="at least one node"):
         nodes_of(lab(), [])
-    with pytest.raises(UsageProblem, match="There is no leader"):
+    with pytest.raises(UsageError, match="There is no leader"):
         nodes_of(lab(patroni=patroni(None)), ["leader"])
-    with pytest.raises(UnknownNode, match="pg-1"):
+    with pytest.raises(UnknownNodeError, match="pg-1"):
         nodes_of(lab(), ["pg-9"])
 
 
 def test_variables_of_the_notebook_name_nodes() -> None:
     assert interpolate(["$who", "{some}", "e1"], {"who": "pg-1", "some": ["e2", "e3"]}) == ["pg-1", "e2", "e3", "e1"]
-    with pytest.raises(UsageProblem, match="no variable who"):
+    with pytest.raises(UsageError, match="no variable who"):
         interpolate(["$who"], {})
-    with pytest.raises(UsageProblem, match="neither a string nor a list"):
+    with pytest.raises(UsageError, match="neither a string nor a list"):
         interpolate(["$who"], {"who": 3})
 
 
@@ -82,7 +82,7 @@ def test_the_command_after_the_dashes_is_kept_as_written() -> None:
         "echo '$HOME' -- \"x\"",
     )
     for line in ("pg-1 patronictl list", "pg-1 --"):
-        with pytest.raises(UsageProblem, match="the command to watch"):
+        with pytest.raises(UsageError, match="the command to watch"):
             split_command(line)
 
 

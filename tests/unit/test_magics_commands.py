@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.common.errors import CommandFailed, CommandSucceeded, UsageProblem
+from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
 from labhelpers.jupyter.magics.blocks import FEWEST_LINES, FOLD_ABOVE, FOLDED_LINES, KEPT_LINES, Block, lines_each
 from labhelpers.jupyter.magics.commands import conceal, run_on_nodes, secrets_of
-from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.widgets.output import strip_terminal
 from tests.support.scripted_lab import RecordingCanvas, ScriptedNodes, lab
 
@@ -20,7 +20,7 @@ def test_blocks_are_in_node_order_whoever_answers_first() -> None:
 
 def test_a_failure_on_one_node_shows_the_others_and_then_raises() -> None:
     canvas = RecordingCanvas()
-    with pytest.raises(CommandFailed) as failure:
+    with pytest.raises(CommandFailedError) as failure:
         run_on_nodes(lab({"e1": (0, "fine\n", ""), "e2": (3, "", "no such key\n")}), ["e1", "e2"], "x", canvas)
     assert "fine" in canvas.plain
     assert "exit status 3" in canvas.plain
@@ -34,7 +34,7 @@ def test_an_expected_failure_is_shown_and_not_raised() -> None:
 
 
 def test_a_success_where_a_failure_was_the_lesson_raises() -> None:
-    with pytest.raises(CommandSucceeded) as error:
+    with pytest.raises(CommandSucceededError) as error:
         run_on_nodes(
             lab({"e1": (2, "", ""), "e2": (0, "", "")}),
             ["e1", "e2"],
@@ -47,7 +47,7 @@ def test_a_success_where_a_failure_was_the_lesson_raises() -> None:
 
 def test_a_silent_node_is_named_with_the_reason() -> None:
     canvas = RecordingCanvas()
-    with pytest.raises(CommandFailed):
+    with pytest.raises(CommandFailedError):
         run_on_nodes(lab({"e1": (None, "", "")}), ["e1"], "x", canvas)
     assert "no answer within 5 s" in canvas.plain
 
@@ -62,7 +62,7 @@ def test_quiet_shows_one_line_and_failures_in_full() -> None:
     canvas = RecordingCanvas()
     run_on_nodes(lab({"e1": (0, "chatter\n", "")}), ["e1", "e2"], "x", canvas, quiet=True)
     assert canvas.plain.startswith("✓ e1 e2")
-    with pytest.raises(CommandFailed):
+    with pytest.raises(CommandFailedError):
         run_on_nodes(lab({"e1": (1, "chatter\n", "why\n")}), ["e1", "e2"], "x", canvas, quiet=True)
     assert "why" in canvas.plain
 
@@ -76,7 +76,7 @@ def test_a_secret_is_given_to_the_script_and_never_shown() -> None:
 
 @pytest.mark.parametrize("word", ["app", "=app", "1x=app", "PW="])
 def test_a_malformed_secret_is_told(word: str) -> None:
-    with pytest.raises(UsageProblem, match="--secret"):
+    with pytest.raises(UsageError, match="--secret"):
         secrets_of([word], lab())
 
 
@@ -89,7 +89,7 @@ def test_an_interrupt_ends_the_command_and_says_where() -> None:
     nodes: ScriptedNodes = here.nodes
     nodes.interrupt_at = 1
     canvas = RecordingCanvas()
-    with pytest.raises(Interrupted) as error:
+    with pytest.raises(CellInterruptedError) as error:
         run_on_nodes(here, ["e1", "e2"], "sleep 100", canvas)
     assert error.value.nodes == ("e1", "e2")
     assert "interrupted" in canvas.plain

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from labhelpers.common.errors import EtcdUnreachable, PatroniUnreachable, UsageProblem, WaitTimeout
+from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError, UsageError, WaitTimeoutError
 from labhelpers.jupyter.magics.conditions import Seen, condition
 from labhelpers.jupyter.magics.watch import watch
 from labhelpers.lab.clients.patroni import Patroni
@@ -106,7 +106,7 @@ def test_failed_is_the_commands_own_status() -> None:
 
 @pytest.mark.parametrize("text", ["lead", "leader=", "leader=pg-9", "streaming=two", "healthy=1", "member-gone", ""])
 def test_what_is_no_condition_names_those_there_are(text: str) -> None:
-    with pytest.raises(UsageProblem, match="--until"):
+    with pytest.raises(UsageError, match="--until"):
         condition(text, KNOWN)
 
 
@@ -129,8 +129,8 @@ def roles(**by_node: str) -> SimpleNamespace:
     [
         ("a key", {"pg_2": "replica"}, False),  # a frozen leader's key still lives
         (None, {"pg_2": "replica"}, True),
-        (EtcdUnreachable("e1", "frozen"), {"pg_1": "primary"}, False),  # its lease has not run out
-        (EtcdUnreachable("e1", "frozen"), {"pg_1": "replica", "pg_2": "replica"}, True),
+        (EtcdUnreachableError("e1", "frozen"), {"pg_1": "primary"}, False),  # its lease has not run out
+        (EtcdUnreachableError("e1", "frozen"), {"pg_1": "replica", "pg_2": "replica"}, True),
     ],
 )
 def test_nobody_leads_when_no_key_lives_and_nobody_writes(key: object, answers: dict[str, str], holds: bool) -> None:
@@ -155,14 +155,14 @@ class ChangingPatroni(ScriptedPatroni):
     def cluster(self, *via: str) -> Cluster:
         state = self.states.pop(0) if len(self.states) > 1 else self.states[0]
         if state is None:
-            raise PatroniUnreachable("pg-1", "refused")
+            raise PatroniUnreachableError("pg-1", "refused")
         return state
 
 
 def test_a_watch_ends_with_its_last_frame_and_the_time() -> None:
     canvas = RecordingCanvas()
     here = lab({"pg-1": (0, "a frame\n", "")}, patroni=ChangingPatroni(None, HEADLESS, WHOLE))
-    took = watch(here, "pg-1", "patronictl list", canvas, until="leader", within=5, every=0.01)
+    took = watch(here, "pg-1", "patronictl list", canvas, until="leader", timeout=5, every=0.01)
     assert took < 5
     assert "a frame" in canvas.plain
     assert "✓ leader after" in canvas.plain
@@ -178,19 +178,19 @@ def test_in_a_batch_the_command_runs_only_for_what_stays_to_be_read(
     here = lab({"pg-1": (0 if until == "leader" else 1, "a frame\n", "")}, patroni=ChangingPatroni(*[None] * 4, WHOLE))
     run = Mock(wraps=here.nodes.try_run)
     here.nodes.try_run = run
-    watch(here, "pg-1", "patronictl list", RecordingCanvas(), until=until, within=5 if until else 0.1, every=0.01)
+    watch(here, "pg-1", "patronictl list", RecordingCanvas(), until=until, timeout=5 if until else 0.1, every=0.01)
     assert run.call_count == runs
 
 
 def test_a_watch_in_vain_says_what_it_saw_last() -> None:
     canvas = RecordingCanvas()
     here = lab({}, patroni=ChangingPatroni(HEADLESS))
-    with pytest.raises(WaitTimeout, match="pg-2 replica running"):
-        watch(here, "pg-1", "x", canvas, until="leader", within=0.05, every=0.01)
+    with pytest.raises(WaitTimeoutError, match="pg-2 replica running"):
+        watch(here, "pg-1", "x", canvas, until="leader", timeout=0.05, every=0.01)
     assert "✗ not leader" in canvas.plain
 
 
 def test_a_watch_without_a_condition_just_ends() -> None:
     canvas = RecordingCanvas()
-    watch(lab({}), "pg-1", "x", canvas, within=0.05, every=0.01)
+    watch(lab({}), "pg-1", "x", canvas, timeout=0.05, every=0.01)
     assert "watched for" in canvas.plain

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 import pandas as pd
 import pytest
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import CommandFailed, UsageProblem
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.jupyter.magics.files import appended, diff_html, fields_of, merged, present, render
 from labhelpers.jupyter.magics.sql import NodeRows, ask_through_psql, assemble, parse_psql
 from tests.support.scripted_lab import lab, topology
@@ -28,7 +28,7 @@ def test_nothing_but_fields_has_a_meaning() -> None:
 
 
 def test_an_unknown_field_names_those_there_are() -> None:
-    with pytest.raises(UsageProblem, match=r"addresses\.e1"):
+    with pytest.raises(UsageError, match=r"addresses\.e1"):
         render("{{ nope }}", fields_of(topology(), "e1"))
 
 
@@ -47,10 +47,10 @@ class OneFile:
     exited: int | None = 0
     asked: list[str] = field(default_factory=list)
 
-    def try_run(self, command: str) -> Result:
+    def try_run(self, command: str) -> CommandResult:
         self.asked.append(command)
         exited = self.exited if self.exited != 0 else (0 if self.text is not None else 1)
-        return Result("e1", command, exited, "", "", 0.1, None if exited is not None else "no answer")
+        return CommandResult("e1", command, exited, "", "", 0.1, None if exited is not None else "no answer")
 
     def read(self, path: str) -> str:
         assert self.text is not None
@@ -61,7 +61,7 @@ def test_a_file_that_could_not_be_looked_at_is_not_taken_for_an_empty_one() -> N
     assert present(OneFile("a"), "/x") == "a"
     assert present(OneFile(None), "/x") == ""
     for exited in (None, 127, 137, 255):
-        with pytest.raises(CommandFailed):
+        with pytest.raises(CommandFailedError):
             present(OneFile("a", exited), "/x")
 
 

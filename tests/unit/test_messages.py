@@ -18,7 +18,7 @@ from labhelpers.common.catalog_tool import ROOT, extract
 from labhelpers.common.i18n import LOCALE
 
 FRENCH = LOCALE / "fr" / "LC_MESSAGES"
-SPOKEN = ("tr", "plural", "Message")
+SPOKEN = ("tr", "plural", "LazyText")
 
 
 @pytest.fixture(scope="module")
@@ -75,7 +75,7 @@ def test_each_call_fills_the_fields_of_its_message() -> None:
         message, given = call.args[0], {each.arg for each in call.keywords}
         if not (isinstance(message, ast.Constant) and isinstance(message.value, str)):
             wrong.append(f"{place}: the message is a text, without an expression in it")
-        elif function != "Message" and given != fields(message.value) - ({"count"} - given):
+        elif function != "LazyText" and given != fields(message.value) - ({"count"} - given):
             wrong.append(f"{place}: {given} for {message.value!r}")
     assert wrong == []
 

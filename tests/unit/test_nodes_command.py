@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.common.command_output import Stream
+from labhelpers.common.command_output import OutputStream
 from labhelpers.lab.nodes.remote_command import RemoteCommand, exports, remote_command
 
 SECRET = "it's q7Xk9vPd $x\nof two lines \\ é"
@@ -50,7 +50,7 @@ def run(command: RemoteCommand, home: Path, shell: str = "bash") -> tuple[str, s
     assert process.stdin and process.stdout and process.stderr
     process.stdin.write(command.sent)
     process.stdin.flush()
-    streams = Stream(after=command.mark), Stream(after=command.mark)
+    streams = OutputStream(after=command.mark), OutputStream(after=command.mark)
     for stream, pipe in zip(streams, (process.stdout, process.stderr), strict=True):
         stream.write(pipe.read())
     process.stdin.close()

@@ -7,8 +7,16 @@ from typing import Any
 
 import pandas as pd
 
-from labhelpers.common.command_output import CHUNK, KEPT_END, LONGEST_LINE, Result, Stream, decoded, shortened
-from labhelpers.common.errors import CommandFailed
+from labhelpers.common.command_output import (
+    CHUNK,
+    KEPT_END,
+    LONGEST_LINE,
+    CommandResult,
+    OutputStream,
+    decoded,
+    shortened,
+)
+from labhelpers.common.errors import CommandFailedError
 from labhelpers.jupyter.magics.blocks import KEPT_CHARACTERS, Block
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.sql import NodeFrame
@@ -29,7 +37,7 @@ class Piece(str):
 
 def test_a_line_of_any_length_is_read_through_once() -> None:
     lines: list[str] = []
-    stream = Stream(lines.append)
+    stream = OutputStream(lines.append)
     Piece.read = 0
     piece = Piece("x" * 1000)
     for _ in range(LONG // 1000):
@@ -43,7 +51,7 @@ def test_a_line_of_any_length_is_read_through_once() -> None:
 
 
 def test_without_a_reader_the_text_is_whole() -> None:
-    stream = Stream()
+    stream = OutputStream()
     for _ in range(3):
         stream.write("x" * KEPT_END)
     assert len(stream.text) == 3 * KEPT_END
@@ -51,7 +59,7 @@ def test_without_a_reader_the_text_is_whole() -> None:
 
 def test_lines_are_handed_on_as_they_were_written() -> None:
     lines: list[str] = []
-    stream = Stream(lines.append)
+    stream = OutputStream(lines.append)
     for piece in ("a", "b\n", "\nc\nd", "e"):
         stream.write(piece)
     assert lines == ["ab", "", "c"]
@@ -62,7 +70,7 @@ def test_lines_are_handed_on_as_they_were_written() -> None:
 
 def test_of_a_progress_bar_the_last_drawing_is_left() -> None:
     lines: list[str] = []
-    stream = Stream(lines.append)
+    stream = OutputStream(lines.append)
     for percent in range(200_000):
         stream.write(f"{percent} of 199999\r")
     stream.write("\n")
@@ -96,7 +104,7 @@ def test_a_long_line_on_this_machine_arrives_and_leaves_little() -> None:
 
 
 def test_an_error_quotes_the_beginning_of_a_long_line() -> None:
-    failed = CommandFailed([Result("e1", "x", 1, "", "why " + "x" * LONG, 0.1)])
+    failed = CommandFailedError([CommandResult("e1", "x", 1, "", "why " + "x" * LONG, 0.1)])
     assert "why xxx" in str(failed)
     assert len(str(failed)) < 2_000
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.lab.clients.patroni_answers import BadAnswer, read_cluster, read_config, read_history, read_status
+from labhelpers.lab.clients.patroni_answers import BadAnswerError, read_cluster, read_config, read_history, read_status
 from labhelpers.lab.cluster_state import health
 
 MEMBER: dict[str, Any] = {
@@ -36,13 +36,13 @@ def test_what_patroni_answers_is_read_whole() -> None:
 
 @pytest.mark.parametrize("document", [each for each in HOSTILE if not isinstance(each, dict)])
 def test_a_document_of_another_kind_is_a_bad_answer(document: Any) -> None:
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadAnswerError):
         read_cluster(document, "s")
-    with pytest.raises(BadAnswer):
+    with pytest.raises(BadAnswerError):
         read_config(document)
     assert read_status(document) is None
     if not isinstance(document, list):
-        with pytest.raises(BadAnswer):
+        with pytest.raises(BadAnswerError):
             read_history(document)
 
 

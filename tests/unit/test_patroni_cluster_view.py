@@ -7,7 +7,7 @@ from typing import Any
 import httpx
 import pytest
 
-from labhelpers.common.errors import PatroniRefused, PatroniUnreachable
+from labhelpers.common.errors import PatroniRefusedError, PatroniUnreachableError
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.nodes.topology import load_topology
 
@@ -26,9 +26,9 @@ class CutCluster(Patroni):
 
     def _request(self, method: str, node: str, path: str, *_: Any) -> httpx.Response:
         if node not in self.seen:
-            raise PatroniUnreachable(node, "no answer")
+            raise PatroniUnreachableError(node, "no answer")
         if self.seen[node] == "refused":
-            raise PatroniRefused(node, "401")
+            raise PatroniRefusedError(node, "401")
         if path == "config":
             return httpx.Response(200, json={"written under": self.read[node]})
         if path == "history":
@@ -95,7 +95,7 @@ def test_leader_that_has_moved_to_another_cluster_is_not_asked_for_this_ones_con
     cut = CutCluster({"pg-2": "pg-3", "pg-3": "pg-3"}, {"pg-3": "primary"})
     assert cut.config("pg-3")
     cut.scopes["pg-3"] = "another"
-    with pytest.raises(PatroniUnreachable, match="another"):
+    with pytest.raises(PatroniUnreachableError, match="another"):
         cut.config("pg-3")
 
 
@@ -107,5 +107,5 @@ def test_leader_that_is_not_to_be_asked_is_not_waited_for() -> None:
 
 
 def test_refusal_is_told_rather_than_silence() -> None:
-    with pytest.raises(PatroniRefused):
+    with pytest.raises(PatroniRefusedError):
         CutCluster({"pg-1": "refused"}, {}).cluster()

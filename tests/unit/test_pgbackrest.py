@@ -8,7 +8,7 @@ import pytest
 
 from labhelpers.course.chapters.ch09 import read_ini
 from labhelpers.course.chapters.ch10 import restored_onto
-from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadable, parse_info
+from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadableError, parse_info
 
 _INFO = [
     {
@@ -47,7 +47,7 @@ def test_stanza_without_backup_has_none() -> None:
 
 @pytest.mark.parametrize("text", ["", "not json", '[{"name": "main"}]'])
 def test_answer_that_is_none_is_a_sentence(text: str) -> None:
-    with pytest.raises(BackupInfoUnreadable, match="backup"):
+    with pytest.raises(BackupInfoUnreadableError, match="backup"):
         parse_info(text)
 
 

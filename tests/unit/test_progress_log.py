@@ -15,14 +15,22 @@ import pytest
 from labhelpers.cli.main import main
 from labhelpers.common.errors import LabError
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.checks import CheckFailed
+from labhelpers.course.checks import CheckFailedError
 from labhelpers.jupyter.magics import is_typed
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.course import CourseMagics
 from labhelpers.jupyter.magics.predictions import PredictionMagics
 from labhelpers.jupyter.widgets.question import parse_question, to_ledger
 from labhelpers.lab import progress_log
-from labhelpers.lab.progress_log import Answer, Challenge, Check, Hint, Line, Outage, Solution
+from labhelpers.lab.progress_log import (
+    AnswerEntry,
+    ChallengeEntry,
+    CheckEntry,
+    HintEntry,
+    Line,
+    OutageEntry,
+    SolutionEntry,
+)
 from labhelpers.trainer.progress_summary import calibration, tally
 from tests.support.scripted_lab import ScriptedContainers, lab
 
@@ -43,17 +51,17 @@ def paths(state: Path) -> Iterator[LabPaths]:
 
 
 LINES: list[Line] = [
-    Check("05.leader", False, ("other-leader",), chapter="05"),
-    Hint("05.leader", 2, chapter="05"),
-    Solution("05.leader", chapter="05"),
-    Answer("pause", "under a second", "0.4 s", True, 0.0, "s", chapter="05"),
-    Outage("freeze", "primary-frozen", 31.5, 3, chapter="07"),
-    Challenge("two-leaders", True, 240.0, hints=1),
+    CheckEntry("05.leader", False, ("other-leader",), chapter="05"),
+    HintEntry("05.leader", 2, chapter="05"),
+    SolutionEntry("05.leader", chapter="05"),
+    AnswerEntry("pause", "under a second", "0.4 s", True, 0.0, "s", chapter="05"),
+    OutageEntry("freeze", "primary-frozen", 31.5, 3, chapter="07"),
+    ChallengeEntry("two-leaders", True, 240.0, hints=1),
 ]
 
 
-FAILED, PASSED = (Check("05.leader", passed, chapter="05") for passed in (False, True))
-OTHER = Check("05.timeline", True, chapter="05")
+FAILED, PASSED = (CheckEntry("05.leader", passed, chapter="05") for passed in (False, True))
+OTHER = CheckEntry("05.timeline", True, chapter="05")
 
 
 @pytest.mark.parametrize(
@@ -76,7 +84,7 @@ def test_a_step_forward_ends_it(forward: Line) -> None:
 
 
 def test_who_goes_on_to_another_chapter_is_no_longer_stuck_in_the_last_one() -> None:
-    found = tally([FAILED, Check("07.leader", False, chapter="07")]).stuck
+    found = tally([FAILED, CheckEntry("07.leader", False, chapter="07")]).stuck
     assert found is not None and (found.check, found.failures) == ("07.leader", 1)
 
 
@@ -91,8 +99,8 @@ def test_each_kind_of_line_comes_back_as_it_was_written(paths: LabPaths) -> None
 
 
 def test_a_line_has_the_chapter_that_is_open(paths: LabPaths) -> None:
-    progress_log.write(paths, Challenge("two-leaders", True))
-    progress_log.write(paths, Check("03.cluster", True, chapter="03"))
+    progress_log.write(paths, ChallengeEntry("two-leaders", True))
+    progress_log.write(paths, CheckEntry("03.cluster", True, chapter="03"))
     assert [line.chapter for line in progress_log.read(paths)] == ["05", "03"]
 
 
@@ -115,7 +123,7 @@ def _write_many(state: str, writer: int) -> None:
     labhelpers.common.paths.STATE = Path(state)
     progress_log.begin()
     for number in range(200):
-        progress_log.write(LabPaths(LAB), Check(f"{writer}.{number}", True))
+        progress_log.write(LabPaths(LAB), CheckEntry(f"{writer}.{number}", True))
 
 
 def test_several_processes_write_at_once(paths: LabPaths, capfd: pytest.CaptureFixture[str]) -> None:
@@ -141,7 +149,7 @@ def test_a_damaged_line_is_passed_over(paths: LabPaths, damage: bytes, capfd: py
 def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
     wrong = ("x" * (progress_log.LARGEST_BYTES // 100),)
     for number in range(450):
-        progress_log.write(paths, Check(str(number), False, wrong))
+        progress_log.write(paths, CheckEntry(str(number), False, wrong))
     files = [path for path in paths.root.iterdir() if path.name.startswith("ledger") and path.suffix == ".jsonl"]
     assert len(files) == 2 and sum(path.stat().st_size for path in files) <= 2 * progress_log.LARGEST_BYTES
     kept = [int(line.name) for line in progress_log.read(paths)]
@@ -170,7 +178,7 @@ def test_what_is_no_ledger_is_not_written_into_and_said_once(
 def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths) -> None:
     here = lab(containers=ScriptedContainers({"e3": "frozen"}))
     session = NotebookSession(chapter="00", lab=lambda: here)
-    with pytest.raises(CheckFailed):
+    with pytest.raises(CheckFailedError):
         CourseMagics(None, session).check("")
     CourseMagics(None, session).hint("")
     session.predictions["key"] = predicted(DURATION, 0)
@@ -179,13 +187,13 @@ def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths
         predictions.outcome("key --unit s --must 32 31.5")
     predictions.outcome("key --unit s 31.5")
     check, hint, said = progress_log.read(paths)
-    assert isinstance(check, Check) and (check.name, check.passed, check.chapter) == ("00.nodes", False, "00")
-    assert isinstance(hint, Hint) and (hint.name, hint.level) == ("00.nodes", 2)
-    assert isinstance(said, Answer) and (said.said, said.right, said.off) == ("short", False, 26.5)
+    assert isinstance(check, CheckEntry) and (check.name, check.passed, check.chapter) == ("00.nodes", False, "00")
+    assert isinstance(hint, HintEntry) and (hint.name, hint.level) == ("00.nodes", 2)
+    assert isinstance(said, AnswerEntry) and (said.said, said.right, said.off) == ("short", False, 26.5)
 
 
 def test_a_long_text_is_cut_and_any_bytes_of_a_node_are_text(paths: LabPaths) -> None:
-    progress_log.write(paths, Answer("k", "a" * 5_000, "\udce9" * 5_000, True))
+    progress_log.write(paths, AnswerEntry("k", "a" * 5_000, "\udce9" * 5_000, True))
     assert len(paths.ledger.read_bytes()) < 1_000
     assert [line.name for line in progress_log.read(paths)] == ["k"]
 
@@ -228,15 +236,15 @@ def test_a_prediction_that_nobody_made_or_that_nothing_fits_is_none() -> None:
     assert line is not None and (line.right, line.off) == (False, None)
 
 
-def answer(name: str, right: bool, off: float | None = None) -> Answer:
-    return Answer(name, "", "", right, off, "" if off is None else "s", chapter="07")
+def answer(name: str, right: bool, off: float | None = None) -> AnswerEntry:
+    return AnswerEntry(name, "", "", right, off, "" if off is None else "s", chapter="07")
 
 
 def test_the_first_answer_counts_and_a_check_that_passed_once() -> None:
     counted = tally([
         answer("who", False), answer("who", True), answer("lost", True), answer("how_long", False, 12.0),
-        Check("05.leader", True, chapter="05"), Check("05.leader", False, chapter="05"),
-        Check("05.no-such-check", True, chapter="05"), Hint("05.leader", 2, chapter="05"),
+        CheckEntry("05.leader", True, chapter="05"), CheckEntry("05.leader", False, chapter="05"),
+        CheckEntry("05.no-such-check", True, chapter="05"), HintEntry("05.leader", 2, chapter="05"),
     ])  # fmt: skip
     by_number = {each.chapter: each for each in counted.chapters}
     assert (by_number["07"].right, by_number["07"].wrong) == (1, 2)

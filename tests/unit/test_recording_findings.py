@@ -64,7 +64,7 @@ def test_the_outage_of_a_recording_goes_into_the_ledger(state: Path) -> None:
         progress_log.end()
     [line] = progress_log.read(paths)
     fault = find_fault(ended.recording)
-    assert isinstance(line, progress_log.Outage) and fault is not None
+    assert isinstance(line, progress_log.OutageEntry) and fault is not None
     assert (line.name, line.fault, line.lost) == ("07-freeze", fault.what, None)
     assert line.seconds == pytest.approx(ended.outage().client_seconds)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.precompute import in_health
-from labhelpers.incidents.prediction import foresee
+from labhelpers.incidents.prediction import predict
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.annotations import labels_of, question_by_hand
 from labhelpers.recording.events import Mark
@@ -82,7 +82,7 @@ def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) ->
 
 def test_what_a_hand_did_is_predicted_from_a_healthy_cluster() -> None:
     before = in_health(load_topology("test-unit"), {})
-    prediction = foresee(question_by_hand(before, Mark(0, "m", "primary-frozen", ("pg-2",)), "pg-2"))
+    prediction = predict(question_by_hand(before, Mark(0, "m", "primary-frozen", ("pg-2",)), "pg-2"))
     assert (prediction.interval, prediction.leaders) == ("23–33 s", ("pg-1", "pg-3"))
     assert question_by_hand(before, Mark(0, "m", "something of the trainee's", ("pg-2",)), "pg-2") is None
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.incidents.prediction import Timing
 from labhelpers.recording.lease_settings import LEAST_RATE, Lease, ordinary_client, set_lease
 from labhelpers.recording.outage import PACES_IN_A_GAP
@@ -25,13 +25,13 @@ def test_the_default_is_patronis_own() -> None:
 
 @pytest.mark.parametrize("ttl", [19, 0, -30, 30.5, "thirty", None, True])
 def test_a_lease_that_patroni_would_refuse_is_a_sentence(ttl: Any) -> None:
-    with pytest.raises(UsageProblem, match="20 or more"):
+    with pytest.raises(UsageError, match="20 or more"):
         Lease.of(ttl)
 
 
 @pytest.mark.parametrize("pace", [0, -1, 0.1, 4.9, 1001, "fast", None, float("nan"), True])
 def test_a_pace_that_no_client_has_is_a_sentence(pace: Any) -> None:
-    with pytest.raises(UsageProblem, match="commits a second"):
+    with pytest.raises(UsageError, match="commits a second"):
         ordinary_client(pace)
 
 

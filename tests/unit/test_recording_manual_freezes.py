@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.recording import experiment
 from labhelpers.recording.annotations import Marks
 from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
@@ -116,7 +116,7 @@ def test_freeze_by_the_panel_is_not_a_hands() -> None:
 
 def test_nothing_frozen_is_said() -> None:
     with pytest.raises(LabError, match="Run the cell that freezes"):
-        experiment.mark_by_hand(session(NodeChange(Z, "pg-1", "running")), within=0)
+        experiment.mark_by_hand(session(NodeChange(Z, "pg-1", "running")), timeout=0)
 
 
 def test_a_new_leader_counts_once_the_client_that_waited_there_has_written() -> None:
@@ -125,8 +125,8 @@ def test_a_new_leader_counts_once_the_client_that_waited_there_has_written() -> 
         Attempt(Z + 36, Z + 36, "at-pg-2", 1, 1, "refused", "pg-2"),
     ]
     one = cast(Session, Scripted([*scenes.two_leaders(), *waiting]))
-    with pytest.raises(WaitTimeout):
-        experiment.wait_for_writes(one, within=0)
+    with pytest.raises(WaitTimeoutError):
+        experiment.wait_for_writes(one, timeout=0)
     cast(Scripted, one).records.append(Attempt(Z + 37, Z + 37, "at-pg-2", 1, 2, "acknowledged", "pg-2", 4))
-    outage = experiment.wait_for_writes(one, within=0)
+    outage = experiment.wait_for_writes(one, timeout=0)
     assert outage is not None and outage.new_leader == "pg-2"

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import pytest
 
 from labhelpers.recording.charts.bands import Window, lane_arrays, trace_arrays
-from labhelpers.recording.charts.chart_data import Digest, digest_of
+from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.incident import headline
 from labhelpers.recording.charts.marks import band_annotations, labels, shapes
 from labhelpers.recording.events import (
@@ -26,7 +26,7 @@ from labhelpers.recording.events import (
 from labhelpers.recording.history import Recording
 from labhelpers.recording.impact import pauses
 from labhelpers.recording.outage import Outage, measure_outage
-from labhelpers.recording.stalls import BEAT_SECONDS, SAMPLER, Heartbeat, Standstill, Standstills, parts_outside
+from labhelpers.recording.stalls import BEAT_SECONDS, SAMPLER, Heartbeat, Stall, Stalls, parts_outside
 from tests.support import scenes
 from tests.support.scenes import predict
 
@@ -103,7 +103,7 @@ def test_answer_that_was_read_after_the_standstill_may_have_come_before_it() -> 
     outage = measured(recording)
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
     assert outage.client_seconds is None
-    arrays = trace_arrays(digest_of(recording.records), Window(0, 110))
+    arrays = trace_arrays(chart_data_of(recording.records), Window(0, 110))
     assert max(milliseconds for trace in arrays[4:7] for milliseconds in trace["y"]) < 10
 
 
@@ -184,7 +184,7 @@ def test_recording_of_an_earlier_version_is_measured_as_before() -> None:
 def test_challenge_does_not_cost_the_time_in_which_the_laptop_slept() -> None:
     attempts = [one for one in [*commits("pg-1", 0, 10), *commits("pg-1", 70, 80)] if isinstance(one, Attempt)]
     assert sum(pauses(attempts, Z + 80).values()) == pytest.approx(60, abs=0.2)
-    assert sum(pauses(attempts, Z + 80, [Standstill(Z + 10, Z + 70)]).values()) == 0
+    assert sum(pauses(attempts, Z + 80, [Stall(Z + 10, Z + 70)]).values()) == 0
 
 
 # --- the chart --------------------------------------------------------------------------------------------------------
@@ -199,13 +199,13 @@ def seen(begin: float, end: float) -> list[Record]:
     ]
 
 
-def drawn() -> Digest:
+def drawn() -> ChartData:
     recording = recorded(
         *commits("pg-1", 0, 9), *commits("pg-2", 102.5, 110), *failover(99.02, 99.03), *seen(0, 9), *seen(99, 110),
         *ran(CLIENT, (0, 9), (99, 110)), *ran(SAMPLER, (0, 9), (99, 110)),
         NodeChange(Z, "pg-1", "running"), NodeChange(Z + 99.01, "pg-1", "frozen"),
     )  # fmt: skip
-    return digest_of(recording.records)
+    return chart_data_of(recording.records)
 
 
 def test_chart_is_empty_where_nobody_watched() -> None:
@@ -230,7 +230,7 @@ def test_chart_makes_no_outage_of_the_standstill_and_no_time_of_what_was_seen_la
 
 def test_live_title_does_not_count_the_time_in_which_the_client_stands_still() -> None:
     records = [*commits("pg-1", 0, 9), *seen(0, 60), *ran(CLIENT, (0, 9)), *ran(SAMPLER, (0, 60))]
-    assert digest_of(recorded(*records).records).waiting_since is None
+    assert chart_data_of(recorded(*records).records).waiting_since is None
 
 
 # --- how it is noticed ------------------------------------------------------------------------------------------------
@@ -251,8 +251,8 @@ class Clocks:
             heart.beat()
 
 
-def standstills(told: Sequence[Awake], until: float) -> list[Standstill]:
-    found = Standstills()
+def stalls_of(told: Sequence[Awake], until: float) -> list[Stall]:
+    found = Stalls()
     for record in told:
         found.add(record)
     return found.of(CLIENT, until)
@@ -265,7 +265,7 @@ def test_standstill_is_found_whether_the_clock_went_on_or_slept_too(passes: floa
     clocks.beat(heart, 5)
     clocks.now, clocks.slept = clocks.now + passes, clocks.slept + slept
     clocks.beat(heart, 5)
-    (stood,) = standstills(told, clocks.now)
+    (stood,) = stalls_of(told, clocks.now)
     assert stood.seconds == pytest.approx(20, abs=0.2)
     assert stood.begin == pytest.approx(Z + 5)
     assert len(told) < 15
@@ -274,17 +274,17 @@ def test_standstill_is_found_whether_the_clock_went_on_or_slept_too(passes: floa
 def test_process_that_does_not_come_back_stands_still_from_its_last_word() -> None:
     clocks, told = Clocks(), list[Awake]()
     clocks.beat(clocks.heart(told), 5)
-    assert standstills(told, clocks.now + 1) == []
-    assert standstills(told, clocks.now + 60)[0].end == clocks.now + 60
+    assert stalls_of(told, clocks.now + 1) == []
+    assert stalls_of(told, clocks.now + 60)[0].end == clocks.now + 60
 
 
 def test_events_after_a_sleep_are_where_the_monotonic_clock_has_them() -> None:
-    found = Standstills()
+    found = Stalls()
     found.add(Awake(Z + 10, Z, SAMPLER))
     found.add(Awake(Z + 20, Z + 10.1, SAMPLER, slept_seconds=90))
     assert [found.without_sleep(Z + at) for at in (5, 103, 50)] == pytest.approx([Z + 5, Z + 13, Z + 10.1])
 
 
 def test_parts_outside_a_standstill() -> None:
-    assert list(parts_outside([Standstill(3, 5), Standstill(8, 12)], 2, 10)) == [(2, 3), (5, 8)]
+    assert list(parts_outside([Stall(3, 5), Stall(8, 12)], 2, 10)) == [(2, 3), (5, 8)]
     assert list(parts_outside([], 2, 10)) == [(2, 10)]

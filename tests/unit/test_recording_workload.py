@@ -24,10 +24,10 @@ from labhelpers.recording.history import Follower, Recording
 from labhelpers.recording.workload import (
     CREATE_TABLE,
     ClientSettings,
-    InDoubt,
-    NoReply,
+    InDoubtError,
+    NoReplyError,
     Pace,
-    Refused,
+    RefusedError,
     Writer,
     classify,
     one_line,
@@ -40,12 +40,12 @@ NOBODY = "host=127.0.0.1 port=1 dbname=app user=app connect_timeout=2"
 
 @pytest.mark.parametrize("sqlstate", ["25006", "57P03", "53300", "42501"])
 def test_servers_clear_no_is_refused(sqlstate: str) -> None:
-    assert isinstance(classify(sqlstate, "no"), Refused)
+    assert isinstance(classify(sqlstate, "no"), RefusedError)
 
 
 @pytest.mark.parametrize("sqlstate", ["57P01", "08006", None])
 def test_broken_connection_leaves_a_doubt(sqlstate: str | None) -> None:
-    assert isinstance(classify(sqlstate, "terminating connection"), InDoubt)
+    assert isinstance(classify(sqlstate, "terminating connection"), InDoubtError)
 
 
 def test_orders_come_back_from_their_line() -> None:
@@ -110,7 +110,7 @@ def attempts(log: Path) -> list[Attempt]:
 
 def test_refused_number_is_tried_again_under_the_same_number(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     _, log = client
-    seen = wait_until(lambda: attempts(log) if len(attempts(log)) >= 3 else None, what="three attempts", within=20)
+    seen = wait_until(lambda: attempts(log) if len(attempts(log)) >= 3 else None, what="three attempts", timeout=20)
     assert {attempt.outcome for attempt in seen} == {"refused"}
     assert {attempt.sequence for attempt in seen} == {1}
     assert [attempt.attempt for attempt in seen[:3]] == [1, 2, 3]
@@ -118,7 +118,7 @@ def test_refused_number_is_tried_again_under_the_same_number(client: tuple[subpr
 
 def test_client_ends_when_its_standard_input_closes(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     process, log = client
-    wait_until(lambda: attempts(log), what="a first attempt", within=20)
+    wait_until(lambda: attempts(log), what="a first attempt", timeout=20)
     assert process.stdin is not None
     process.stdin.close()
     assert process.wait(10) == 0
@@ -126,19 +126,19 @@ def test_client_ends_when_its_standard_input_closes(client: tuple[subprocess.Pop
 
 def test_client_that_was_suspended_tells_when_it_did_not_run(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     process, log = client
-    wait_until(lambda: "awake" in log.read_text(), what="a first word", within=20)
+    wait_until(lambda: "awake" in log.read_text(), what="a first word", timeout=20)
     with log.open("a", encoding="utf-8") as file:
         file.write(to_json(scenes.header()) + "\n")
     process.send_signal(signal.SIGSTOP)
     stopped = time.monotonic()
-    wait_until(lambda: time.monotonic() > stopped + 1.5, what="a while", within=5)
+    wait_until(lambda: time.monotonic() > stopped + 1.5, what="a while", timeout=5)
     process.send_signal(signal.SIGCONT)
 
     def is_told() -> bool:
-        stood = Recording.load(log).standstills.of("app-1", until=stopped)
+        stood = Recording.load(log).stalls.of("app-1", until=stopped)
         return any(each.begin < stopped + 0.5 and stopped + 1.5 <= each.end for each in stood)
 
-    wait_until(is_told, what="the standstill", within=20)
+    wait_until(is_told, what="the standstill", timeout=20)
 
 
 @pytest.mark.parametrize("answered", [True, False])
@@ -150,12 +150,12 @@ def test_answer_that_came_while_the_client_was_suspended_is_read(answered: bool)
         link = cast(PGconn, SimpleNamespace(socket=ours.fileno()))
         if answered:
             servers.send(b"Z")
-        with nullcontext() if answered else pytest.raises(NoReply):
+        with nullcontext() if answered else pytest.raises(NoReplyError):
             writer._wait(link, deadline=time.monotonic() - 60)
 
 
 def test_attempts_are_on_this_machines_monotonic_clock(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     begin = time.monotonic()
     _, log = client
-    first = wait_until(lambda: attempts(log), what="a first attempt", within=20)[0]
+    first = wait_until(lambda: attempts(log), what="a first attempt", timeout=20)[0]
     assert begin - 5 <= first.at <= first.finished <= time.monotonic()

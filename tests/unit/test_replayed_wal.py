@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import Result
+from labhelpers.common.command_output import CommandResult
 from labhelpers.lab.diagnosis.node_reports import NodeReport
 from labhelpers.lab.diagnosis.replayed_wal import is_in_doubt, strayed
 from labhelpers.lab.nodes.topology import load_topology
@@ -38,10 +38,10 @@ class Leader:
     def __init__(self, *records: str) -> None:
         self.records, self.scripts = records, list[str]()
 
-    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[Result]:
+    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
         self.scripts.append(command)
         printed = "".join(f"=====wal\n{record}" for record in self.records)
-        return [Result(name, command, 0, printed, "", 0.1) for name in names]
+        return [CommandResult(name, command, 0, printed, "", 0.1) for name in names]
 
 
 def has_strayed(leader: Leader, replayed: int = 0x545ED18) -> bool:

@@ -8,15 +8,15 @@ from typing import Any
 import pytest
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.challenges.case_studies import COMMISSIONS
+from labhelpers.course.challenges.case_studies import CASE_STUDIES
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.checks import find_check
 from labhelpers.course.oncall import commands, state
 from labhelpers.course.oncall.attribution import Count, divide
 from labhelpers.course.oncall.commands import FIRST_YEAR, chapters_in
-from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALARM, draw
+from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALERT, draw
 from labhelpers.course.oncall.state import Call, Harm
 from labhelpers.incidents import CATALOGUE
 from labhelpers.recording.events import Attempt
@@ -29,7 +29,7 @@ def commit(number: int, timeline: int) -> Attempt:
 
 
 def test_each_case_can_be_made_judged_and_named() -> None:
-    assert set(CHALLENGES) < set(CASES) <= {*CHALLENGES, *CATALOGUE, FALSE_ALARM}
+    assert set(CHALLENGES) < set(CASES) <= {*CHALLENGES, *CATALOGUE, FALSE_ALERT}
     assert {cause for case in CASES.values() for cause in case.causes} == set(CAUSES)
     assert all(find_check(name) for case in CASES.values() for name in case.checks)
 
@@ -39,12 +39,12 @@ def test_a_seed_draws_the_same_shift_of_the_chapters_taught() -> None:
     assert taught == ("03", "04", "05", "11")
     assert draw(1, 6, taught) == draw(1, 6, taught) != draw(2, 6, taught)
     assert {case.chapter for call in draw(1, 6, taught) for case in call} == {"", *taught}
-    assert [call[0].name for call in draw(1, 6, chapters_in(FIRST_YEAR))].count(FALSE_ALARM) == 1
+    assert [call[0].name for call in draw(1, 6, chapters_in(FIRST_YEAR))].count(FALSE_ALERT) == 1
 
 
 @pytest.mark.parametrize("text", ["", "01", "09-03", "03-x", "03,"])
 def test_chapters_without_a_fault_are_refused(text: str) -> None:
-    with pytest.raises(UsageProblem, match="--chapters 03-09,11"):
+    with pytest.raises(UsageError, match="--chapters 03-09,11"):
         chapters_in(text)
 
 
@@ -80,9 +80,9 @@ def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], point
     assert replace(WELL_DONE, **change).earned() == points
 
 
-@pytest.mark.parametrize("chapter", COMMISSIONS)
+@pytest.mark.parametrize("chapter", CASE_STUDIES)
 def test_no_seed_spares_a_commission_its_deciding_trials(chapter: str) -> None:
-    commission = COMMISSIONS[chapter]
+    commission = CASE_STUDIES[chapter]
     draws = {frozenset(commission.draw(seed)) for seed in range(20)}
     assert len(draws) > 1 and all(len(trials) == 3 and trials >= set(commission.always) for trials in draws)
     assert {trial.incident for trials in draws for trial in trials} <= set(CATALOGUE)

@@ -16,10 +16,10 @@ import pytest
 
 from labhelpers.cli.main import main
 from labhelpers.common import json_output
-from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
-from labhelpers.simulation.report.clamped_settings import Correction, understood
-from labhelpers.simulation.report.cluster_spec import Description, Wishes, describe, describe_other
-from labhelpers.simulation.report.scenarios import troubles_of
+from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
+from labhelpers.simulation.report.clamped_settings import Correction, effective_settings
+from labhelpers.simulation.report.cluster_spec import ClusterSpec, Wishes, describe, describe_other
+from labhelpers.simulation.report.scenarios import scenarios_for
 from tests.support.documents import read_document
 
 SECRET = "hunter2"
@@ -50,7 +50,7 @@ def written(directory: Path, text: str, name: str = "patroni.yml") -> str:
     return str(path)
 
 
-def described(directory: Path, text: str, **wishes: Any) -> Description:
+def described(directory: Path, text: str, **wishes: Any) -> ClusterSpec:
     return describe([written(directory, text)], Wishes(**wishes))
 
 
@@ -96,9 +96,9 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
 
 def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
     sites = {"paris": ("pg-1", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
-    names = [trouble.name for trouble in troubles_of(described(tmp_path, "ttl: 30", sites=sites, members=5))]
+    names = [trouble.name for trouble in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
     assert {"paris-lost", "paris-cut-from-lyon", "tours-isolated"} <= set(names) and len(names) == len(set(names))
-    with pytest.raises(UnknownNode, match="pg-9"):
+    with pytest.raises(UnknownNodeError, match="pg-9"):
         described(tmp_path, "ttl: 30", sites={"paris": ("pg-9",)})
 
 
@@ -110,17 +110,17 @@ def test_other_settings_go_with_the_same_nodes(tmp_path: Path) -> None:
 
 def test_settings_that_patroni_changes_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATRONI_CONFIGURATION", "{ttl: 99}")
-    found = understood(described(tmp_path, MEMBER)).corrections
+    found = effective_settings(described(tmp_path, MEMBER)).corrections
     assert found == (Correction("loop_wait", "10", "1"), Correction("max_connections", "300", "100"))
     assert os.environ["PATRONI_CONFIGURATION"] == "{ttl: 99}"
     text = "{synchronous_mode: qorum, ttl: '30', failsafe_mode: yes, member_slots_ttl: 10min}"
-    typed = understood(described(tmp_path, text))
+    typed = effective_settings(described(tmp_path, text))
     assert typed.corrections == (Correction("synchronous_mode", "qorum", "off"),) and not typed.synchronous
 
 
 def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) -> None:
-    with pytest.raises(UsageProblem, match=r"ttl: thirty.*Exception when setting"):
-        understood(described(tmp_path, "ttl: thirty"))
+    with pytest.raises(UsageError, match=r"ttl: thirty.*Exception when setting"):
+        effective_settings(described(tmp_path, "ttl: thirty"))
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) 
     [f"password: *{SECRET}", f"password: !{SECRET}", f"password: a: {SECRET}", f"password: '{SECRET}", f"- {SECRET}"],
 )
 def test_a_damaged_file_is_refused_without_quoting_it(tmp_path: Path, line: str) -> None:
-    with pytest.raises(UsageProblem, match=r"patroni\.yml") as refused:
+    with pytest.raises(UsageError, match=r"patroni\.yml") as refused:
         described(tmp_path, f"scope: shop\n{line}\n")
     assert SECRET not in str(refused.value)
 
@@ -142,7 +142,7 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
         SECRET not in drawn and "<svg" in drawn and "http" not in drawn.replace("http://www.w3.org", "").split("<h2")[0]
     )
     exited, said = answer(capfd, file, *ONE_RUN, "--json")
-    document: Any = read_document(said, json_output.Rehearse)
+    document: Any = read_document(said, json_output.SimulateJson)
     assert (exited, SECRET in said, document["not_simulated"]) == (0, False, ["callbacks"])
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, said), "the same call gives another answer"
 

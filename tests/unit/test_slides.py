@@ -8,7 +8,7 @@ import pytest
 from bs4 import BeautifulSoup, Tag
 
 from labhelpers.cli.main import main
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.authoring.generate import generate
 from labhelpers.trainer.slides import Decks, make_decks
@@ -138,7 +138,7 @@ def test_page_needs_nothing_outside_it(decks: Decks) -> None:
 
 def test_chapters_without_slides_are_left_out(decks: Decks, course: Path, tmp_path: Path) -> None:
     assert decks.left_out == ("05", "06", "99")
-    with pytest.raises(UsageProblem, match="05"):
+    with pytest.raises(UsageError, match="05"):
         make_decks(["5"], [], tmp_path, notebooks=course)
 
 

@@ -20,14 +20,14 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.snapshots import archive
 from labhelpers.lifecycle.snapshots.archive import ATTRIBUTES, judge, record_in
-from labhelpers.lifecycle.snapshots.disks import DiskProblem, archive_check
+from labhelpers.lifecycle.snapshots.disks import DiskError, archive_check
 from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT
-from labhelpers.lifecycle.snapshots.errors import BadArchive
-from tests.unit.test_snapshots_records import SAVE
+from labhelpers.lifecycle.snapshots.errors import BadArchiveError
+from tests.unit.test_snapshots_records import SNAPSHOT
 
 BASE = 1048576
 ROOM = 1 << 30
-WANTED = {"layers": list(SAVE.layers), "nodes": list(SAVE.nodes), "base": BASE}
+WANTED = {"layers": list(SNAPSHOT.layers), "nodes": list(SNAPSHOT.nodes), "base": BASE}
 LAYER = "layers/11111111/e1"
 
 
@@ -40,7 +40,7 @@ def entry(name: str, kind: bytes = tarfile.REGTYPE, uid: int = BASE, **more: obj
 
 
 def pack(path: Path, *entries: tarfile.TarInfo, first: str = "save.json", record: str | None = None) -> Path:
-    text = (record if record is not None else json.dumps(asdict(SAVE))).encode()
+    text = (record if record is not None else json.dumps(asdict(SNAPSHOT))).encode()
     with tarfile.open(path, "w:gz", format=tarfile.PAX_FORMAT) as archive:
         head = tarfile.TarInfo(first)
         head.size = len(text)
@@ -62,8 +62,8 @@ def test_good_file_is_read(tmp_path: Path) -> None:
         entry(f"{LAYER}/attributes", pax_headers={"SCHILY.xattr.trusted.overlay.opaque": "y"}),
         renamed("/etc/apt"),
     )
-    assert record_in(file) == SAVE
-    assert judge(file, SAVE, ROOM) == 0
+    assert record_in(file) == SNAPSHOT
+    assert judge(file, SNAPSHOT, ROOM) == 0
     if os.geteuid() == 0:
         unpack(file, tmp_path)
 
@@ -86,8 +86,8 @@ def test_root_writes_to_no_file_that_another_user_puts_in_the_way(
     state: Path, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     paths, shared = LabPaths("test"), tmp_path_factory.mktemp("shared")
-    for node in SAVE.nodes:
-        (paths.saves / "layers" / "11111111" / node).mkdir(parents=True)
+    for node in SNAPSHOT.nodes:
+        (paths.snapshots / "layers" / "11111111" / node).mkdir(parents=True)
     victim = shared / "victim"
     victim.write_text("untouched")
 
@@ -100,7 +100,7 @@ def test_root_writes_to_no_file_that_another_user_puts_in_the_way(
     monkeypatch.setattr(archive, "as_root", as_root_beside_an_attacker)
     monkeypatch.setattr(archive, "locked", lambda *_: nullcontext())
     monkeypatch.setattr(archive, "call", lambda *_: {"11111111": 0})
-    archive.export(replace(SAVE, layers=("11111111",)), paths, shared / "mine")
+    archive.export(replace(SNAPSHOT, layers=("11111111",)), paths, shared / "mine")
     assert victim.read_text() == "untouched"
 
 
@@ -135,15 +135,15 @@ BAD_FILES: dict[str, Callable[[], tarfile.TarInfo]] = {
 
 @pytest.mark.parametrize("what", BAD_NAMES)
 def test_file_that_names_anything_else_is_not_unpacked(tmp_path: Path, what: str) -> None:
-    with pytest.raises(BadArchive):
-        judge(pack(tmp_path / "x", BAD_NAMES[what]()), SAVE, ROOM)
+    with pytest.raises(BadArchiveError):
+        judge(pack(tmp_path / "x", BAD_NAMES[what]()), SNAPSHOT, ROOM)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="owners, devices and attributes are given by root")
 @pytest.mark.parametrize("what", BAD_FILES)
 def test_what_no_node_could_have_written_is_refused(tmp_path: Path, what: str) -> None:
     file = pack(tmp_path / "x", entry(LAYER, tarfile.DIRTYPE), BAD_FILES[what]())
-    with pytest.raises(DiskProblem):
+    with pytest.raises(DiskError):
         unpack(file, tmp_path)
 
 
@@ -161,13 +161,13 @@ def test_link_to_a_file_of_this_machine_is_refused(tmp_path: Path) -> None:
     (tmp_path / "saves/part" / LAYER).mkdir(parents=True)
     os.chown(tmp_path / "saves/part" / LAYER, BASE, BASE)
     os.link(tmp_path / "shadow", tmp_path / "saves/part" / LAYER / "shadow")
-    with pytest.raises(DiskProblem, match="shadow"):
+    with pytest.raises(DiskError, match="shadow"):
         archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **WANTED})
 
 
 def test_file_that_unpacks_to_more_than_there_is_room_is_not_read_to_its_end(tmp_path: Path) -> None:
     file = pack(tmp_path / "x", entry(f"{LAYER}/zeros", size=1 << 50))
-    assert judge(file, SAVE, ROOM) == 1 << 50
+    assert judge(file, SNAPSHOT, ROOM) == 1 << 50
 
 
 def test_file_with_holes_needs_no_room_for_them(tmp_path: Path) -> None:
@@ -176,16 +176,16 @@ def test_file_with_holes_needs_no_room_for_them(tmp_path: Path) -> None:
     node.mkdir(parents=True)
     with (node / "holes").open("wb") as file:
         file.truncate(1 << 40)
-    (tmp_path / "save.json").write_text(json.dumps(asdict(SAVE)))
+    (tmp_path / "save.json").write_text(json.dumps(asdict(SNAPSHOT)))
     tar = ["tar", *ATTRIBUTES, "--sparse", "--format=posix", "-C", str(tmp_path), "-czf", str(tmp_path / "x")]
     subprocess.run([*tar, "save.json", "layers/11111111"], check=True, timeout=30)
-    assert judge(tmp_path / "x", SAVE, ROOM) < 4096
+    assert judge(tmp_path / "x", SNAPSHOT, ROOM) < 4096
 
 
 def test_header_that_would_fill_the_memory_is_not_read(tmp_path: Path) -> None:
     head = entry("x", tarfile.XHDTYPE, size=1 << 40).tobuf(tarfile.GNU_FORMAT)
     (tmp_path / "x").write_bytes(gzip.compress(head + b"0" * 512))
-    with pytest.raises(BadArchive, match="MB"):
+    with pytest.raises(BadArchiveError, match="MB"):
         record_in(tmp_path / "x")
 
 
@@ -196,14 +196,14 @@ ODD: list[dict[str, object]] = [
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize("record", ["", "{}", "[]", *(json.dumps({**asdict(SAVE), **odd}) for odd in ODD)])
+@pytest.mark.parametrize("record", ["", "{}", "[]", *(json.dumps({**asdict(SNAPSHOT), **odd}) for odd in ODD)])
 def test_file_with_a_bad_record_is_refused(tmp_path: Path, record: str) -> None:
-    with pytest.raises(BadArchive):
+    with pytest.raises(BadArchiveError):
         record_in(pack(tmp_path / "x", record=record))
 
 
 def test_file_that_begins_otherwise_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(BadArchive):
+    with pytest.raises(BadArchiveError):
         record_in(pack(tmp_path / "x", first="other.json"))
 
 
@@ -211,7 +211,7 @@ def test_file_that_begins_otherwise_is_refused(tmp_path: Path) -> None:
 def test_what_is_no_archive_is_refused(tmp_path: Path, content: bytes) -> None:
     file = tmp_path / "x"
     file.write_bytes(content)
-    with pytest.raises(BadArchive):
+    with pytest.raises(BadArchiveError):
         record_in(file)
 
 
@@ -219,5 +219,5 @@ def test_cut_off_file_is_refused(tmp_path: Path) -> None:
     whole = pack(tmp_path / "x", *(entry(f"{LAYER}/{n}") for n in range(200))).read_bytes()
     file = tmp_path / "y"
     file.write_bytes(whole[: len(whole) // 2])
-    with pytest.raises(BadArchive):
-        judge(file, SAVE, ROOM)
+    with pytest.raises(BadArchiveError):
+        judge(file, SNAPSHOT, ROOM)

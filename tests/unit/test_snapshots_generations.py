@@ -12,9 +12,9 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import write
 from labhelpers.lifecycle.snapshots import generations
 from labhelpers.lifecycle.snapshots.disks.survey import collect, sizes
-from labhelpers.lifecycle.snapshots.records import read_saves
+from labhelpers.lifecycle.snapshots.records import read_snapshots
 from tests.support.disk_lab import HOOK, NEW, NODES, OLD, disk, go, make_lab, put
-from tests.unit.test_snapshots_records import SAVE
+from tests.unit.test_snapshots_records import SNAPSHOT
 
 
 @pytest.fixture
@@ -23,11 +23,11 @@ def lab(state: Path) -> Path:
 
 
 def test_a_save_counts_from_the_switch_on_and_keeps_its_disks(lab: Path) -> None:
-    save = replace(SAVE, id=OLD, layers=("aaaaaaaa",))
+    save = replace(SNAPSHOT, id=OLD, layers=("aaaaaaaa",))
     write(lab / "saves" / f"{OLD}.json", save)
-    assert read_saves(LabPaths("lab")) == []
+    assert read_snapshots(LabPaths("lab")) == []
     assert go(lab)[0] == 0
-    assert read_saves(LabPaths("lab")) == [save]
+    assert read_snapshots(LabPaths("lab")) == [save]
     collect({"lab_dir": str(lab)})
     assert {(lab / "saves/layers/aaaaaaaa" / node / "state").read_text() for node in NODES} == {"old"}
     assert sizes({"lab_dir": str(lab)})["aaaaaaaa"] > 0

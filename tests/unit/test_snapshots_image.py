@@ -13,7 +13,7 @@ from labhelpers.common.state_files import write_text
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.snapshots import compatibility
-from labhelpers.lifecycle.snapshots.compatibility import fresh, image_for, new_save, why_unusable
+from labhelpers.lifecycle.snapshots.compatibility import fresh, image_for, new_snapshot, why_unusable
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED
 
 OLD, NEW = "0123456789ab", "ba9876543210"
@@ -34,7 +34,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
 
 def test_a_save_keeps_the_image_on_which_the_nodes_are(lab: Lab) -> None:
-    save = new_save(lab, "mine", "named", NOTHING_EXPECTED)
+    save = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
     assert save.image == OLD
     assert save.layers[1:] == ("11111111",)
     assert why_unusable(lab, save) is None
@@ -48,7 +48,7 @@ def test_new_nodes_get_the_new_image(lab: Lab) -> None:
 def test_without_its_image_a_save_needs_one_with_the_same_packages(
     lab: Lab, state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    save = new_save(lab, "mine", "named", NOTHING_EXPECTED)
+    save = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
     shutil.rmtree(state / "images" / OLD)
     assert "other versions of the packages" in str(why_unusable(lab, save))
     monkeypatch.setattr(compatibility, "packages_of", lambda image: save.packages)

@@ -11,22 +11,22 @@ from typing import Any
 import pytest
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.lifecycle.snapshots import operations, restore
 from labhelpers.lifecycle.snapshots.records import (
     NOTHING_EXPECTED,
     Position,
     read_position,
-    read_saves,
+    read_snapshots,
     record_path,
     write_position,
 )
 from labhelpers.lifecycle.snapshots.restore import Transition
 from tests.support import scripted_lab
-from tests.unit.test_snapshots_records import SAVE
+from tests.unit.test_snapshots_records import SNAPSHOT
 
-OLDER = replace(SAVE, id="ffffffff", created_at="2026-01-01T03:04:05+00:00")
-SAVING = Position(SAVE.id, SAVE.name, None, False, None, NOTHING_EXPECTED, "save mine")
+OLDER = replace(SNAPSHOT, id="ffffffff", created_at="2026-01-01T03:04:05+00:00")
+SAVING = Position(SNAPSHOT.id, SNAPSHOT.name, None, False, None, NOTHING_EXPECTED, "save mine")
 
 
 @pytest.fixture
@@ -37,22 +37,22 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(operations, "resume", lambda *_: "finished")
     monkeypatch.setattr(operations, "is_up", lambda *_: True)
     lab = scripted_lab.lab()
-    lab.paths.saves.mkdir(parents=True)
-    for save in (SAVE, OLDER):
+    lab.paths.snapshots.mkdir(parents=True)
+    for save in (SNAPSHOT, OLDER):
         state_files.write(record_path(lab.paths, save), save)
     write_position(lab.paths, SAVING)
     return lab
 
 
 def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
-    assert operations.save(lab, "mine").save == SAVE
-    assert read_saves(lab.paths) == [SAVE]
+    assert operations.save(lab, "mine").save == SNAPSHOT
+    assert read_snapshots(lab.paths) == [SNAPSHOT]
 
 
 @pytest.mark.parametrize("other", [{"command": "save other"}, {"command": "goto mine"}, {"leaving": True}])
 def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dict[str, Any]) -> None:
     write_position(lab.paths, replace(SAVING, **other))
-    with pytest.raises(UsageProblem, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a save"):
         operations.save(lab, "mine")
 
 
@@ -60,7 +60,7 @@ def test_a_save_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(operations, "is_up", lambda *_: False)
-    with pytest.raises(UsageProblem, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a save"):
         operations.save(lab, "mine")
 
 
@@ -68,7 +68,7 @@ def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the next goto would not keep it."""
-    write_position(lab.paths, Position(SAVE.id, SAVE.name, None, False, None, NOTHING_EXPECTED))
+    write_position(lab.paths, Position(SNAPSHOT.id, SNAPSHOT.name, None, False, None, NOTHING_EXPECTED))
     for name in ("ensure_network", "call"):
         monkeypatch.setattr(restore, name, lambda *_: None)
     monkeypatch.setattr(restore, "fingerprint", lambda lab: "with what was done")
@@ -81,9 +81,9 @@ def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
 
 
 def test_the_newest_save_of_a_name_is_found(lab: Any) -> None:
-    assert operations.find_in(lab.paths, "mine") == SAVE
+    assert operations.find_in(lab.paths, "mine") == SNAPSHOT
 
 
 def test_all_saves_of_a_name_are_deleted(lab: Any) -> None:
-    assert operations.delete(lab.name, "mine") == SAVE
-    assert read_saves(lab.paths) == []
+    assert operations.delete(lab.name, "mine") == SNAPSHOT
+    assert read_snapshots(lab.paths) == []

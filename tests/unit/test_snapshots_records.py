@@ -10,23 +10,23 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.state_files import try_read, write
 from labhelpers.course.execution.start_states import _unknown_target
 from labhelpers.lifecycle.snapshots.compatibility import require_room
-from labhelpers.lifecycle.snapshots.errors import UnknownSave
+from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
 from labhelpers.lifecycle.snapshots.records import (
     FORMAT,
     NOTHING_EXPECTED,
     Expected,
-    Save,
+    Snapshot,
     automatic_name,
     checked_name,
     free_name,
     outdated,
 )
 
-SAVE = Save(
+SNAPSHOT = Snapshot(
     id="0a1b2c3d", name="mine", kind="named", created_at="2026-01-02T03:04:05+00:00", network="10.0.3",
     image="f32813df0490", packages="abc", nodes=("e1", "pg-1"), layers=("11111111", "22222222"),
     expected=Expected(True, 2), secrets={"app": "s"},
@@ -35,22 +35,22 @@ SAVE = Save(
 
 def test_record_is_read_as_it_was_written(tmp_path: Path) -> None:
     path = tmp_path / "x.json"
-    write(path, SAVE)
-    assert try_read(path, Save) == SAVE
+    write(path, SNAPSHOT)
+    assert try_read(path, Snapshot) == SNAPSHOT
 
 
 @pytest.mark.parametrize("text", ["", "{}", "[]", '{"name": "x"}', "\0"])
 def test_what_is_no_record_is_passed_over(tmp_path: Path, text: str) -> None:
     path = tmp_path / "x.json"
     path.write_text(text)
-    assert try_read(path, Save) is None
+    assert try_read(path, Snapshot) is None
 
 
 def test_record_of_a_later_version_is_read_so_that_it_can_be_refused(tmp_path: Path) -> None:
     path = tmp_path / "x.json"
-    later = {**asdict(SAVE), "format": FORMAT + 1, "unheard_of": True, "expected": {"etcd": True, "proxies": 2}}
+    later = {**asdict(SNAPSHOT), "format": FORMAT + 1, "unheard_of": True, "expected": {"etcd": True, "proxies": 2}}
     path.write_text(json.dumps(later))
-    read = try_read(path, Save)
+    read = try_read(path, Snapshot)
     assert read is not None
     assert read.format == FORMAT + 1
 
@@ -64,7 +64,7 @@ def test_good_name_is_taken(name: str) -> None:
     "name", ["", "07", "7up", "Mine", "a b", "../x", "x" * 41, "auto-1", "after-03", "fresh", "é", "a/b"]
 )
 def test_bad_name_is_refused(name: str) -> None:
-    with pytest.raises(UsageProblem, match=r"can't be a save's name|are reserved"):
+    with pytest.raises(UsageError, match=r"can't be a save's name|are reserved"):
         checked_name(name, [])
 
 
@@ -80,36 +80,36 @@ def test_bad_name_is_refused(name: str) -> None:
     ],
 )
 def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -> None:
-    with pytest.raises(UsageProblem, match=f" {proposed}$") as refused:
+    with pytest.raises(UsageError, match=f" {proposed}$") as refused:
         checked_name(name, [])
     assert checked_name(proposed, []) == proposed
     assert f"workshop save {proposed}" in str(refused.value)
 
 
 def test_a_reserved_prefix_is_named() -> None:
-    with pytest.raises(UsageProblem, match="begin with 'after-'"):
+    with pytest.raises(UsageError, match="begin with 'after-'"):
         checked_name("after-lunch", [])
 
 
 def test_taken_name_is_refused_unless_it_is_to_be_replaced() -> None:
-    with pytest.raises(UsageProblem, match="save --force mine"):
-        checked_name("mine", [SAVE])
-    assert checked_name("mine", [SAVE], replace=True) == "mine"
+    with pytest.raises(UsageError, match="save --force mine"):
+        checked_name("mine", [SNAPSHOT])
+    assert checked_name("mine", [SNAPSHOT], replace=True) == "mine"
 
 
 def test_only_the_oldest_automatic_saves_go() -> None:
-    automatic = [replace(SAVE, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
-    state = replace(SAVE, kind="state", name="after-03")
-    assert [save.name for save in outdated([SAVE, *automatic, state])] == ["auto-0", "auto-1"]
+    automatic = [replace(SNAPSHOT, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
+    state = replace(SNAPSHOT, kind="state", name="after-03")
+    assert [save.name for save in outdated([SNAPSHOT, *automatic, state])] == ["auto-0", "auto-1"]
 
 
 def test_the_save_at_which_the_lab_stands_does_not_go() -> None:
-    automatic = [replace(SAVE, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
+    automatic = [replace(SNAPSHOT, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
     assert [save.name for save in outdated(automatic, stands_at="0")] == ["auto-1"]
 
 
 def test_few_automatic_saves_all_stay() -> None:
-    assert outdated([replace(SAVE, kind="automatic")] * 5) == []
+    assert outdated([replace(SNAPSHOT, kind="automatic")] * 5) == []
 
 
 def test_a_taken_name_gets_a_number() -> None:
@@ -129,10 +129,10 @@ def test_unknown_target_lists_chapters_and_saves() -> None:
 
 
 def test_unknown_save_lists_saves_and_proposes_the_nearest() -> None:
-    said = str(UnknownSave("min", ["mine", "other"]))
+    said = str(UnknownSnapshotError("min", ["mine", "other"]))
     assert "Saves: mine, other." in said
     assert said.count("mine") == 2
-    assert UnknownSave("x", []).exit_code == 2
+    assert UnknownSnapshotError("x", []).exit_code == 2
 
 
 def test_full_disk_says_how_much() -> None:

@@ -9,19 +9,19 @@ import pytest
 from click.testing import CliRunner
 
 from labhelpers.cli.snapshots import list_saves
-from labhelpers.common.errors import LabAbsent
+from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.paths import LabPaths
 from labhelpers.lifecycle.snapshots.records import record_path
-from labhelpers.lifecycle.snapshots.restore_result import Arrival, naming_kept_save
-from tests.unit.test_snapshots_records import SAVE
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot
+from tests.unit.test_snapshots_records import SNAPSHOT
 
-KEPT = replace(SAVE, name="auto-1", kind="automatic")
+KEPT = replace(SNAPSHOT, name="auto-1", kind="automatic")
 
 
 @pytest.fixture
 def paths(state: Path) -> LabPaths:
     paths = LabPaths("test")
-    paths.saves.mkdir(parents=True)
+    paths.snapshots.mkdir(parents=True)
     return paths
 
 
@@ -30,23 +30,23 @@ def test_the_name_of_what_was_kept_is_told_whatever_ends_it(
     paths: LabPaths, capsys: pytest.CaptureFixture[str], error: type[BaseException]
 ) -> None:
     record_path(paths, KEPT).touch()
-    with pytest.raises(error), naming_kept_save(paths, KEPT):
+    with pytest.raises(error), naming_kept_snapshot(paths, KEPT):
         raise error
     assert "workshop goto auto-1" in capsys.readouterr().err
 
 
 def test_nothing_is_told_where_nothing_was_kept_yet(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
     for kept in (KEPT, None):
-        with pytest.raises(KeyboardInterrupt), naming_kept_save(paths, kept):
+        with pytest.raises(KeyboardInterrupt), naming_kept_snapshot(paths, kept):
             raise KeyboardInterrupt
     assert capsys.readouterr().err == ""
 
 
 def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
-    assert "stays as it is" in Arrival(None, None, 0.0, {}).describe()
+    assert "stays as it is" in RestoreResult(None, None, 0.0, {}).describe()
 
 
 def test_saves_of_a_lab_that_is_absent_name_the_way_to_it() -> None:
     done = CliRunner().invoke(list_saves, ["--lab", "test-absent"])
-    assert isinstance(done.exception, LabAbsent)
+    assert isinstance(done.exception, LabNotFoundError)
     assert done.exception.exit_code != 0

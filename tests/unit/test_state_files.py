@@ -17,8 +17,8 @@ import pytest
 
 from labhelpers.common import state_files
 from labhelpers.common.state_files import (
-    StateFileDamaged,
-    StateFileTooNew,
+    StateFileDamagedError,
+    StateFileTooNewError,
     read,
     set_aside_of,
     try_read,
@@ -97,7 +97,7 @@ def test_damage_is_set_aside_named_once_and_none(damage: str, path: Path, capfd:
 
 def test_who_reads_only_leaves_the_file_where_it_is(path: Path) -> None:
     path.write_bytes(b"[]")
-    with pytest.raises(StateFileDamaged) as raised:
+    with pytest.raises(StateFileDamagedError) as raised:
         read(path, Thing)
     assert path.exists() and str(path) in str(raised.value)
 
@@ -124,7 +124,7 @@ def test_links_pipes_and_directories_are_neither_followed_nor_waited_for(path: P
 def test_a_file_larger_than_its_bound_is_damaged(path: Path) -> None:
     path.write_bytes(WHOLE + b" " * 100)
     assert read(path, Thing, largest=len(WHOLE) + 100).name == "x"
-    with pytest.raises(StateFileDamaged):
+    with pytest.raises(StateFileDamagedError):
         read(path, Thing, largest=len(WHOLE) + 99)
 
 
@@ -136,7 +136,7 @@ def test_an_endless_file_is_read_up_to_the_bound_only(path: Path) -> None:
 
 def test_a_file_of_a_later_version_stays(path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     path.write_bytes(b'{"format":3,"name":["now a list"]}')
-    with pytest.raises(StateFileTooNew):
+    with pytest.raises(StateFileTooNewError):
         read(path, Thing)
     assert try_read(path, Thing) is None
     assert path.exists() and "format 3" in capfd.readouterr().err
@@ -155,7 +155,7 @@ def test_a_damaged_file_takes_no_place_of_an_older_one_and_a_few_stay(path: Path
 
 def test_a_file_that_somebody_mended_meanwhile_is_not_set_aside(path: Path) -> None:
     path.write_text("[]")
-    with pytest.raises(StateFileDamaged) as raised:
+    with pytest.raises(StateFileDamagedError) as raised:
         read(path, Thing)
     write(path, THING)
     assert state_files.set_aside(raised.value).aside is None

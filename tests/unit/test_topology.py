@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.paths import LONGEST_LAB_NAME, validate_lab_name
 from labhelpers.lab.nodes.topology import INVENTORY, load_topology, scratch_lab_name
 from labhelpers.lifecycle.list_labs import lab_names
@@ -47,7 +47,7 @@ def test_every_lab_has_a_private_network_and_names_that_linux_takes(lab: str) ->
 
 @pytest.mark.parametrize("name", ["", "Main", "1lab", "a b", "../x", "a" * 12, "lab_1", "-x", "a\n"])
 def test_malformed_lab_names_are_refused_with_the_rule(name: str) -> None:
-    with pytest.raises(UsageProblem, match="lower-case"):
+    with pytest.raises(UsageError, match="lower-case"):
         validate_lab_name(name)
 
 
@@ -58,7 +58,7 @@ def test_groups_expand_to_nodes_in_node_order() -> None:
 
 
 def test_unknown_node_is_refused_with_the_list() -> None:
-    with pytest.raises(UnknownNode, match="pg-1, pg-2, pg-3"):
+    with pytest.raises(UnknownNodeError, match="pg-1, pg-2, pg-3"):
         load_topology("main").expand(["pg-4"])
 
 
@@ -74,7 +74,7 @@ def test_unknown_node_is_refused_with_the_list() -> None:
 def test_spoilt_inventory_is_named_with_what_is_wrong(tmp_path: Path, spoilt: str, where: str) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(spoilt)
-    with pytest.raises(UsageProblem, match=where) as refused:
+    with pytest.raises(UsageError, match=where) as refused:
         load_topology("main", inventory)
     assert str(inventory) in str(refused.value)
 
@@ -83,7 +83,7 @@ def test_spoilt_address_is_named_with_its_line(tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(INVENTORY.read_text().replace("{{ network }}.202", "10.0.3.2O2"))
     line = next(n for n, text in enumerate(inventory.read_text().splitlines(), 1) if "2O2" in text)
-    with pytest.raises(UsageProblem, match=f"inventory.yml:{line}: .*pg-2"):
+    with pytest.raises(UsageError, match=f"inventory.yml:{line}: .*pg-2"):
         load_topology("main", inventory)
 
 
@@ -113,14 +113,14 @@ def test_inventory_that_no_lab_could_be_built_from_is_named_with_its_line(
     line = right[: right.index(written)].count("\n") + 1
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(right.replace(written, spoilt))
-    with pytest.raises(UsageProblem, match=f"inventory.yml:{line}: .*{why}"):
+    with pytest.raises(UsageError, match=f"inventory.yml:{line}: .*{why}"):
         load_topology("main", inventory)
 
 
 def test_inventory_in_another_encoding_is_named_with_its_line(tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_bytes(b"all:\n  vars:\n    lab: caf\xe9\n")
-    with pytest.raises(UsageProblem, match=r"inventory\.yml:3: not UTF-8"):
+    with pytest.raises(UsageError, match=r"inventory\.yml:3: not UTF-8"):
         load_topology("main", inventory)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.waiting import WAITS, wait_until
 from labhelpers.trainer.batch.overhead import seconds_within, waits_in
 
@@ -29,8 +29,8 @@ def waits_of(tmp_path: Path, script: str) -> list[tuple[float, float]]:
 @pytest.mark.parametrize("given", ["fast", "inf", "nan", "0", "-1"])
 def test_slowness_that_is_no_number_is_said(given: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_SLOWNESS", given)
-    with pytest.raises(UsageProblem, match="WORKSHOP_SLOWNESS"):
-        wait_until(lambda: True, what="nothing", within=1)
+    with pytest.raises(UsageError, match="WORKSHOP_SLOWNESS"):
+        wait_until(lambda: True, what="nothing", timeout=1)
 
 
 def test_a_wait_counts_from_its_beginning_to_its_end(tmp_path: Path) -> None:
@@ -38,7 +38,7 @@ def test_a_wait_counts_from_its_beginning_to_its_end(tmp_path: Path) -> None:
         tmp_path,
         """
         until = time.monotonic() + 0.4
-        wait_until(lambda: time.monotonic() > until, what="it", within=5, every=0.05)
+        wait_until(lambda: time.monotonic() > until, what="it", timeout=5, every=0.05)
         """,
     )
     assert 0.4 <= end - begin < 3
@@ -48,10 +48,10 @@ def test_a_wait_in_vain_counts_too(tmp_path: Path) -> None:
     [(begin, end)] = waits_of(
         tmp_path,
         """
-        from labhelpers.common.errors import WaitTimeout
+        from labhelpers.common.errors import WaitTimeoutError
         try:
-            wait_until(lambda: False, what="nothing", within=0.2)
-        except WaitTimeout:
+            wait_until(lambda: False, what="nothing", timeout=0.2)
+        except WaitTimeoutError:
             pass
         """,
     )

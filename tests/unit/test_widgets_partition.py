@@ -8,14 +8,14 @@ from typing import cast
 
 import pytest
 
-from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.jupyter.widgets.partition import (
     Cut,
-    Effect,
     Explorer,
+    PartitionOutcome,
     _incident,
     _Map,
     _picture,
@@ -40,7 +40,7 @@ LEADER = Member("pg-2", "leader", "running")
 FIRST, LAST = Member("pg-1", "replica", "streaming"), Member("pg-3", "replica", "streaming")
 CLUSTER = Cluster("17-main", (FIRST, LEADER, LAST))
 SYNCHRONOUS = Cluster("17-main", (FIRST, LEADER, replace(LAST, role="sync_standby")))
-SITUATION = Situation(TOPOLOGY, dict.fromkeys(TOPOLOGY.names, "running"), CLUSTER, "e1", ())
+LAB_STATE = LabState(TOPOLOGY, dict.fromkeys(TOPOLOGY.names, "running"), CLUSTER, "e1", ())
 SHORT = Timing(20, 6, 6)
 
 
@@ -62,17 +62,17 @@ def test_the_trapped_replica_is_the_synchronous_standby_where_there_is_one() -> 
 
 
 def test_wrong_sides_are_refused_with_their_reason() -> None:
-    with pytest.raises(UnknownNode):
+    with pytest.raises(UnknownNodeError):
         sides_of(TOPOLOGY, CLUSTER, "leader", "pg-9")
     with pytest.raises(LabError, match="no leader"):
         sides_of(TOPOLOGY, Cluster("17-main", (FIRST, LAST)), "leader", "etcd")
-    with pytest.raises(UsageProblem, match="only be cut off from the leader"):
-        _incident(SITUATION, ("clients", "etcd"), one_way=False)
+    with pytest.raises(UsageError, match="only be cut off from the leader"):
+        _incident(LAB_STATE, ("clients", "etcd"), one_way=False)
 
 
 def test_each_cut_is_an_incident_of_the_catalogue() -> None:
-    assert _incident(SITUATION, ("leader", "clients"), one_way=False) == ("primary-cut-from-client", ())
-    assert _incident(SITUATION, ("leader", "etcd"), one_way=True)[0] == "one-way-partition"
+    assert _incident(LAB_STATE, ("leader", "clients"), one_way=False) == ("primary-cut-from-client", ())
+    assert _incident(LAB_STATE, ("leader", "etcd"), one_way=True)[0] == "one-way-partition"
 
 
 def test_a_cut_is_described_by_roles() -> None:
@@ -84,17 +84,17 @@ def test_a_cut_is_described_by_roles() -> None:
 @pytest.mark.parametrize(
     ("prediction", "effect"),
     [
-        (predict("failover", leaders=("pg-2", "pg-3")), Effect("another", True)),
-        (predict("none", leaders=("pg-1",)), Effect("same", True)),
-        (predict("read-only"), Effect("nobody", False)),
-        (Prediction("until-healed", leaders=("pg-1",)), Effect("same", False)),
+        (predict("failover", leaders=("pg-2", "pg-3")), PartitionOutcome("another", True)),
+        (predict("none", leaders=("pg-1",)), PartitionOutcome("same", True)),
+        (predict("read-only"), PartitionOutcome("nobody", False)),
+        (Prediction("until-healed", leaders=("pg-1",)), PartitionOutcome("same", False)),
         (Prediction("unknown"), None),
     ],
 )
 def test_a_prediction_says_who_is_leader_and_whether_clients_can_write(
-    prediction: Prediction, effect: Effect | None
+    prediction: Prediction, effect: PartitionOutcome | None
 ) -> None:
-    assert Effect.predicted(prediction, "pg-1") == effect
+    assert PartitionOutcome.predicted(prediction, "pg-1") == effect
 
 
 @pytest.mark.parametrize(
@@ -127,16 +127,16 @@ def recorded(until: float, *, in_recovery: bool, new_leader: str | None = None) 
 @pytest.mark.parametrize(
     ("recording", "effect"),
     [
-        (recorded(40, in_recovery=False), Effect("same", True)),
-        (recorded(10, in_recovery=False), Effect("same", False)),
-        (recorded(20, in_recovery=True), Effect("nobody", False)),
-        (recorded(20, in_recovery=True, new_leader="pg-3"), Effect("another", True)),
+        (recorded(40, in_recovery=False), PartitionOutcome("same", True)),
+        (recorded(10, in_recovery=False), PartitionOutcome("same", False)),
+        (recorded(20, in_recovery=True), PartitionOutcome("nobody", False)),
+        (recorded(20, in_recovery=True, new_leader="pg-3"), PartitionOutcome("another", True)),
     ],
 )
-def test_a_recording_shows_the_effect(recording: Recording, effect: Effect) -> None:
+def test_a_recording_shows_the_effect(recording: Recording, effect: PartitionOutcome) -> None:
     outage = measure_outage(recording)
     assert outage is not None
-    assert Effect.seen(outage, recording) == effect
+    assert PartitionOutcome.seen(outage, recording) == effect
 
 
 @pytest.mark.parametrize(("last_commit", "certain"), [(40, True), (39, False), (20, True)])
@@ -151,12 +151,12 @@ def test_client_that_writes_proves_that_the_leader_is_the_same() -> None:
     """A busy machine may have missed the latest sample."""
     recording = Recording([*recorded(40, in_recovery=False).records, MemberSample(scenes.ZERO + 40, "pg-1")])
     outage = measure_outage(recording)
-    assert outage is not None and Effect.seen(outage, recording) == Effect("same", True)
+    assert outage is not None and PartitionOutcome.seen(outage, recording) == PartitionOutcome("same", True)
 
 
 def test_the_picture_reads_without_a_kernel_and_marks_sides_by_letters() -> None:
     groups = (("pg-2",), ("e1", "e2", "e3"))
-    html, plain = _picture(SITUATION, groups, predict("failover", leaders=("pg-1", "pg-3")))
+    html, plain = _picture(LAB_STATE, groups, predict("failover", leaders=("pg-1", "pg-3")))
     assert "pg-2 A" in plain and "e3 B" in plain and "pg-1," in plain
     assert "pg-1 or pg-3 leads" in plain and "pg-1 or pg-3 leads" in html
     assert "<style" not in html and "var(" not in html.replace("var(--jp-code-font-family,monospace)", "")
@@ -168,7 +168,7 @@ class ScriptedExplorer:
     def __init__(self) -> None:
         self.asked: list[object] = []
 
-    def foresee(self, *sides: str, one_way: bool) -> Prediction:
+    def predict(self, *sides: str, one_way: bool) -> Prediction:
         self.asked.append((sides, one_way))
         return predict("none", leaders=("pg-1",))
 
@@ -179,7 +179,7 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
     for node, clicks in (("pg-1", 1), ("e1", 2), ("e2", 2), ("e3", 4)):
         for _ in range(clicks):
             shown._buttons[node].click()
-    wait_until(lambda: "Writes go on." in shown._said.value, what="the prediction", within=10)
+    wait_until(lambda: "Writes go on." in shown._said.value, what="the prediction", timeout=10)
     assert shown.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
     assert shown._buttons["e1"].description == "e1 · B" and not shown._cut.disabled
     assert "Writes go on." in shown._said.value and "Leader: pg-2" in shown._leader.value
@@ -187,5 +187,5 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
 
 def test_commits_that_were_not_counted_are_not_called_kept() -> None:
     session = SimpleNamespace(accounts=[], outage=lambda: None)
-    cut = Cut("leader | etcd", "asynchronous", None, Effect("nobody", False), cast(Session, session))
+    cut = Cut("leader | etcd", "asynchronous", None, PartitionOutcome("nobody", False), cast(Session, session))
     assert cut.lost is None and cut.row()["commits lost"] == "—"

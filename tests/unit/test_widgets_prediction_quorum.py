@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.predictions import OutcomeLine, PredictionMagics, evaluate, split_outcome
 from labhelpers.jupyter.widgets.nodemap import map_html, map_text
@@ -73,7 +73,7 @@ def test_a_plain_answer_is_compared_with_what_was_measured(answer: str, measured
     ],
 )
 def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
-    with pytest.raises(UsageProblem, match=re.escape(why)):
+    with pytest.raises(UsageError, match=re.escape(why)):
         parse_question("k", body)
 
 
@@ -125,7 +125,7 @@ def test_outcome_lines() -> None:
         "k", 'f("--must 1")', unit="s", must="value < 3"
     )
     for line in ("", "k", "k --unit s", "k --known"):
-        with pytest.raises(UsageProblem):
+        with pytest.raises(UsageError):
             split_outcome(line)
 
 
@@ -155,7 +155,7 @@ def test_an_outcome_other_than_the_chapter_teaches_fails_in_one_sentence(
 
 def test_a_must_that_is_no_condition_is_said_before_anything_is_measured() -> None:
     magics: Any = PredictionMagics(None, NotebookSession())
-    with pytest.raises(UsageProblem, match="%outcome k: 'value <' is not a condition"):
+    with pytest.raises(UsageError, match="%outcome k: 'value <' is not a condition"):
         magics.outcome('k --must "value <" nope')
 
 

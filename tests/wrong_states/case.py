@@ -1,7 +1,7 @@
 """The class for a wrong state: how to make and undo it, and what a check must report.
 
-A :class:`Case` is declared, never written as a test: the runner makes it, waits for the check to say the expected
-thing, undoes it, and waits for the check to pass again. The undoing is done whatever happened.
+A :class:`OnCallScenario` is declared, never written as a test: the runner makes it, waits for the check to say the
+expected thing, undoes it, and waits for the check to pass again. The undoing is done whatever happened.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Step:
     undo: Callable[[Lab], object]
 
 
-WHOLE = Step(lambda lab: lab.patroni.wait_for_healthy(within=90), lambda lab: lab.patroni.wait_for_healthy(within=90))
+WHOLE = Step(lambda lab: lab.patroni.wait_for_healthy(timeout=90), lambda lab: lab.patroni.wait_for_healthy(timeout=90))
 """A switchover needs a candidate that streams."""
 
 
@@ -135,11 +135,11 @@ def restarted(role: str = "any") -> Callable[[Lab], object]:
         return all(member.pending_restart for member in members)
 
     def restart(lab: Lab) -> None:
-        lab.patroni.wait_for_healthy(within=90)
-        wait_until(lambda: flagged(lab), what="pending restarts", within=60, every=1.0)
+        lab.patroni.wait_for_healthy(timeout=90)
+        wait_until(lambda: flagged(lab), what="pending restarts", timeout=60, every=1.0)
         command = f"patronictl restart {lab.topology.scope} --role {role} --force"
         lab.nodes.run(_names(lab, "leader"), command, user="postgres", timeout=180)
-        lab.patroni.wait_for_healthy(within=90)
+        lab.patroni.wait_for_healthy(timeout=90)
 
     return restart
 

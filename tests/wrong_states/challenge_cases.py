@@ -42,7 +42,7 @@ def _restart(where: str, unit: str = UNIT) -> tuple[Script, ...]:
 
 
 PAUSED = _says("leader", "patronictl list", "*'Maintenance mode: on'*")
-TWO_ARBITERS = _says(
+TWO_ETCD_MEMBERS = _says(
     "backup", "for n in e1 e2 e3; do curl -sf -m 3 -o /dev/null http://$n:2379/health && echo yes; done", "yes$'\\n'yes"
 )
 NO_ADVICE = Script("backup", "! grep -q '^pg-' <<<\"$(./leader.sh)\"", "postgres")
@@ -100,7 +100,7 @@ CASES = {
         (_says("backup", "curl -s -o /dev/null -w '%{http_code}' -X POST http://$node:8008/reload", "401"),),
         _restart("node"),
     ),
-    "noon-reboot": ChallengeCase((TWO_ARBITERS,), _restart("pg-1")),
+    "noon-reboot": ChallengeCase((TWO_ETCD_MEMBERS,), _restart("pg-1")),
     "carved-in-stone": ChallengeCase(
         (_says("leader", "timeout 20 patronictl edit-config --force -s ttl=31; echo $?", "*[!0]"),),
         _restart("e1", "etcd"),
@@ -110,7 +110,7 @@ CASES = {
         (Script("leader", "patronictl edit-config --force -s postgresql.use_pg_rewind=true", "postgres"),),
     ),
     "copied-again": ChallengeCase((Script("node", _REWIND_LOGIN),), _restart("node")),
-    "after-the-storm": ChallengeCase((PAUSED, TWO_ARBITERS)),
+    "after-the-storm": ChallengeCase((PAUSED, TWO_ETCD_MEMBERS)),
     "one-of-three": ChallengeCase(
         (_sql("leader", "show work_mem", "$value"),),
         (Script("leader", "patronictl restart 17-main --force", "postgres"),),
@@ -126,7 +126,7 @@ CASES = {
         (_sql("leader", "select count(*) from customers where id = $customer", "0", "-d app"),),
         (Script("leader", "psql -X -d app -c \"insert into customers values (1001, 'customer 1001')\"", "postgres"),),
     ),
-    "handed-over": ChallengeCase((A_TARGET, NO_ADVICE, PAUSED, TWO_ARBITERS)),
+    "handed-over": ChallengeCase((A_TARGET, NO_ADVICE, PAUSED, TWO_ETCD_MEMBERS)),
     "waiting-application": ChallengeCase(
         (_sql("leader", "select count(*) from pg_stat_replication where sync_state in ('sync', 'quorum')", "2"),),
         (Script("leader", "patronictl edit-config --force -s synchronous_node_count=1", "postgres"),),

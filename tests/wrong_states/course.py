@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files
 from labhelpers.course.checks import checks_of, run_check
@@ -56,8 +56,8 @@ def is_done(lab: Lab, chapter: str) -> bool:
         return all(run_check(lab, check.name).passed for check in checks_of(chapter))
 
     try:
-        return wait_until(holds, what=f"chapter {chapter}", within=SETTLED_SECONDS, every=1)
-    except WaitTimeout:
+        return wait_until(holds, what=f"chapter {chapter}", timeout=SETTLED_SECONDS, every=1)
+    except WaitTimeoutError:
         return False
 
 

@@ -65,9 +65,9 @@ COMMITS = _where_missing(
 
 def _lead_goes_round(lab: Lab) -> None:
     for node in ("pg-2", "pg-3", "pg-1"):
-        lab.patroni.wait_for_healthy(within=90)
+        lab.patroni.wait_for_healthy(timeout=90)
         lab.patroni.switchover(node)
-    lab.patroni.wait_for_healthy(within=90)
+    lab.patroni.wait_for_healthy(timeout=90)
 
 
 def _tagged(value: str, back: str) -> Step:
@@ -189,7 +189,7 @@ CASES: tuple[Case, ...] = (
     wrong("a chapter begins without the rewind role", "start.rewind", "rewind-unset", "pg-2",
           edited(CONFIG, "pg-2", "sed -i '/^    rewind:/,/password:/d' $f")).given(REWIND),
     wrong("a replica reaches one arbiter only", "13.network", "unreachable", "pg-3",
-          faulty(faults.ONE_ARBITER_LEFT, node="pg-3", arbiter="e2"), fast=True),
+          faulty(faults.ONE_ETCD_MEMBER_LEFT, node="pg-3", arbiter="e2"), fast=True),
     wrong("a firewall hides a member's Patroni from the others", "13.network", "unreachable", "pg-1",
           faulty(faults.CLOSED_API, node="pg-2", table="hardening")),
     wrong("Patroni is stopped on a replica after a cut", "13.cluster", "patroni-stopped", "pg-3",

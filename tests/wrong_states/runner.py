@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import CheckResult, run_check
 from labhelpers.jupyter.magics.checkview import SHOWN_FINDINGS, merged
@@ -72,7 +72,7 @@ def try_case(lab: Lab, case: Case) -> Outcome:
         for step in case.steps:
             done.append(step)
             step.do(lab)
-        wait_until(lambda: caught_by(case, look()), what=case.name, within=SEEN_WITHIN, every=1.0)
+        wait_until(lambda: caught_by(case, look()), what=case.name, timeout=SEEN_WITHIN, every=1.0)
         caught = True
     except LabError as error:
         reason = _short(error)
@@ -89,13 +89,13 @@ def try_case(lab: Lab, case: Case) -> Outcome:
     return Outcome(case, caught, restored, said, time.monotonic() - began, reason)
 
 
-def _await_passing(look: Callable[[], CheckResult], within: float) -> None:
-    wait_until(lambda: look().passed, what="the check passes", within=within, every=1.0)
+def _await_passing(look: Callable[[], CheckResult], timeout: float) -> None:
+    wait_until(lambda: look().passed, what="the check passes", timeout=timeout, every=1.0)
 
 
 def _short(error: LabError) -> str:
-    if isinstance(error, WaitTimeout):
-        return f"not within {error.within:g} s"
+    if isinstance(error, WaitTimeoutError):
+        return f"not within {error.timeout:g} s"
     return re.sub(r"\s+", " ", str(error))[:160]
 
 

@@ -22,7 +22,7 @@ CASES: tuple[Case, ...] = (
     wrong("a standby of nobody", "21.writes", "standby-cluster", None, faulty(faults.STANDBY_CLUSTER, port="5441"),
           fast=True).given(WHOLE),
     wrong("a fourth arbiter that never came", "22.members", "member-too-many", None,
-          faulty(faults.FOURTH_ARBITER, port="2380"), fast=True),
+          faulty(faults.FOURTH_ETCD_MEMBER, port="2380"), fast=True),
     wrong("a forgotten nofailover", "23.candidates", "never-leads", "pg-2", faulty(faults.NEVER_LEADS, node="pg-2")),
     wrong("replicas that replay tomorrow", "23.replay", "replay-delayed", None,
           faulty(faults.DELAYED_REPLAY, delay="1d"), fast=True),

@@ -44,7 +44,7 @@ def without_an_archive(lab: Lab) -> Iterator[None]:
 def paged(lab: Lab) -> Iterator[None]:
     """An exam in which pg-1 is frozen, and whose first terminal was killed."""
     lab.patroni.switchover("pg-1")
-    lab.patroni.wait_for_healthy(within=90)
+    lab.patroni.wait_for_healthy(timeout=90)
     pager = terminal("workshop", lab.name, *f"shift --exam --minutes 10 --chapters 07 --seed {SEED}".split())
     try:
         pager.expect_exact("--next", timeout=PATIENCE_SECONDS)

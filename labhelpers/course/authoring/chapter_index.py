@@ -10,7 +10,12 @@ from pathlib import Path
 from typing import Protocol
 
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.errors import NotebooksMissing, SourceError, SourceErrors, UnknownChapter
+from labhelpers.course.authoring.errors import (
+    InvalidSourcesError,
+    NotebooksMissingError,
+    SourceError,
+    UnknownChapterError,
+)
 from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter
 
 OWN = "WORKSHOP_NOTEBOOKS"
@@ -41,11 +46,11 @@ def notebooks_directory() -> Path:
     """``notebooks/`` of the clone.
 
     Raises:
-        NotebooksMissing: the package was installed without its clone.
+        NotebooksMissingError: the package was installed without its clone.
     """
     directory = clone_root() / "notebooks"
     if not (directory / "src").is_dir():
-        raise NotebooksMissing(directory / "src")
+        raise NotebooksMissingError(directory / "src")
     return directory
 
 
@@ -81,7 +86,7 @@ def chapter_names() -> list[str]:
     """The full names of all chapters, such as ``05_switchover``; none if the package has no clone."""
     try:
         return [file.name for file in chapter_files()]
-    except NotebooksMissing:
+    except NotebooksMissingError:
         return []
 
 
@@ -89,14 +94,14 @@ def choose(names: Iterable[str], files: Sequence[ChapterFile]) -> list[ChapterFi
     """The chapters of those numbers (``5``, ``05``) or names (``05_switchover``), in order; all if none.
 
     Raises:
-        UnknownChapter: with the existing numbers.
+        UnknownChapterError: with the existing numbers.
     """
     chosen: set[str] = set()
     for name in names:
         number = f"{int(name):02d}" if re.fullmatch(r"[0-9]{1,2}", name) else None
         matching = [file for file in files if file.name == name or file.number == number]
         if not matching:
-            raise UnknownChapter(name, [file.number for file in files], [file.name for file in files])
+            raise UnknownChapterError(name, [file.number for file in files], [file.name for file in files])
         chosen.update(file.name for file in matching)
     return [file for file in files if not chosen or file.name in chosen]
 
@@ -105,7 +110,7 @@ def read_course(directory: Path | None = None) -> list[Chapter]:
     """All chapters in order, read and checked.
 
     Raises:
-        SourceErrors: all errors in all of them.
+        InvalidSourcesError: all errors in all of them.
     """
     directory = directory or notebooks_directory()
     chapters: list[Chapter] = []
@@ -113,11 +118,11 @@ def read_course(directory: Path | None = None) -> list[Chapter]:
     for path in sorted((directory / "src").glob("*.md")):
         try:
             chapters.append(read_chapter(path))
-        except SourceErrors as wrong:
+        except InvalidSourcesError as wrong:
             errors += wrong.errors
     errors += _order_errors(chapters)
     if errors:
-        raise SourceErrors(errors)
+        raise InvalidSourcesError(errors)
     return chapters
 
 

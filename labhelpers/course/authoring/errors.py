@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 
 
@@ -18,7 +18,7 @@ class SourceError(LabError):
         super().__init__(f"{path}:{line}: {why}")
 
 
-class SourceErrors(LabError):
+class InvalidSourcesError(LabError):
     """All errors in a course's sources, one a line."""
 
     def __init__(self, errors: Iterable[SourceError]) -> None:
@@ -26,7 +26,7 @@ class SourceErrors(LabError):
         super().__init__("\n".join(str(error) for error in self.errors))
 
 
-class UnknownChapter(UsageProblem):
+class UnknownChapterError(UsageError):
     """There is no such chapter. The most similar of ``names`` is proposed."""
 
     def __init__(self, name: str, known: Iterable[str], names: Iterable[str] = ()) -> None:
@@ -38,18 +38,18 @@ class UnknownChapter(UsageProblem):
         )
 
 
-class NothingToResume(UsageProblem):
+class NothingToResumeError(UsageError):
     """There is no interrupted run in ``directory``."""
 
     def __init__(self, directory: Path, why: str) -> None:
         self.directory = directory
-        run = command("run")
+        run = command_hint("run")
         super().__init__(
             tr("Nothing to resume in {directory}: {why}. Start a run: {run}", directory=directory, why=why, run=run)
         )
 
 
-class NotebooksMissing(LabError):
+class NotebooksMissingError(LabError):
     """The package was installed without its clone, or the notebooks were not generated."""
 
     def __init__(self, path: Path) -> None:

@@ -12,14 +12,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.i18n import LANGUAGES, Language, Message
+from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.common.state_files import write_text
 from labhelpers.common.typography import french
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.course.authoring.source import Cell, Chapter
 
 NAVIGATION_ID = "navigation"
-PREVIOUS, NEXT = Message("Previous"), Message("Next")
+PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
 
 
 def other(language: Language) -> Language:
@@ -94,11 +94,13 @@ def _navigation(chapter: Chapter, language: Language, course: Sequence[Chapter])
     links = []
     if here > 0:
         before = course[here - 1]
-        links.append(f"← {PREVIOUS.told(language)}: [{before.number} {before.title[language]}]({before.name}.ipynb)")
+        links.append(
+            f"← {PREVIOUS.translate(language)}: [{before.number} {before.title[language]}]({before.name}.ipynb)"
+        )
     links.append(f"[{KERNELS[there].display_name}]({_link(chapter, there, NAVIGATION_ID)})")
     if here + 1 < len(course):
         after = course[here + 1]
-        links.append(f"{NEXT.told(language)}: [{after.number} {after.title[language]}]({after.name}.ipynb) →")
+        links.append(f"{NEXT.translate(language)}: [{after.number} {after.title[language]}]({after.name}.ipynb) →")
     text = "---\n\n" + " &nbsp;·&nbsp; ".join(links)
     return french(text.replace(": [", " : [")) if language == "fr" else text
 

@@ -10,7 +10,7 @@ from labhelpers.common.i18n import Language
 
 
 @dataclass(frozen=True, slots=True)
-class Kernel:
+class KernelSpec:
     """One language's kernelspec."""
 
     language: Language
@@ -34,7 +34,7 @@ class Kernel:
         }
 
 
-KERNELS: dict[Language, Kernel] = {
-    "en": Kernel("en", "workshop-en", "English"),
-    "fr": Kernel("fr", "workshop-fr", "Français"),
+KERNELS: dict[Language, KernelSpec] = {
+    "en": KernelSpec("en", "workshop-en", "English"),
+    "fr": KernelSpec("fr", "workshop-fr", "Français"),
 }

@@ -37,7 +37,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.errors import SourceError, SourceErrors
+from labhelpers.course.authoring.errors import InvalidSourcesError, SourceError
 
 FILE_NAME = re.compile(r"(?P<number>\d\d)_(?P<slug>[a-z0-9_]+)\.md")
 TEXT_MAGICS = ("%%predict", "%%markdown", "%%html")
@@ -102,7 +102,7 @@ def read_chapter(path: Path) -> Chapter:
     """The chapter in that file.
 
     Raises:
-        SourceErrors: all errors in it, each with file and line.
+        InvalidSourcesError: all errors in it, each with file and line.
     """
     return parse_chapter(path, path.read_text(encoding="utf-8"))
 
@@ -111,11 +111,13 @@ def parse_chapter(path: Path, text: str) -> Chapter:
     """The chapter in that text; ``path`` gives its number and the place of its errors.
 
     Raises:
-        SourceErrors: all that is wrong with it.
+        InvalidSourcesError: all that is wrong with it.
     """
     named = FILE_NAME.fullmatch(path.name)
     if not named:
-        raise SourceErrors([SourceError(path, 1, "a chapter's file is named NN_slug.md, such as 05_switchover.md")])
+        raise InvalidSourcesError(
+            [SourceError(path, 1, "a chapter's file is named NN_slug.md, such as 05_switchover.md")]
+        )
     errors: list[SourceError] = []
     metadata, raw_cells = _split(path, text)
     title, minutes, builds_on = _header(path, metadata, errors)
@@ -127,7 +129,7 @@ def parse_chapter(path: Path, text: str) -> Chapter:
     errors += _language_errors(path, slides)
     errors += _slide_errors(path, cells, slides)
     if errors:
-        raise SourceErrors(sorted(errors, key=lambda error: error.line))
+        raise InvalidSourcesError(sorted(errors, key=lambda error: error.line))
     return Chapter(
         path=path,
         number=named["number"],
@@ -156,7 +158,7 @@ def _split(path: Path, text: str) -> tuple[dict[str, Any], list[_RawCell]]:
     try:
         notebook = myst_to_notebook(body, add_source_map=True)
     except MystMetadataParsingError as error:
-        raise SourceErrors([SourceError(path, _line_of(str(error)), " ".join(str(error).split()))]) from None
+        raise InvalidSourcesError([SourceError(path, _line_of(str(error)), " ".join(str(error).split()))]) from None
     lines = body.splitlines()
     cells = [
         _RawCell(cell.cell_type, cell.source, dict(cell.metadata), _first_text_line(lines, start))
@@ -172,7 +174,7 @@ def _take_header(path: Path, text: str) -> tuple[dict[str, Any], str]:
 
     lines = text.splitlines()
     if not lines or lines[0].strip() != "---" or "---" not in (line.strip() for line in lines[1:]):
-        raise SourceErrors([SourceError(path, 1, "the file begins with a header between two lines ---")])
+        raise InvalidSourcesError([SourceError(path, 1, "the file begins with a header between two lines ---")])
     end = next(number for number, line in enumerate(lines[1:], start=1) if line.strip() == "---")
     try:
         header = yaml.safe_load("\n".join(lines[1:end]))
@@ -180,9 +182,9 @@ def _take_header(path: Path, text: str) -> tuple[dict[str, Any], str]:
         mark = getattr(error, "problem_mark", None)
         line = mark.line + 2 if mark else 1
         why = getattr(error, "problem", None) or "it can't be read"
-        raise SourceErrors([SourceError(path, line, f"the header is not YAML: {why}")]) from None
+        raise InvalidSourcesError([SourceError(path, line, f"the header is not YAML: {why}")]) from None
     if not isinstance(header, dict):
-        raise SourceErrors([SourceError(path, 1, "the header is a mapping, such as title: {en: …, fr: …}")])
+        raise InvalidSourcesError([SourceError(path, 1, "the header is a mapping, such as title: {en: …, fr: …}")])
     return header, "\n".join([""] * (end + 1) + lines[end + 1 :])
 
 

@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import decimal, seconds, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.challenges.case_studies import COMMISSIONS, TRIALS, Commission, Trial, find
+from labhelpers.course.challenges.case_studies import CASE_STUDIES, TRIALS, AcceptanceTest, CaseStudy, find
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.checks import CheckFailed, check_in_order
+from labhelpers.course.checks import CheckFailedError, check_in_order
 from labhelpers.recording.events import Attempt
 from labhelpers.recording.impact import await_commit, pauses_of
 from labhelpers.recording.lease_settings import DEFAULT_TTL_SECONDS, set_lease
@@ -44,7 +44,7 @@ CHOICES = (
 class Verdict:
     """``outage_seconds``: the longest, until the trial was ended. ``commit_seconds``: the median before the fault."""
 
-    trial: Trial
+    trial: AcceptanceTest
     outage_seconds: float
     lost: tuple[Attempt, ...]
     commit_seconds: float
@@ -86,7 +86,7 @@ def answer(
         say(tr("Patroni has the course's settings again."))
         return True
     if chapter is None:
-        say("\n".join(f"{number}  {each.wish}" for number, each in COMMISSIONS.items()))
+        say("\n".join(f"{number}  {each.wish}" for number, each in CASE_STUDIES.items()))
         return True
     commission = find(chapter)
     say(tr("The customer: “{wish}”", wish=commission.wish))
@@ -94,24 +94,26 @@ def answer(
     if test:
         seed = secrets.randbelow(10_000) if seed is None else seed
         passed = accept(open_it(), commission, seed, say)
-        again = command(f"commission {chapter} --test --seed {seed}")
+        again = command_hint(f"commission {chapter} --test --seed {seed}")
         say(
             tr("The customer accepts your work.")
             if passed
             else tr("Not yet. Change your settings, then: {again}", again=again)
         )
     else:
-        say(tr("Choose your settings, then have them tested: {test}", test=command(f"commission {chapter} --test")))
-    say(tr("Before the next chapter: {reset}", reset=command("commission --reset")))
+        say(
+            tr("Choose your settings, then have them tested: {test}", test=command_hint(f"commission {chapter} --test"))
+        )
+    say(tr("Before the next chapter: {reset}", reset=command_hint("commission --reset")))
     return passed
 
 
-def accept(lab: Lab, commission: Commission, seed: int, say: Say) -> bool:
+def accept(lab: Lab, commission: CaseStudy, seed: int, say: Say) -> bool:
     """Run the drawn trials, up to the first that fails. Raises :class:`LabError` if the lab is not fit for them."""
     require_no_challenge(lab)
-    lab.patroni.wait_for_healthy(within=READY_SECONDS)
+    lab.patroni.wait_for_healthy(timeout=READY_SECONDS)
     if lacking := [result for result in check_in_order(lab, commission.needs) if not result.passed]:
-        raise CheckFailed(lacking)
+        raise CheckFailedError(lacking)
     for number, trial in enumerate(commission.draw(seed), start=1):
         say(f"{number}/{TRIALS} {incidents.kind_of(trial.incident).title} …")
         verdict = judge(lab, commission, trial)
@@ -121,12 +123,12 @@ def accept(lab: Lab, commission: Commission, seed: int, say: Say) -> bool:
     return True
 
 
-def judge(lab: Lab, commission: Commission, trial: Trial) -> Verdict:
+def judge(lab: Lab, commission: CaseStudy, trial: AcceptanceTest) -> Verdict:
     """Inject the trial's incident while a client writes, heal the lab, and count. Raises :class:`LabError`."""
-    roles = wait_until(lambda: _roles(lab), what=tr("the settings to take effect"), within=READY_SECONDS, every=1.0)
+    roles = wait_until(lambda: _roles(lab), what=tr("the settings to take effect"), timeout=READY_SECONDS, every=1.0)
     proxy = (lab.topology.backup[0], commission.proxy_port) if commission.proxy_port else None
     client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
-    with recording.recording(lab, "commission", [client]) as session:
+    with recording.record(lab, "commission", [client]) as session:
         await_commit(session)
         _await_renewal(lab)
         price = statistics.median(each.seconds for each in _commits(session))
@@ -153,7 +155,7 @@ def _commits(session: Session) -> list[Attempt]:
 
 def _roles(lab: Lab) -> dict[str, str] | None:
     """None while Patroni has not yet chosen the standbys that its settings ask for."""
-    cluster = lab.patroni.wait_for_healthy(*lab.topology.postgres, within=READY_SECONDS)
+    cluster = lab.patroni.wait_for_healthy(*lab.topology.postgres, timeout=READY_SECONDS)
     settings = Settings.from_config(lab.patroni.config())
     replicas = sorted(cluster.replicas, key=lambda member: not member.is_synchronous)
     able = sum(not member.tags.get("nosync") for member in replicas)
@@ -171,10 +173,10 @@ def _await_renewal(lab: Lab) -> None:
         return (lab.patroni.node_status(leader) or {}).get("dcs_last_seen")
 
     before = last_round()
-    wait_until(lambda: last_round() != before, what=tr("the leader's next round"), within=READY_SECONDS, every=0.2)
+    wait_until(lambda: last_round() != before, what=tr("the leader's next round"), timeout=READY_SECONDS, every=0.2)
 
 
-def _longest_outage(session: Session, trial: Trial) -> float:
+def _longest_outage(session: Session, trial: AcceptanceTest) -> float:
     """Wait until the outage is over, or too long, or has not come."""
     began, longest = time.monotonic(), 0.0
 
@@ -188,6 +190,6 @@ def _longest_outage(session: Session, trial: Trial) -> float:
         has_shown = longest > CALM_SECONDS or now - began > trial.shows_within
         return longest > trial.longest_seconds or (is_calm and has_shown)
 
-    within = trial.shows_within + trial.longest_seconds + READY_SECONDS
-    wait_until(is_decided, what=tr("a commit after the fault"), within=within, every=0.5)
+    timeout = trial.shows_within + trial.longest_seconds + READY_SECONDS
+    wait_until(is_decided, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
     return longest

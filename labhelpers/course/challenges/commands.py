@@ -6,14 +6,14 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import read_under_way
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -26,7 +26,7 @@ def listing() -> str:
         f"{each.chapter}  {each.name:{width}}  {each.symptom(each.draw(0, topology, topology.postgres[0]))}"
         for each in CHALLENGES.values()
     ]
-    one = command(f"challenge {next(iter(CHALLENGES))}")
+    one = command_hint(f"challenge {next(iter(CHALLENGES))}")
     return "\n".join([*lines, "", tr("Start one: {one}", one=one)])
 
 
@@ -41,7 +41,7 @@ def answer(
     hint: bool = False,
     status: bool = False,
     give_up: bool = False,
-    steps: Callable[[], AbstractContextManager[Report]] = lambda: nullcontext(silent),
+    steps: Callable[[], AbstractContextManager[ProgressCallback]] = lambda: nullcontext(no_progress),
 ) -> bool:
     """Do what is asked and ``say`` the result; False if a challenge ended without a solution.
 

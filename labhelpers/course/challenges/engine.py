@@ -9,8 +9,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import Busy, LabError, UsageProblem, WaitTimeout, did_you_mean
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import BusyError, LabError, UsageError, WaitTimeoutError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import take
 from labhelpers.common.waiting import wait_until
@@ -20,9 +20,9 @@ from labhelpers.course.challenges.state import UnderWay, current, forget, mark, 
 from labhelpers.course.checks import CheckResult, Finding, run_check
 from labhelpers.course.checks.probes import NODE_AWAY
 from labhelpers.lab import exam_mode, progress_log
-from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.impact import Cost, cost_of
 from labhelpers.recording.session import Session, start
 
@@ -41,10 +41,10 @@ PROVE_AGAIN_SECONDS = 60.0
 
 
 def find(name: str) -> Challenge:
-    """The challenge of that name. Raises :class:`UsageProblem`."""
+    """The challenge of that name. Raises :class:`UsageError`."""
     if name not in CHALLENGES:
-        listing = command("challenge")
-        raise UsageProblem(
+        listing = command_hint("challenge")
+        raise UsageError(
             tr("There is no challenge {name!r}. List them: {listing}.", name=name, listing=listing)
             + did_you_mean(name, CHALLENGES)
         )
@@ -63,10 +63,10 @@ def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
 # --- begin ------------------------------------------------------------------------------------------------------------
 
 
-def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = silent) -> UnderWay:
+def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCallback = no_progress) -> UnderWay:
     """Save the lab's state, then put the fault into the lab. After any failure, the lab is restored.
 
-    Raises :class:`UsageProblem`, :class:`Busy`, :class:`LabError`, and what a save
+    Raises :class:`UsageError`, :class:`BusyError`, :class:`LabError`, and what a save
     raises.
     """
     challenge, before = find(name), current(lab)
@@ -76,7 +76,7 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: Report = si
         raise _still_there(before.name, lab.name)
     wrong = _wrong_for_long(lab, challenge)
     if wrong is not None:
-        finding, run = wrong.findings[0], command(f"run {challenge.chapter}", lab.name)
+        finding, run = wrong.findings[0], command_hint(f"run {challenge.chapter}", lab.name)
         raise LabError(
             tr(
                 "This challenge needs a healthy lab after chapter {chapter}, but {check} does not pass: {node}: "
@@ -119,15 +119,15 @@ def _wrong_for_long(lab: Lab, challenge: Challenge) -> CheckResult | None:
         wrong = first_wrong(lab, challenge)
         return wrong is None or wrong.findings[0].key in NODE_AWAY
 
-    with suppress(WaitTimeout):
-        wait_until(decided, what=challenge.name, within=WELL_SECONDS, every=1.0)
+    with suppress(WaitTimeoutError):
+        wait_until(decided, what=challenge.name, timeout=WELL_SECONDS, every=1.0)
     return wrong
 
 
 def _await_its_effect(lab: Lab, challenge: Challenge) -> None:
     try:
-        wait_until(lambda: first_wrong(lab, challenge), what=challenge.name, within=SHOWS_SECONDS, every=1.0)
-    except WaitTimeout:
+        wait_until(lambda: first_wrong(lab, challenge), what=challenge.name, timeout=SHOWS_SECONDS, every=1.0)
+    except WaitTimeoutError:
         raise LabError(
             tr(
                 "The challenge {name!r} did not take effect; the lab was restored. Try another one.",
@@ -144,7 +144,7 @@ def _required(lab: Lab) -> UnderWay:
     if this is None:
         raise _no_challenge(lab.name)
     if this.began_at is None:
-        back = command("challenge --give-up", lab.name)
+        back = command_hint("challenge --give-up", lab.name)
         raise LabError(
             tr(
                 "The challenge {name!r} was interrupted before it could begin. Restore the lab: {back}",
@@ -182,7 +182,7 @@ def next_hint(finding: Finding, given: int) -> str:
     return f"{finding.node}: {steps[min(given, len(steps) - 1)]}"
 
 
-def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
+def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
     """Return the lab to its state before the challenge. Raises :class:`LabError`, and what ``goto`` raises."""
     this = current(lab)
     if this is None:
@@ -194,10 +194,10 @@ def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
     return arrival
 
 
-def _line(this: UnderWay, until: float, *, solved: bool) -> progress_log.Challenge:
+def _line(this: UnderWay, until: float, *, solved: bool) -> progress_log.ChallengeEntry:
     """The entry for the trainee's ledger."""
     cost = this.cost if this.application else None
-    return progress_log.Challenge(
+    return progress_log.ChallengeEntry(
         this.name, solved, until - (this.began_at or until), sum(this.hints.values()),
         cost.waited_seconds if cost else None, cost.lost if cost else None, chapter=find(this.name).chapter,
     )  # fmt: skip
@@ -215,7 +215,7 @@ class Solved:
     lab: str
 
     def __str__(self) -> str:
-        back = command(f"goto {self.under_way.kept_as}", self.lab)
+        back = command_hint(f"goto {self.under_way.kept_as}", self.lab)
         took = self.under_way.told(self.at)
         return "\n".join(
             (
@@ -226,7 +226,9 @@ class Solved:
         )
 
 
-def begin_or_continue(lab: Lab, name: str | None, *, seed: int | None = None, progress: Report = silent) -> UnderWay:
+def begin_or_continue(
+    lab: Lab, name: str | None, *, seed: int | None = None, progress: ProgressCallback = no_progress
+) -> UnderWay:
     """Begin the challenge, or continue the one that is in the lab.
 
     Raises what :func:`begin` raises, and :class:`LabError` where none is named.
@@ -242,8 +244,8 @@ def begin_or_continue(lab: Lab, name: str | None, *, seed: int | None = None, pr
 
 
 def _introduction(this: UnderWay, lab: str) -> str:
-    shell, hints, end = (command(words, lab) for words in ("ssh NODE", "challenge --hint", "challenge --give-up"))
-    again = command(f"challenge --seed {this.seed} {this.name}", lab)
+    shell, hints, end = (command_hint(words, lab) for words in ("ssh NODE", "challenge --hint", "challenge --give-up"))
+    again = command_hint(f"challenge --seed {this.seed} {this.name}", lab)
     return "\n".join((
         find(this.name).symptom(this.values), "",
         tr("Find the cause and repair it, in another terminal: {shell}. The challenge ends by itself.", shell=shell),
@@ -257,12 +259,12 @@ def await_solution(lab: Lab, this: UnderWay, say: Say) -> Solved | None:
     in the lab.
 
     The cost is recorded even after an interruption, so that it counts when the trainee continues. Raises
-    :class:`Busy`.
+    :class:`BusyError`.
     """
     lock = take(lab.paths.root / "challenge.lock", "challenge")
     if lock is None:
-        hint = command("challenge --hint", lab.name)
-        raise Busy(
+        hint = command_hint("challenge --hint", lab.name)
+        raise BusyError(
             tr(
                 "Another terminal or notebook is already waiting for {name!r} to end. For a hint: {hint}",
                 name=this.name,
@@ -323,10 +325,10 @@ def _why_it_does_not_hold(lab: Lab, challenge: Challenge) -> str | None:
     return tr("After the test, this check no longer passed: {title}.", title=title)
 
 
-def _still_there(name: str, lab: str) -> Busy:
-    on = command("challenge", lab)
-    end = command("challenge --give-up", lab)
-    return Busy(
+def _still_there(name: str, lab: str) -> BusyError:
+    on = command_hint("challenge", lab)
+    end = command_hint("challenge --give-up", lab)
+    return BusyError(
         tr(
             "The challenge {name!r} is still in this lab. Continue it: {on}. Give it up: {end}",
             name=name,
@@ -337,7 +339,7 @@ def _still_there(name: str, lab: str) -> Busy:
 
 
 def _no_challenge(lab: str) -> LabError:
-    listing = command("challenge", lab)
+    listing = command_hint("challenge", lab)
     return LabError(tr("No challenge is in this lab. List them: {listing}", listing=listing))
 
 
@@ -364,7 +366,7 @@ def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator
     if application:
         try:
             session = start(lab, "challenge")
-        except Busy:
+        except BusyError:
             say(tr("Another recording of this lab is under way, so the cost of your actions is not measured."))
     try:
         yield Meter(session)

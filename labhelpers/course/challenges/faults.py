@@ -18,7 +18,7 @@ PGBOUNCER = "/etc/pgbouncer/pgbouncer.ini"
 UNIT = "patroni@17-main"
 DATA = "/var/lib/postgresql/17/main"
 BIN = "/usr/lib/postgresql/17/bin"
-ARBITERS = ("e1", "e2", "e3")
+ETCD_MEMBERS = ("e1", "e2", "e3")
 
 _OWN = "own=$(hostname -I | tr -d ' ')\n"
 
@@ -44,7 +44,7 @@ def _listening(port: str) -> str:
 
 ANOTHER_PORT = RepairableFault(
     cause="etcd",
-    draws={"node": ARBITERS, "port": ("2378", "2397", "23790", "12379")},
+    draws={"node": ETCD_MEMBERS, "port": ("2378", "2397", "23790", "12379")},
     wrong=(changed("node", ETCD, _listening("$port")), Script("node", "systemctl restart etcd")),
     repair=(changed("node", ETCD, _listening("2379")), Script("node", "systemctl restart etcd")),
 )
@@ -52,7 +52,7 @@ ANOTHER_PORT = RepairableFault(
 
 FOUNDED_ALONE = RepairableFault(
     cause="etcd",
-    draws={"node": ARBITERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
+    draws={"node": ETCD_MEMBERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
     wrong=(
         Script("node", f"systemctl stop etcd\nrm -rf {ETCD_DATA}\ninstall -d -o etcd -g etcd -m 700 {ETCD_DATA}"),
         changed("node", ETCD, f"""\
@@ -80,14 +80,14 @@ systemctl start etcd"""),
 
 ASLEEP = RepairableFault(
     cause="etcd",
-    draws={"arbiter": ARBITERS},
+    draws={"arbiter": ETCD_MEMBERS},
     wrong=(Script("arbiter", "systemctl kill -s STOP etcd"),),
     repair=(Script("arbiter", "systemctl kill -s CONT etcd"),),
 )
 
 NO_SPACE = RepairableFault(
     cause="etcd",
-    draws={"arbiter": ARBITERS},
+    draws={"arbiter": ETCD_MEMBERS},
     wrong=(
         Script("arbiter", "curl -sf http://127.0.0.1:2379/v3/maintenance/alarm "
                "-d '{\"action\": \"ACTIVATE\", \"alarm\": \"NOSPACE\"}'"),
@@ -212,9 +212,9 @@ RECOVERY_TARGET = RepairableFault(
 
 # --- The network ------------------------------------------------------------------------------------------------------
 
-ONE_ARBITER_LEFT = RepairableFault(
+ONE_ETCD_MEMBER_LEFT = RepairableFault(
     cause="network",
-    draws={"node": A_REPLICA, "arbiter": ARBITERS},
+    draws={"node": A_REPLICA, "arbiter": ETCD_MEMBERS},
     wrong=(
         Script("node", """\
 for name in e1 e2 e3; do
@@ -509,7 +509,7 @@ STANDBY_CLUSTER = RepairableFault(
 
 SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")})
 
-FOURTH_ARBITER = RepairableFault(
+FOURTH_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"port": ("2380", "2382", "12380")},
     wrong=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
@@ -519,7 +519,7 @@ FOURTH_ARBITER = RepairableFault(
 
 NO_COMPACTION = RepairableFault(
     cause="etcd",
-    draws={"node": ARBITERS},
+    draws={"node": ETCD_MEMBERS},
     wrong=(changed("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"), Script("node", "systemctl restart etcd")),
     repair=(
         changed("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),

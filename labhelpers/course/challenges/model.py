@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message
+from labhelpers.common.i18n import LazyText
 
 if TYPE_CHECKING:
     from labhelpers.course.challenges.verification import Proof
@@ -62,13 +62,13 @@ class Challenge:
 
     name: str
     chapter: str
-    tells: Message
+    tells: LazyText
     faults: tuple[RepairableFault, ...]
     checks: tuple[str, ...]
     proof: Proof
 
     def symptom(self, values: Mapping[str, str]) -> str:
-        return self.tells.told(**values)
+        return self.tells.translate(**values)
 
     @property
     def draws(self) -> dict[str, Sequence[str]]:
@@ -93,7 +93,7 @@ class Challenge:
 
 
 def carry_out(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) -> None:
-    """Run the scripts one after the other. Raises :class:`CommandFailed`."""
+    """Run the scripts one after the other. Raises :class:`CommandFailedError`."""
     for script in scripts:
         node = script.node(values, lab.patroni.known_leader())
         text = f"set -e -o pipefail\n{script.text}"

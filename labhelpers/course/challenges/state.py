@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import duration, plural, tr
 from labhelpers.common.paths import LabPaths
@@ -98,7 +98,7 @@ def require_no_challenge(lab: Lab) -> None:
     exam_mode.refuse_in_exam(lab.paths)
     noted = current(lab)
     if noted is not None:
-        on, hint, end = (command(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up"))
+        on, hint, end = (command_hint(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up"))
         raise LabError(
             tr(
                 "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
@@ -118,7 +118,7 @@ def reminder(lab: Lab) -> str | None:
     noted = current(lab)
     if noted is None:
         return None
-    on, end = command("challenge", lab.name), command("challenge --give-up", lab.name)
+    on, end = command_hint("challenge", lab.name), command_hint("challenge --give-up", lab.name)
     return tr(
         "The challenge {name!r} is in this lab. Continue it: {on}. Give it up: {end}", name=noted.name, on=on, end=end
     )

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
 from labhelpers.course.checks.probes import selected
@@ -22,18 +22,18 @@ WELL_SECONDS = 90.0
 class Proof:
     """A test that leaves the lab as it was. ``hold`` raises :class:`LabError` if it fails."""
 
-    title: Message
+    title: LazyText
     hold: Callable[[Lab], None]
 
 
 def _each_leads(lab: Lab, then: Callable[[str], object] = lambda node: None) -> None:
     """A switchover to each replica, and back to the leader; ``then`` is called with each new leader."""
-    leader = lab.patroni.wait_for_healthy(within=WELL_SECONDS).leader
+    leader = lab.patroni.wait_for_healthy(timeout=WELL_SECONDS).leader
     assert leader is not None
     home = leader.node
     for node in (*lab.topology.replicas(home), home):
         lab.patroni.switchover(node)
-        lab.patroni.wait_for_healthy(within=WELL_SECONDS)
+        lab.patroni.wait_for_healthy(timeout=WELL_SECONDS)
         then(node)
 
 
@@ -44,7 +44,7 @@ def _each_archives(lab: Lab) -> None:
     _each_leads(lab, archive)
 
 
-def _each_arbiter_restarts(lab: Lab) -> None:
+def _each_etcd_member_restarts(lab: Lab) -> None:
     def one_cluster() -> bool:
         return run_check(lab, "03.cluster").passed
 
@@ -53,7 +53,7 @@ def _each_arbiter_restarts(lab: Lab) -> None:
         wait_until(
             one_cluster,
             what=tr("{node} back in the cluster", node=node),
-            within=WELL_SECONDS,
+            timeout=WELL_SECONDS,
             every=1.0,
         )
 
@@ -68,10 +68,10 @@ def _each_has_the_slot(lab: Lab) -> None:
     def copied() -> bool:
         return any(selected(lab, [leader], read)) and len(list(selected(lab, replicas, copy))) == len(replicas)
 
-    wait_until(copied, what=title, within=WELL_SECONDS, every=2.0)
+    wait_until(copied, what=title, timeout=WELL_SECONDS, every=2.0)
 
 
-SLOT_COPIES: Proof = Proof(Message("a copy of the slot on each replica"), _each_has_the_slot)
-SWITCHOVERS = Proof(Message("a switchover to each node"), _each_leads)
-ARCHIVE = Proof(Message("each node becomes leader once, and archives"), _each_archives)
-RESTARTS = Proof(Message("each arbiter restarts"), _each_arbiter_restarts)
+SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _each_has_the_slot)
+SWITCHOVERS = Proof(LazyText("a switchover to each node"), _each_leads)
+ARCHIVE = Proof(LazyText("each node becomes leader once, and archives"), _each_archives)
+RESTARTS = Proof(LazyText("each arbiter restarts"), _each_etcd_member_restarts)

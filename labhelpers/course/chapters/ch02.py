@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, magic
+from labhelpers.course.checks.probes import on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
@@ -18,9 +18,11 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-@check("02.nodes", title=Message("Seven nodes run, each with its address"))
+@check("02.nodes", title=LazyText("Seven nodes run, each with its address"))
 def nodes(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.names, {"addresses": "ip -4 -o addr show scope global | awk '{print $4}'"})
+    facts, silent = run_probes(
+        lab, lab.topology.names, {"addresses": "ip -4 -o addr show scope global | awk '{print $4}'"}
+    )
     yield from silent
     for node, fact in facts.items():
         wanted = lab.topology.node(node).address
@@ -33,13 +35,13 @@ def nodes(lab: Lab) -> Iterator[Finding]:
                 wanted,
                 tr("What does `ip -4 addr` say on the node?"),
                 tr("The set-up gives each node its address. Run it again: it changes only what is wrong."),
-                command("up", lab.topology.lab),
+                command_hint("up", lab.topology.lab),
             )
 
 
-@check("02.hosts", title=Message("Every node knows all names"))
+@check("02.hosts", title=LazyText("Every node knows all names"))
 def hosts(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.names, {"hosts": "cat /etc/hosts"})
+    facts, silent = run_probes(lab, lab.topology.names, {"hosts": "cat /etc/hosts"})
     yield from silent
     for node, fact in facts.items():
         table = parse_hosts(fact["hosts"])
@@ -68,7 +70,7 @@ def hosts(lab: Lab) -> Iterator[Finding]:
                 tr("each name resolves to its node's address"),
                 tr("If a name is on several lines, the first one wins."),
                 tr("Correct the address, or remove the wrong line."),
-                magic(
+                on_cell(
                     node,
                     "\n".join(
                         f"sed -i -E 's/^[0-9.]+([[:space:]].*\\b{spec.name}\\b)/{spec.address}\\1/' /etc/hosts"
@@ -79,7 +81,7 @@ def hosts(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("02.scratch-gone", title=Message("The second lab is gone, and its network with it"))
+@check("02.scratch-gone", title=LazyText("The second lab is gone, and its network with it"))
 def scratch_gone(lab: Lab) -> Iterator[Finding]:
     scratch = load_topology(scratch_lab_name(lab.topology.lab))
     left = [node for node, state in Containers(scratch).states().items() if state != "absent"]
@@ -93,7 +95,7 @@ def scratch_gone(lab: Lab) -> Iterator[Finding]:
             tr("nothing of it is left"),
             tr("How did the teardown end? Its last line counts what failed."),
             tr("Tear it down again; that does no harm."),
-            command("down", scratch.lab),
+            command_hint("down", scratch.lab),
         )
 
 

@@ -7,12 +7,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import EtcdUnreachable
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.errors import EtcdUnreachableError
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch03_etcd_config import EtcdFault, faults, parse_environment
 from labhelpers.course.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, ask, magic
+from labhelpers.course.checks.probes import Facts, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
@@ -40,10 +40,10 @@ ETCD_ADVERTISE_CLIENT_URLS='http://{{ address }}:2379'
 """
 
 
-@check("03.packages", title=Message("etcd is installed on the three arbiters"))
+@check("03.packages", title=LazyText("etcd is installed on the three arbiters"))
 def packages(lab: Lab) -> Iterator[Finding]:
     found = "for c in " + " ".join(COMMANDS) + "; do command -v $c >/dev/null && echo $c; done"
-    facts, silent = ask(lab, lab.topology.etcd, {"commands": found, "unit": "systemctl cat etcd"})
+    facts, silent = run_probes(lab, lab.topology.etcd, {"commands": found, "unit": "systemctl cat etcd"})
     yield from silent
     for node, fact in facts.items():
         missing = [command for command in COMMANDS if command not in fact["commands"].split()]
@@ -57,13 +57,13 @@ def packages(lab: Lab) -> Iterator[Finding]:
                 "etcd-server etcd-client curl iputils-ping jq",
                 tr("Did the installation end well on this node? Debian has no package named etcd."),
                 tr("Install the server and the client. Packages that are already installed stay as they are."),
-                magic(node, "apt-get install -y etcd-server etcd-client curl iputils-ping jq", "--timeout 300"),
+                on_cell(node, "apt-get install -y etcd-server etcd-client curl iputils-ping jq", "--timeout 300"),
             )
 
 
-@check("03.config", title=Message("The three configurations describe one cluster"))
+@check("03.config", title=LazyText("The three configurations describe one cluster"))
 def config(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.etcd, {"file": f"cat {FILE}", "state": "systemctl is-active etcd"})
+    facts, silent = run_probes(lab, lab.topology.etcd, {"file": f"cat {FILE}", "state": "systemctl is-active etcd"})
     yield from silent
     files = {node: parse_environment(fact["file"]) for node, fact in facts.items()}
     addresses = {spec.name: spec.address for spec in lab.topology.nodes}
@@ -103,7 +103,7 @@ def _mend(fault: EtcdFault) -> str:
     if fault.key in ("config-missing", "config-plus"):
         return f"%%file {FILE} etcd\n{TEMPLATE}"
     line = f"{fault.variable}='{fault.expected}'"
-    return magic(
+    return on_cell(
         fault.node,
         f"sed -i '/^{fault.variable}/d' {FILE}\necho \"{line}\" >> {FILE}\nsystemctl restart --no-block etcd",
     )
@@ -162,9 +162,9 @@ _HINTS = {
 }
 
 
-@check("03.compaction", title=Message("etcd forgets old values, so that it does not run full"))
+@check("03.compaction", title=LazyText("etcd forgets old values, so that it does not run full"))
 def compaction(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.etcd, {"file": f"cat {FILE}"})
+    facts, silent = run_probes(lab, lab.topology.etcd, {"file": f"cat {FILE}"})
     yield from silent
     for node, fact in facts.items():
         retention = parse_environment(fact["file"]).get(RETENTION)
@@ -172,9 +172,9 @@ def compaction(lab: Lab) -> Iterator[Finding]:
             yield _explain(EtcdFault("config-compaction", node, RETENTION, retention, "1h"))
 
 
-@check("03.cluster", title=Message("One cluster of three members with one leader"))
+@check("03.cluster", title=LazyText("One cluster of three members with one leader"))
 def cluster(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(
+    facts, silent = run_probes(
         lab,
         lab.topology.etcd,
         {"state": "systemctl is-active etcd", "log": LAST_RUN},
@@ -201,11 +201,11 @@ def cluster(lab: Lab) -> Iterator[Finding]:
             tr("one leader"),
             tr("Is a majority running?"),
             tr("Start the three together."),
-            magic("etcd", "systemctl restart --no-block etcd"),
+            on_cell("etcd", "systemctl restart --no-block etcd"),
         )
 
 
-def _unreachable(node: str, error: EtcdUnreachable) -> Finding:
+def _unreachable(node: str, error: EtcdUnreachableError) -> Finding:
     return Finding(
         "etcd-unreachable",
         node,
@@ -213,7 +213,7 @@ def _unreachable(node: str, error: EtcdUnreachable) -> Finding:
         tr("it answers on the node's address"),
         tr("Is there a majority? On which addresses does it listen?"),
         tr("Compare what runs with what is configured, then restart."),
-        magic(node, "ss -ltn | grep 23; journalctl -u etcd -n 20 --no-pager"),
+        on_cell(node, "ss -ltn | grep 23; journalctl -u etcd -n 20 --no-pager"),
     )
 
 
@@ -232,7 +232,7 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
     else:
         hint = tr("Why did it stop? Its log says so.")
         second = tr("Read the log; if the configuration is right, start all three together.")
-    command = magic("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
+    command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
     return Finding("etcd-stopped", node, f"systemctl is-active etcd: {state}", expected, hint, second, command)
 
 
@@ -274,13 +274,13 @@ def _together(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[Finding]:
                 ", ".join(lab.topology.etcd),
                 tr("Which member does not belong there? etcdctl member list -w table"),
                 tr("Remove it: it counts towards the majority but never votes."),
-                magic(node, "\n".join(f"etcdctl member remove {member.id}" for member in strangers)),
+                on_cell(node, "\n".join(f"etcdctl member remove {member.id}" for member in strangers)),
             )
 
 
-@check("03.enabled", title=Message("etcd starts with its node"))
+@check("03.enabled", title=LazyText("etcd starts with its node"))
 def enabled(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.etcd, {"enabled": "systemctl is-enabled etcd"})
+    facts, silent = run_probes(lab, lab.topology.etcd, {"enabled": "systemctl is-enabled etcd"})
     yield from silent
     for node, fact in facts.items():
         if fact["enabled"] not in ("enabled", "alias", "static"):
@@ -291,5 +291,5 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 "enabled",
                 tr("What happens to this arbiter when its node restarts?"),
                 tr("Enable the service."),
-                magic(node, "systemctl enable etcd"),
+                on_cell(node, "systemctl enable etcd"),
             )

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni_config import (
     PatroniFault,
     config_faults,
@@ -16,7 +16,7 @@ from labhelpers.course.chapters.ch04_patroni_config import (
     replication_login,
 )
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, installed, magic, started
+from labhelpers.course.checks.probes import installed, on_cell, run_probes, started
 from labhelpers.course.checks.registry import check
 
 if TYPE_CHECKING:
@@ -29,10 +29,10 @@ def _addresses(lab: Lab) -> dict[str, str]:
     return {spec.name: spec.address for spec in lab.topology.nodes}
 
 
-@check("04.packages", title=Message("PostgreSQL, Patroni and pgBackRest are installed"))
+@check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))
 def packages(lab: Lab) -> Iterator[Finding]:
     wanted = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
-    facts, silent = ask(lab, lab.topology.postgres, {"installed": installed(wanted)})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"installed": installed(wanted)})
     yield from silent
     for node, fact in facts.items():
         missing = [package for package in wanted if package not in fact["installed"].split()]
@@ -44,15 +44,15 @@ def packages(lab: Lab) -> Iterator[Finding]:
                 ", ".join(wanted),
                 tr("What does dpkg -l say on this node?"),
                 tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd."),
-                magic(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
+                on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
             )
 
 
-@check("04.disabled", title=Message("Only Patroni starts PostgreSQL"))
+@check("04.disabled", title=LazyText("Only Patroni starts PostgreSQL"))
 def disabled(lab: Lab) -> Iterator[Finding]:
     version = lab.topology.postgres_version
     unit = f"postgresql@{version}-main"
-    facts, silent = ask(
+    facts, silent = run_probes(
         lab,
         lab.topology.postgres,
         {
@@ -73,7 +73,7 @@ def disabled(lab: Lab) -> Iterator[Finding]:
                 "04.packages",
                 tr("Do the previous step first."),
                 tr("Install the four packages."),
-                magic(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
+                on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
             )
             continue
         by_service = fact["service"] == "enabled"
@@ -87,7 +87,7 @@ def disabled(lab: Lab) -> Iterator[Finding]:
                 "disabled",
                 hint,
                 tr("Two units can do it: postgresql and {unit}. Disable both.", unit=unit),
-                magic(node, f"systemctl disable postgresql {unit}"),
+                on_cell(node, f"systemctl disable postgresql {unit}"),
             )
         if fact["active"] in ("active", "activating"):
             yield Finding(
@@ -97,13 +97,13 @@ def disabled(lab: Lab) -> Iterator[Finding]:
                 "inactive",
                 tr("Which unit do the PostgreSQL processes belong to?"),
                 tr("Stop the instance that the package started; Patroni starts its own."),
-                magic(node, f"systemctl disable --now {unit}"),
+                on_cell(node, f"systemctl disable --now {unit}"),
             )
 
 
-@check("04.dcs", title=Message("Patroni knows the three arbiters"))
+@check("04.dcs", title=LazyText("Patroni knows the three arbiters"))
 def dcs(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
     yield from silent
     hosts = ", ".join(f"{node}:2379" for node in lab.topology.etcd)
     write = f"%%file {DCS} postgres\netcd3:\n  hosts: {hosts}"
@@ -136,15 +136,15 @@ def _dcs_hints(key: str) -> tuple[str, str]:
     )
 
 
-@check("04.config", title=Message("Each node has its Patroni configuration"))
+@check("04.config", title=LazyText("Each node has its Patroni configuration"))
 def config(lab: Lab) -> Iterator[Finding]:
     path = lab.topology.patroni_config
-    facts, silent = ask(lab, lab.topology.postgres, {"config": f"cat {path}"})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"config": f"cat {path}"})
     yield from silent
     version = lab.topology.postgres_version
     for node, fact in facts.items():
         aside = f"mv {path} {path}.old\n" if fact["config"] else ""
-        make = magic(node, f"{aside}pg_createconfig_patroni {version} main")
+        make = on_cell(node, f"{aside}pg_createconfig_patroni {version} main")
         document, why = read_yaml(fact["config"])
         if not fact["config"]:
             wrongs = [PatroniFault("config-missing", tr("{path} is missing", path=path), path)]
@@ -164,9 +164,9 @@ def config(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("04.replication", title=Message("The role for replication can replicate"))
+@check("04.replication", title=LazyText("The role for replication can replicate"))
 def replication(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(
+    facts, silent = run_probes(
         lab, lab.topology.postgres, {"config": f"cat {lab.topology.patroni_config}", "roles": _psql(_ROLES)}
     )
     yield from silent
@@ -179,7 +179,7 @@ def replication(lab: Lab) -> Iterator[Finding]:
             tr("a PostgreSQL that does, to create the role there"),
             tr("Does PostgreSQL run on the first node?"),
             tr("Create the role before Patroni takes over, while PostgreSQL still runs on its own."),
-            magic(
+            on_cell(
                 lab.topology.postgres[0],
                 f"systemctl status --no-pager postgresql@{lab.topology.instance} {lab.topology.patroni_unit}",
             ),
@@ -197,7 +197,7 @@ def replication(lab: Lab) -> Iterator[Finding]:
             shown,
             tr("Which role do the replicas log in with?"),
             tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config),
-            magic(
+            on_cell(
                 primary,
                 f"psql -c \"create user {login} replication password '{password}'\"",
                 "--user postgres",
@@ -212,7 +212,7 @@ def replication(lab: Lab) -> Iterator[Finding]:
             "LOGIN REPLICATION",
             tr("What does \\du say about it?"),
             tr("A role needs the attributes LOGIN and REPLICATION for this."),
-            magic(primary, f'psql -c "alter role {login} login replication"', "--user postgres"),
+            on_cell(primary, f'psql -c "alter role {login} login replication"', "--user postgres"),
         )
         return
     yield from _logins(lab, primary, login, password)
@@ -243,7 +243,7 @@ def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> 
     """
     others = lab.topology.replicas(primary)
     host = lab.topology.node(primary).address
-    facts, _ = ask(lab, others, {"config": f"cat {lab.topology.patroni_config}"})
+    facts, _ = run_probes(lab, others, {"config": f"cat {lab.topology.patroni_config}"})
     for node, fact in facts.items():
         login, password = replication_login(read_yaml(fact["config"])[0])
         if not login:
@@ -265,9 +265,9 @@ def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> 
                     "The role has the password that create user was given; the nodes use the one in {file}.",
                     file=lab.topology.patroni_config,
                 ),
-                magic(primary, f"psql -c \"alter role {login} password '{password}'\"", "--user postgres")
+                on_cell(primary, f"psql -c \"alter role {login} password '{password}'\"", "--user postgres")
                 if (login, password) == (wanted_login, wanted_password)
-                else magic(
+                else on_cell(
                     node,
                     f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{wanted_login}"/;'
                     f's/password:.*/password: "{wanted_password}"/}}\' {lab.topology.patroni_config}\n'
@@ -276,11 +276,11 @@ def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> 
             )
 
 
-@check("04.enabled", title=Message("Patroni runs on the three nodes, and starts with each of them"))
+@check("04.enabled", title=LazyText("Patroni runs on the three nodes, and starts with each of them"))
 def enabled(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     questions = {"enabled": f"systemctl is-enabled {unit}", "active": f"systemctl is-active {unit}"}
-    facts, silent = ask(lab, lab.topology.postgres, questions)
+    facts, silent = run_probes(lab, lab.topology.postgres, questions)
     yield from silent
     for node, fact in facts.items():
         if fact["enabled"] != "enabled":
@@ -291,7 +291,7 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 "enabled",
                 tr("What happens to this member when its node restarts?"),
                 tr("start is for now, enable is for every boot."),
-                magic(node, started(unit, fact["enabled"])),
+                on_cell(node, started(unit, fact["enabled"])),
             )
         elif fact["active"] not in ("active", "activating"):
             yield Finding(
@@ -301,5 +301,5 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 "active",
                 tr("It starts at the next boot. And until then?"),
                 tr("enable is for every boot, start is for now; --now does both."),
-                magic(node, f"systemctl enable --now {unit}"),
+                on_cell(node, f"systemctl enable --now {unit}"),
             )

@@ -6,22 +6,31 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import PatroniUnreachable, PostgresUnreachable
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.etcd_remedies import etcd_wide_findings
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, all_running, ask, hanging, magic, no_answer, started, why_silent
+from labhelpers.course.checks.probes import (
+    Facts,
+    all_running,
+    hanging,
+    no_answer,
+    on_cell,
+    run_probes,
+    started,
+    why_silent,
+)
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster_state import Cluster
-from labhelpers.lab.diagnosis import Trouble, diagnose
+from labhelpers.lab.diagnosis import Problem, diagnose
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-@check("04.cluster", title=Message("A leader and two streaming replicas"))
+@check("04.cluster", title=LazyText("A leader and two streaming replicas"))
 def cluster_findings(lab: Lab) -> Iterator[Finding]:
     """The problems of the cluster. Also used by the chapters that need a healthy one."""
     stopped = list(all_running(lab, lab.topology.postgres + lab.topology.etcd))
@@ -30,7 +39,7 @@ def cluster_findings(lab: Lab) -> Iterator[Finding]:
     data = lab.topology.data_directory
     controldata = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata -D {data}"
     unit = lab.topology.patroni_unit
-    facts, silent = ask(
+    facts, silent = run_probes(
         lab,
         [node for node in lab.topology.postgres if node not in down],
         {
@@ -44,7 +53,7 @@ def cluster_findings(lab: Lab) -> Iterator[Finding]:
     inactive = [node for node, fact in facts.items() if fact["active"] != "active"]
     try:
         seen = lab.patroni.cluster()
-    except PatroniUnreachable as error:
+    except PatroniUnreachableError as error:
         yield from (_patroni_stopped(lab, node, facts[node]) for node in inactive)
         if not inactive and not stopped:
             yield no_answer(error)
@@ -54,7 +63,7 @@ def cluster_findings(lab: Lab) -> Iterator[Finding]:
     yield from _members(lab, seen, facts, troubles)
 
 
-def _general(lab: Lab, troubles: Sequence[Trouble]) -> Iterator[Finding]:
+def _general(lab: Lab, troubles: Sequence[Problem]) -> Iterator[Finding]:
     """Problems of the cluster as a whole, which may occur although every member works."""
     yield from etcd_wide_findings(lab, troubles)
     for trouble in troubles:
@@ -66,7 +75,7 @@ def _general(lab: Lab, troubles: Sequence[Trouble]) -> Iterator[Finding]:
                 tr("Patroni watches over the cluster"),
                 tr("What does patronictl list say below the table?"),
                 tr("End the pause: while it lasts, nobody is promoted."),
-                magic(
+                on_cell(
                     "leader" if lab.patroni.leader() else lab.topology.postgres[0], trouble.remedy, "--user postgres"
                 ),
             )
@@ -76,7 +85,7 @@ def _general(lab: Lab, troubles: Sequence[Trouble]) -> Iterator[Finding]:
                 "member-name", node, trouble.text, f"name: {node}",
                 tr("Which name does its Patroni file give it?"),
                 trouble.remedy,
-                magic(node, f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\n"
+                on_cell(node, f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\n"
                             f"systemctl restart {lab.topology.patroni_unit}"),
             )  # fmt: skip
         elif trouble.kind == "postgres-hangs":
@@ -90,11 +99,11 @@ def _general(lab: Lab, troubles: Sequence[Trouble]) -> Iterator[Finding]:
                 tr("Patroni accepts what the other nodes send"),
                 tr("What does its file say below restapi?"),
                 trouble.remedy,
-                magic(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}"),
+                on_cell(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}"),
             )
 
 
-def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequence[Trouble]) -> Iterator[Finding]:
+def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequence[Problem]) -> Iterator[Finding]:
     leader = seen.leader
     leads = leader.node if leader else ""
     listed = {member.node: member for member in seen.members}
@@ -112,7 +121,7 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
                 tr("a member of the cluster"),
                 tr("What does its Patroni say in its log?"),
                 tr("It must reach the arbiters and have the same scope."),
-                magic(node, f"journalctl -u {lab.topology.patroni_unit} -n 20 --no-pager"),
+                on_cell(node, f"journalctl -u {lab.topology.patroni_unit} -n 20 --no-pager"),
             )
     if leader is None:
         node = lab.topology.postgres[0]
@@ -125,7 +134,7 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
             tr("What are they waiting for? Their logs say so."),
             next((trouble.remedy for trouble in why if trouble.remedy), "")
             or tr("A leader that can't read its own timeline waits forever: does the replication role exist?"),
-            magic("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager"),
+            on_cell("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager"),
         )
         return
     for node, member in listed.items():
@@ -147,7 +156,7 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
                 f"timeline {leader.timeline} ({leads})",
                 tr("It is in the same list, but its history differs: what does its PostgreSQL log say?"),
                 heal_only_the_diverged(),
-                command("heal", lab.topology.lab),
+                command_hint("heal", lab.topology.lab),
             )
 
 
@@ -159,7 +168,7 @@ def heal_only_the_diverged() -> str:
     )
 
 
-def _diverged(trouble: Trouble, leads: str) -> Finding:
+def _diverged(trouble: Problem, leads: str) -> Finding:
     return Finding(
         "diverged",
         trouble.node or "",
@@ -167,7 +176,7 @@ def _diverged(trouble: Trouble, leads: str) -> Finding:
         tr("the leader's history"),
         tr("Where did the leader's timeline fork from its own?"),
         tr("It has diverged from the leader; rebuild it from the leader."),
-        magic(leads, f"{trouble.remedy} --force", "--user postgres"),
+        on_cell(leads, f"{trouble.remedy} --force", "--user postgres"),
     )
 
 
@@ -186,7 +195,7 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
         "active",
         tr("Was it started here? Its log says how it stopped."),
         tr("Start Patroni on this node."),
-        magic(node, started(unit, fact["enabled"])),
+        on_cell(node, started(unit, fact["enabled"])),
     )
 
 
@@ -199,7 +208,7 @@ def _not_wiped(lab: Lab, node: str) -> Finding:
         tr("a copy of the leader"),
         tr("Patroni does not overwrite this data. Whose is it?"),
         tr("Move the directory away; Patroni then copies the leader by itself."),
-        magic(
+        on_cell(
             node,
             f"systemctl stop {unit}\ncd /var/lib/postgresql/{version}\nmv main main.$(date +%s)\n"
             f"install -d -o postgres -g postgres -m 700 main\nsystemctl start {unit}",
@@ -217,7 +226,7 @@ def _not_streaming(lab: Lab, node: str, found: str, wanted: str, remedy: str) ->
         tr("To repair it: {remedy}", remedy=remedy)
         if remedy
         else tr("If this lasts, the node's PostgreSQL log says what is refused."),
-        magic(
+        on_cell(
             node,
             f"tail -n 15 /var/log/postgresql/postgresql-{lab.topology.instance}.log; "
             f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager",
@@ -225,7 +234,7 @@ def _not_streaming(lab: Lab, node: str, found: str, wanted: str, remedy: str) ->
     )
 
 
-@check("04.client", title=Message("An application can connect to each node"))
+@check("04.client", title=LazyText("An application can connect to each node"))
 def client(lab: Lab) -> Iterator[Finding]:
     yield from all_running(lab, lab.topology.postgres)
     said_for_all: set[str] = set()
@@ -246,10 +255,10 @@ def _as_client(lab: Lab, node: str) -> Finding | None:
     """Connect from this machine as the application does; the finding, or None if all is well."""
     try:
         _, rows = lab.postgres.query(node, _RIGHTS, timeout=CLIENT_SECONDS)
-    except PostgresUnreachable as error:
+    except PostgresUnreachableError as error:
         return why_silent(lab, node) or _refused(lab, node, error)
     except SqlError as error:
-        return _refused(lab, node, PostgresUnreachable(node, str(error)))
+        return _refused(lab, node, PostgresUnreachableError(node, str(error)))
     may_create, may_watch = rows[0]
     leader = "leader"
     if not may_create:
@@ -260,7 +269,7 @@ def _as_client(lab: Lab, node: str) -> Finding | None:
             tr("app owns the database app"),
             tr("Who owns the database?"),
             tr("Make app its owner."),
-            magic(leader, 'psql -c "alter database app owner to app"', "--user postgres"),
+            on_cell(leader, 'psql -c "alter database app owner to app"', "--user postgres"),
         )
     if not may_watch:
         return Finding(
@@ -270,14 +279,14 @@ def _as_client(lab: Lab, node: str) -> Finding | None:
             "pg_monitor",
             tr("Later chapters read statistics as app."),
             tr("Grant the role pg_monitor."),
-            magic(leader, 'psql -c "grant pg_monitor to app"', "--user postgres"),
+            on_cell(leader, 'psql -c "grant pg_monitor to app"', "--user postgres"),
         )
     return None
 
 
-def _refused(lab: Lab, node: str, error: PostgresUnreachable) -> Finding:
+def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
     reason = error.reason
-    give = magic(
+    give = on_cell(
         "leader",
         "psql -q -v ON_ERROR_STOP=1 <<'SQL'\n"
         "\\getenv password APP_PASSWORD\n"
@@ -294,7 +303,7 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachable) -> Finding:
             f"host app app {lab.topology.subnet} scram-sha-256",
             tr("pg_hba.conf says who may connect, and from where. Patroni writes that file."),
             tr("Add the entry to postgresql.pg_hba, so that all nodes get it, and the next leader too."),
-            magic(
+            on_cell(
                 "leader",
                 f'patronictl show-config | sed "/pg_hba:/a\\  - host app app {lab.topology.subnet} scram-sha-256" |\n'
                 "  patronictl edit-config --replace - --force",
@@ -319,17 +328,17 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachable) -> Finding:
             "create database app owner app",
             tr("What does \\l say?"),
             tr("Create it, owned by app."),
-            magic("leader", 'psql -c "create database app owner app"', "--user postgres"),
+            on_cell("leader", 'psql -c "create database app owner app"', "--user postgres"),
         )
     return no_answer(error)
 
 
-@check("04.profile", title=Message("patronictl finds its configuration"))
+@check("04.profile", title=LazyText("patronictl finds its configuration"))
 def profile(lab: Lab) -> Iterator[Finding]:
     path = lab.topology.patroni_config
     # What the login itself prints goes nowhere.
     variable = "su - postgres -c 'printenv PATRONICTL_CONFIG_FILE >&3' 3>&1 >/dev/null"
-    facts, silent = ask(lab, lab.topology.postgres, {"variable": variable})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"variable": variable})
     yield from silent
     for node, fact in facts.items():
         if fact["variable"] != path:

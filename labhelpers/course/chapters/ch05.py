@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_cluster import cluster_findings
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import magic
+from labhelpers.course.checks.probes import on_cell
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.patroni_answers import HistoryLine
 
@@ -18,12 +18,12 @@ if TYPE_CHECKING:
 SWITCHOVERS = 3
 
 
-@check("05.timelines", title=Message("Everybody follows the leader's timeline"))
+@check("05.timelines", title=LazyText("Everybody follows the leader's timeline"))
 def timelines(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("05.history", title=Message("Each node has been the leader"))
+@check("05.history", title=LazyText("Each node has been the leader"))
 def history(lab: Lab) -> Iterator[Finding]:
     seen = lab.patroni.cluster().leader
     if seen is None:
@@ -56,7 +56,7 @@ def history(lab: Lab) -> Iterator[Finding]:
 
 def _switchover(lab: Lab, leader: str, candidate: str) -> str:
     typed = f"patronictl switchover {lab.topology.scope} --leader {leader} --candidate {candidate} --force"
-    return magic(leader, typed, "--user postgres")
+    return on_cell(leader, typed, "--user postgres")
 
 
 def unexplained_timelines(lines: Sequence[HistoryLine], timeline: int | None) -> list[int]:
@@ -85,7 +85,7 @@ def _unknown(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader:
     )  # fmt: skip
 
 
-@check("05.leader", title=Message("The first node is the leader again"))
+@check("05.leader", title=LazyText("The first node is the leader again"))
 def leader(lab: Lab) -> Iterator[Finding]:
     wanted, found = lab.topology.postgres[0], lab.patroni.leader()
     if found is None:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import EtcdUnreachable
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.errors import EtcdUnreachableError
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.etcd_remedies import rejoin_instructions
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import all_running, magic
-from labhelpers.course.checks.registry import check, repeat
-from labhelpers.lab.diagnosis import Trouble, why_etcd_fails
+from labhelpers.course.checks.probes import all_running, on_cell
+from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
 
 if TYPE_CHECKING:
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("06.arbiters", title=Message("The three arbiters run and agree"))
-def arbiters(lab: Lab) -> Iterator[Finding]:
+@check("06.arbiters", title=LazyText("The three arbiters run and agree"))
+def etcd_members(lab: Lab) -> Iterator[Finding]:
     stopped = list(all_running(lab, lab.topology.etcd))
     yield from stopped
     if stopped:
@@ -40,13 +40,13 @@ def arbiters(lab: Lab) -> Iterator[Finding]:
             tr("one etcd leader, the same for all"),
             tr("An election may be going on: look again in a few seconds."),
             tr("Ask each of them who is the leader."),
-            magic("e1", "etcdctl endpoint status --cluster -w table"),
+            on_cell("e1", "etcdctl endpoint status --cluster -w table"),
         )
 
 
-def _silent(lab: Lab, node: str, error: EtcdUnreachable, trouble: Trouble | None) -> Finding:
+def _silent(lab: Lab, node: str, error: EtcdUnreachableError, trouble: Problem | None) -> Finding:
     second = tr("A process in state T is stopped and answers nobody. Restart the service.")
-    command = magic(node, "ps -C etcd -o pid,stat,cmd\nsystemctl restart --no-block etcd")
+    command = on_cell(node, "ps -C etcd -o pid,stat,cmd\nsystemctl restart --no-block etcd")
     if trouble and trouble.kind == "etcd-removed":
         second, command = rejoin_instructions(lab, node)
     return Finding(
@@ -60,10 +60,10 @@ def _silent(lab: Lab, node: str, error: EtcdUnreachable, trouble: Trouble | None
     )
 
 
-repeat("06.cluster", of="04.cluster")
+alias_check("06.cluster", of="04.cluster")
 
 
-@check("06.writers", title=Message("One database accepts writes, and it is the leader"))
+@check("06.writers", title=LazyText("One database accepts writes, and it is the leader"))
 def writers(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader()
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]
@@ -80,7 +80,7 @@ def writers(lab: Lab) -> Iterator[Finding]:
             "After a thaw, wait until a member holds the key again. A node that accepts writes without being the "
             "leader has lost its Patroni."
         ),
-        magic(
+        on_cell(
             "postgres",
             "systemctl is-active patroni@17-main; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
         ),

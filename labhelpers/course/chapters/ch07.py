@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_cluster import cluster_findings, heal_only_the_diverged
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import on_cell, run_probes
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
@@ -61,10 +61,10 @@ SQL"""
 )
 
 
-repeat("07.cluster", of="04.cluster")
+alias_check("07.cluster", of="04.cluster")
 
 
-@check("07.home", title=Message("pg-1 is the leader, and nothing is paused"))
+@check("07.home", title=LazyText("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     """The reasons why the experiments can't start with pg-1 as the leader."""
     seen = lab.patroni.cluster()
@@ -78,7 +78,7 @@ def home(lab: Lab) -> Iterator[Finding]:
             tr("leader: {home}", home=HOME),
             tr("The experiments start with pg-1 as the leader."),
             tr("Make it leader again."),
-            magic(HOME, f"patronictl switchover --candidate {HOME} --force", "--user postgres"),
+            on_cell(HOME, f"patronictl switchover --candidate {HOME} --force", "--user postgres"),
         )
     if seen.paused:
         yield Finding(
@@ -88,17 +88,17 @@ def home(lab: Lab) -> Iterator[Finding]:
             tr("not paused"),
             tr("Who paused it, and is the reason gone?"),
             tr("End the pause."),
-            magic(HOME, "patronictl resume", "--user postgres"),
+            on_cell(HOME, "patronictl resume", "--user postgres"),
         )
 
 
-@check("07.rewind", title=Message("Patroni can use pg_rewind"))
+@check("07.rewind", title=LazyText("Patroni can use pg_rewind"))
 def rewind_findings(lab: Lab) -> Iterator[Finding]:
     """The reasons why Patroni can't use pg_rewind. Also used by the start of chapter 11."""
     leader = lab.patroni.leader() or HOME
     script = _REWIND_LOGIN.format(instance=lab.topology.instance, leader=lab.topology.node(leader).address)
     user = _REWIND_USER.format(instance=lab.topology.instance)
-    facts, silent = ask(lab, lab.topology.postgres, {"login": script, "user": user})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"login": script, "user": user})
     yield from silent
     for node, fact in facts.items():
         if not fact.ok("login"):
@@ -132,7 +132,7 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
             expected,
             tr("The role logs in, but is not allowed to read the files."),
             tr("Grant it the four functions, in the database postgres of the leader."),
-            magic("leader", f'psql -c "{_GRANTS}{fact["user"] or "rewind"}"', "--user postgres"),
+            on_cell("leader", f'psql -c "{_GRANTS}{fact["user"] or "rewind"}"', "--user postgres"),
         )
     return Finding(
         "rewind-login",
@@ -143,7 +143,7 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
         tr("Three things must match: role and password on the leader, the same in the node's file, a line in pg_hba."),
         _open_pg_hba()
         if "no pg_hba.conf entry" in said
-        else magic("leader", _ROLE, "--user postgres --secret REWIND_PASSWORD=rewind")
+        else on_cell("leader", _ROLE, "--user postgres --secret REWIND_PASSWORD=rewind")
         + "\n\n"
         + _write_login(lab, node),
     )
@@ -152,7 +152,7 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
 def _write_login(lab: Lab, node: str) -> str:
     """A cell that writes role and password into the node's own file, whatever it contains."""
     path = lab.topology.patroni_config
-    return magic(
+    return on_cell(
         node,
         f"sed -i -E '/^#? *rewind:/,/^#? *password:/d' {path}\n"
         f'sed -i "s/^  authentication:/&\\n    rewind:\\n      username: rewind\\n      password: $REWIND_PASSWORD/" '
@@ -164,18 +164,18 @@ def _write_login(lab: Lab, node: str) -> str:
 def _open_pg_hba() -> str:
     """A cell that adds the line for the rewind role to the shared configuration."""
     line = "host    postgres        rewind          samenet                 scram-sha-256"
-    return magic(
+    return on_cell(
         "leader",
         f'patronictl show-config | sed "/pg_hba:/a\\  - {line}" | patronictl edit-config --replace - --force',
         "--user postgres",
     )
 
 
-@check("07.one-history", title=Message("The three databases hold the same data"))
+@check("07.one-history", title=LazyText("The three databases hold the same data"))
 def one_history(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader() or HOME
     try:
-        told = {node: _story(lab, node) for node in lab.topology.postgres}
+        told = {node: _history(lab, node) for node in lab.topology.postgres}
     except SqlError as error:
         if error.sqlstate != UNDEFINED_TABLE:
             raise
@@ -203,11 +203,11 @@ def one_history(lab: Lab) -> Iterator[Finding]:
                 ),
                 tr("Does the node follow the leader? Look at timeline and state, not at the lag."),
                 heal_only_the_diverged(),
-                command("heal", lab.topology.lab),
+                command_hint("heal", lab.topology.lab),
             )
 
 
-def _story(lab: Lab, node: str) -> tuple[int, int]:
+def _history(lab: Lab, node: str) -> tuple[int, int]:
     """The number of rows in the clients' table on a node, and the node's timeline."""
     status = lab.patroni.node_status(node, timeout=10) or {}
     _, rows = lab.postgres.query(node, "select count(*) from commits")

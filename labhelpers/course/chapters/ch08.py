@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni_config import read_yaml
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, ask, leader_or_first, magic
+from labhelpers.course.checks.probes import Facts, leader_or_first, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
 
@@ -22,9 +22,9 @@ _RECOVERY = ("restore_command", "recovery_target", "recovery_end_command", "arch
 """What pgBackRest and Patroni write into postgresql.auto.conf by themselves."""
 
 
-@check("08.applied", title=Message("max_connections is stored and in use on all three"))
+@check("08.applied", title=LazyText("max_connections is stored and in use on all three"))
 def applied(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(
+    facts, silent = run_probes(
         lab, lab.topology.postgres,
         {"value": f"cd /; su postgres -c \"psql -XAtc 'show {PARAMETER}'\"",
          "patroni": f"cat {lab.topology.patroni_config}"},
@@ -67,7 +67,7 @@ def _not_stored(
     lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Mapping[str, Any] | None]
 ) -> Iterator[Finding]:
     leader = leader_or_first(lab)
-    edit = magic(
+    edit = on_cell(
         leader, f"patronictl edit-config -s postgresql.parameters.{PARAMETER}={WANTED}", "--user postgres --input y"
     )
     expected = f"postgresql.parameters.{PARAMETER}: {WANTED}"
@@ -121,7 +121,7 @@ def _local(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Itera
                 tr("This node differs from the two others. What is set only here?"),
                 tr("Remove {parameter} from {file} on this node, then reload Patroni there.", parameter=PARAMETER,
                    file=lab.topology.patroni_config),
-                magic(node, f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
+                on_cell(node, f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
                             f"systemctl reload {lab.topology.patroni_unit}"),
             )  # fmt: skip
 
@@ -146,7 +146,7 @@ def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
         str(WANTED),
         tr("A stored value is not yet in use. What does patronictl list say in its last columns?"),
         second,
-        magic("leader", command, "--user postgres"),
+        on_cell("leader", command, "--user postgres"),
     )
 
 
@@ -158,14 +158,14 @@ def _pending(lab: Lab, node: str) -> Finding:
         tr("no restart pending"),
         tr("For which parameter? patronictl list gives the reason."),
         tr("Restart the members that need it, at a quiet hour."),
-        magic("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres"),
+        on_cell("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres"),
     )
 
 
-@check("08.one-source", title=Message("No instance has settings of its own"))
+@check("08.one-source", title=LazyText("No instance has settings of its own"))
 def one_source(lab: Lab) -> Iterator[Finding]:
     auto = f"{lab.topology.data_directory}/postgresql.auto.conf"
-    facts, silent = ask(lab, lab.topology.postgres, {"auto": f"cat {auto}", "there": f"test -r {auto}"})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"auto": f"cat {auto}", "there": f"test -r {auto}"})
     yield from silent
     for node, fact in facts.items():
         own = _altered(fact)
@@ -178,7 +178,7 @@ def one_source(lab: Lab) -> Iterator[Finding]:
                 tr("nothing set by ALTER SYSTEM"),
                 tr("Which setting wins on this node, and is it the same on the others?"),
                 tr("ALTER SYSTEM changes one instance only. Reset it, and use edit-config."),
-                magic(node, f'psql {reset} -c "select pg_reload_conf()"', "--user postgres"),
+                on_cell(node, f'psql {reset} -c "select pg_reload_conf()"', "--user postgres"),
             )
 
 
@@ -193,7 +193,7 @@ def _altered(fact: Facts) -> dict[str, str]:
     return own
 
 
-@check("08.timeouts", title=Message("ttl, loop_wait and retry_timeout agree"))
+@check("08.timeouts", title=LazyText("ttl, loop_wait and retry_timeout agree"))
 def timeouts(lab: Lab) -> Iterator[Finding]:
     """``loop_wait + 2 * retry_timeout <= ttl``: https://patroni.readthedocs.io/en/latest/dynamic_configuration.html"""
     config = lab.patroni.config()
@@ -211,7 +211,7 @@ def timeouts(lab: Lab) -> Iterator[Finding]:
     yield Finding(
         key, leader, found, "loop_wait + 2 × retry_timeout ≤ ttl", hint,
         tr("Go back to the defaults."),
-        magic(leader, "patronictl edit-config -s ttl=30 -s loop_wait=10 -s retry_timeout=10",
+        on_cell(leader, "patronictl edit-config -s ttl=30 -s loop_wait=10 -s retry_timeout=10",
             "--user postgres --input y"),
     )  # fmt: skip
 

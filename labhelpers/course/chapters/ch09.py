@@ -7,12 +7,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch08 import parameters_of
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, ask, leader_or_first, magic, node_finding
+from labhelpers.course.checks.probes import Facts, leader_or_first, node_finding, on_cell, run_probes
 from labhelpers.course.checks.registry import check
-from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadable, Stanza
+from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.simulation.patroni_settings import is_on
 
@@ -34,11 +34,11 @@ REFUSED = re.compile("WAL file '([0-9A-F]{24})' already exists")
 """pgBackRest's error 045, ``ArchiveDuplicateError``."""
 
 
-@check("09.config", title=Message("pgBackRest knows the instance and the repository"))
+@check("09.config", title=LazyText("pgBackRest knows the instance and the repository"))
 def config(lab: Lab) -> Iterator[Finding]:
     nodes = (*lab.topology.postgres, *lab.topology.backup)
     which = f"if [ -e {READ_FIRST} ]; then echo {READ_FIRST}; else echo {CONFIG}; fi"
-    facts, silent = ask(lab, nodes, {
+    facts, silent = run_probes(lab, nodes, {
         "there": "command -v pgbackrest", "path": which, "file": f"cat $({which})",
         "readable": f"{AS_POSTGRES} test -r $({which})",
     })  # fmt: skip
@@ -55,7 +55,7 @@ def config(lab: Lab) -> Iterator[Finding]:
                 "postgres:postgres 640",
                 tr("Which user does pgBackRest run as, and who owns the file?"),
                 tr("Make postgres its owner."),
-                magic(node, f"chown postgres:postgres {path}\nchmod 640 {path}")
+                on_cell(node, f"chown postgres:postgres {path}\nchmod 640 {path}")
                 if fact["file"]
                 else _right_config(lab, node, path),
             )
@@ -144,13 +144,13 @@ def _repo_host(node: str, host: str, expected: str, write: str) -> Finding:
     )
 
 
-@check("09.keys", title=Message("postgres logs in without a password, both ways"))
+@check("09.keys", title=LazyText("postgres logs in without a password, both ways"))
 def keys(lab: Lab) -> Iterator[Finding]:
     backup = lab.topology.backup[0]
     ssh = f"{AS_POSTGRES} ssh -o BatchMode=yes -o ConnectTimeout=4"
     to_all = {node: f"{ssh} {node} true 2>&1" for node in lab.topology.postgres}
-    facts, silent = ask(lab, lab.topology.postgres, {backup: f"{ssh} {backup} true 2>&1"})
-    there, more = ask(lab, [backup], to_all)
+    facts, silent = run_probes(lab, lab.topology.postgres, {backup: f"{ssh} {backup} true 2>&1"})
+    there, more = run_probes(lab, [backup], to_all)
     yield from [*silent, *more]
     for node, fact in {**facts, **there}.items():
         for other, text in fact.texts.items():
@@ -174,7 +174,7 @@ def _ssh_refused(node: str, other: str, said: str) -> Finding:
     )
 
 
-@check("09.stanza", title=Message("The stanza belongs to this cluster"))
+@check("09.stanza", title=LazyText("The stanza belongs to this cluster"))
 def stanza(lab: Lab) -> Iterator[Finding]:
     yield from _stanza(lab)[1]
 
@@ -187,8 +187,8 @@ def held(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
         return None, [silent]
     try:
         return lab.pgbackrest.stanza(), []
-    except BackupInfoUnreadable as error:
-        facts, silents = ask(lab, [backup], {"there": "command -v pgbackrest"})
+    except BackupInfoUnreadableError as error:
+        facts, silents = run_probes(lab, [backup], {"there": "command -v pgbackrest"})
         if silents:
             return None, silents
         if not facts[backup]["there"]:
@@ -214,7 +214,7 @@ def _not_installed(node: str) -> Finding:
         "pgbackrest",
         tr("Which of the seven nodes need it?"),
         tr("The three databases and the backup server."),
-        magic(node, "apt-get install -y pgbackrest", "--timeout 300"),
+        on_cell(node, "apt-get install -y pgbackrest", "--timeout 300"),
     )
 
 
@@ -223,7 +223,7 @@ def _stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     if silent:
         return None, silent
     backup = lab.topology.backup[0]
-    create = magic("leader", f"pgbackrest --stanza {STANZA} stanza-create", "--user postgres")
+    create = on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-create", "--user postgres")
     if found is None:
         return None, [Finding(
             "stanza-missing", backup, tr("the repository has no stanza {stanza}", stanza=STANZA), STANZA,
@@ -233,7 +233,9 @@ def _stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     control = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata"
     data = lab.topology.data_directory
     leader = leader_or_first(lab)
-    facts, silent = ask(lab, [leader], {"system": f"{control} {data} | sed -n 's/^Database system identifier: *//p'"})
+    facts, silent = run_probes(
+        lab, [leader], {"system": f"{control} {data} | sed -n 's/^Database system identifier: *//p'"}
+    )
     if silent:
         return found, silent
     if facts[leader]["system"] != str(found.system_id):
@@ -245,19 +247,19 @@ def _stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
                 "stanza-create refuses to overwrite another cluster's identity. stanza-upgrade adds the new one and "
                 "keeps the old backups."
             ),
-            magic("leader", f"pgbackrest --stanza {STANZA} stanza-upgrade", "--user postgres"),
+            on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-upgrade", "--user postgres"),
         )]  # fmt: skip
     return found, []
 
 
-@check("09.archiving", title=Message("Every node can archive, and the leader does"))
+@check("09.archiving", title=LazyText("Every node can archive, and the leader does"))
 def archiving(lab: Lab) -> Iterator[Finding]:
     _, missing = _stanza(lab)
     if missing:
         yield from missing
         return
     psql = f"{AS_POSTGRES} psql -XAt -F' ' -c '"
-    facts, silent = ask(lab, lab.topology.postgres, {
+    facts, silent = run_probes(lab, lab.topology.postgres, {
         "mode": psql + "show archive_mode'", "command": psql + "show archive_command'",
         # A former leader keeps its last failure, and archives nothing that would end it.
         "failing": psql + "select not pg_is_in_recovery() and "
@@ -279,7 +281,7 @@ def stores_archiving(config: Mapping[str, Any]) -> bool:
 
 
 def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator[Finding]:
-    edit = magic("leader", "patronictl edit-config -p archive_mode=on "
+    edit = on_cell("leader", "patronictl edit-config -p archive_mode=on "
                  f"-p 'archive_command=pgbackrest --stanza={STANZA} archive-push %p'",
                      "--user postgres --input y")  # fmt: skip
     if fact["mode"] not in ("on", "always"):
@@ -294,7 +296,9 @@ def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator
             tr("It needs a restart.")
             if stored
             else tr("In the dynamic configuration, with archive_command; then restart."),
-            magic("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres") if stored else edit,
+            on_cell("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres")
+            if stored
+            else edit,
         )
     elif "pgbackrest" not in fact["command"] or "archive-push" not in fact["command"] or "%p" not in fact["command"]:
         yield Finding(
@@ -316,7 +320,7 @@ def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator
             tr("The first eight digits are the segment's timeline. Which one is the cluster on now?"),
             tr("That timeline has ended, and the archive has the version of its last leader. Mark the segment as "
                "archived: PostgreSQL then goes on with the next one."),
-            magic(node, f"mv {status}.ready {status}.done", "--user postgres"),
+            on_cell(node, f"mv {status}.ready {status}.done", "--user postgres"),
         )  # fmt: skip
     elif fact["failing"] == "t":
         yield Finding(
@@ -326,7 +330,7 @@ def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator
             tr("segments arrive in the repository"),
             tr("PostgreSQL's log contains pgBackRest's message."),
             tr("Repair what it reports, then run pgbackrest check."),
-            magic(node, f"pgbackrest --stanza {STANZA} check", "--user postgres"),
+            on_cell(node, f"pgbackrest --stanza {STANZA} check", "--user postgres"),
         )
 
 
@@ -340,10 +344,10 @@ def _refused_segment(fact: Facts) -> str | None:
     return refused[-1] if refused and int(refused[-1][:8], 16) < int(fact["timeline"] or 0) else None
 
 
-@check("09.leader-script", title=Message("leader.sh on the backup server names the leader"))
+@check("09.leader-script", title=LazyText("leader.sh on the backup server names the leader"))
 def leader_script(lab: Lab) -> Iterator[Finding]:
     backup, leader = lab.topology.backup[0], lab.patroni.leader()
-    facts, silent = ask(lab, [backup], {
+    facts, silent = run_probes(lab, [backup], {
         "there": f"test -e {SCRIPT}", "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
         "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}", "home": "getent passwd postgres",
     })  # fmt: skip
@@ -371,7 +375,7 @@ def leader_script(lab: Lab) -> Iterator[Finding]:
                 "755",
                 tr("What does ls -l say?"),
                 tr("Make postgres its owner, and make it executable."),
-                magic(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}"),
+                on_cell(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}"),
             )
         elif fact["says"].strip() != (leader or ""):
             yield Finding(
@@ -385,14 +389,14 @@ def leader_script(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("09.backup", title=Message("There is a full backup, and it is sound"))
+@check("09.backup", title=LazyText("There is a full backup, and it is sound"))
 def backup(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.backup[0]
     found, missing = _stanza(lab)
     yield from missing
     if found is None:
         return
-    take = magic(node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full "
+    take = on_cell(node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full "
                        "--log-level-console=info", "--user postgres")  # fmt: skip
     full = found.of_kind("full")
     if not full:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_cluster import cluster_findings
 from labhelpers.course.chapters.ch04_patroni_config import read_yaml
 from labhelpers.course.chapters.ch09 import held, stores_archiving
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, leader_or_first, magic
+from labhelpers.course.checks.probes import leader_or_first, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.pgbackrest import STANZA
 
@@ -32,14 +32,14 @@ _COUNT = (
 """Prints how many rows there are, and how many of the thousand customers."""
 
 
-@check("10.cluster", title=Message("The cluster is whole, on one timeline"))
+@check("10.cluster", title=LazyText("The cluster is whole, on one timeline"))
 def cluster(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("10.rows", title=Message("The dropped table is back on every node"))
+@check("10.rows", title=LazyText("The dropped table is back on every node"))
 def rows(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.postgres, {"rows": _COUNT})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"rows": _COUNT})
     yield from silent
     for node, fact in facts.items():
         if not fact.ok("rows"):
@@ -53,7 +53,7 @@ def rows(lab: Lab) -> Iterator[Finding]:
                     "The target is the moment before the DROP. Stop everything and restore again, to a slightly "
                     "earlier time."
                 ),
-                magic(
+                on_cell(
                     node,
                     f"grep 'stopping before' /var/log/postgresql/postgresql-{lab.topology.instance}.log | tail -n 1",
                 ),
@@ -67,13 +67,13 @@ def rows(lab: Lab) -> Iterator[Finding]:
                 f"{CUSTOMERS}",
                 tr("Was it a DROP, or has somebody written to it since then?"),
                 tr("The restored table has what it had before the mistake."),
-                magic("leader", f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
+                on_cell("leader", f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
                       f"insert into customers select n, 'customer ' || n from generate_series(1, {CUSTOMERS}) n\n"
                       "where not exists (select from customers where id = n);\nSQL", "--user postgres"),
             )  # fmt: skip
 
 
-@check("10.config-kept", title=Message("The configuration survived, archiving included"))
+@check("10.config-kept", title=LazyText("The configuration survived, archiving included"))
 def config_kept(lab: Lab) -> Iterator[Finding]:
     stored = lab.patroni.config()
     leader = leader_or_first(lab)
@@ -85,7 +85,7 @@ def config_kept(lab: Lab) -> Iterator[Finding]:
             "archive_mode: on",
             tr("What did patronictl remove delete, and where is your copy?"),
             tr("Restore your copy, then restart the members that need it."),
-            magic("pg-1", "patronictl edit-config --replace config_before.yml", "--user postgres --input y"),
+            on_cell("pg-1", "patronictl edit-config --replace config_before.yml", "--user postgres --input y"),
         )
     recovery: Any = (stored.get("postgresql") or {}).get("recovery_conf")
     targets = [name for name in recovery or {} if name in TARGETS]
@@ -94,12 +94,12 @@ def config_kept(lab: Lab) -> Iterator[Finding]:
             "recovery-target", leader, f"recovery_conf: {', '.join(targets)}", tr("no recovery target for replicas"),
             tr("Where would the next replica stop?"),
             tr("A target belongs to one restore, not to the cluster."),
-            magic(leader, f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null",
+            on_cell(leader, f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null",
                   "--user postgres --input y"),
         )  # fmt: skip
 
 
-@check("10.backup-after", title=Message("A full backup was taken since the restore"))
+@check("10.backup-after", title=LazyText("A full backup was taken since the restore"))
 def backup_after(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.backup[0]
     stanza, silent = held(lab)
@@ -117,7 +117,7 @@ def backup_after(lab: Lab) -> Iterator[Finding]:
             tr("one of the restored cluster"),
             tr("Which past would the next restore start from?"),
             tr("Take a full backup now."),
-            magic(
+            on_cell(
                 node,
                 f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info",
                 "--user postgres",
@@ -130,7 +130,7 @@ def _restored_onto(lab: Lab, leader: str) -> int:
     none."""
     wal = f"{lab.topology.data_directory}/pg_wal"
     newest = f"newest=$(ls {wal}/*.history | tail -n 1); basename $newest .history; cat $newest"
-    facts, _ = ask(lab, [leader], {"history": newest})
+    facts, _ = run_probes(lab, [leader], {"history": newest})
     return restored_onto(facts[leader]["history"] if leader in facts else "")
 
 
@@ -151,10 +151,10 @@ def restored_onto(text: str) -> int:
     return max((new for line, new in zip(lines, began, strict=True) if not line[-1].startswith(NO_TARGET)), default=0)
 
 
-@check("10.method", title=Message("A replica can be built from the backup"))
+@check("10.method", title=LazyText("A replica can be built from the backup"))
 def method(lab: Lab) -> Iterator[Finding]:
     path, databases = lab.topology.patroni_config, lab.topology.postgres
-    facts, silent = ask(lab, databases, {"config": f"cat {path}"})
+    facts, silent = run_probes(lab, databases, {"config": f"cat {path}"})
     yield from silent
     judged = {node: _judge_method(lab, node, path, read_yaml(fact["config"])) for node, fact in facts.items()}
     if judged and None not in judged.values():
@@ -169,7 +169,7 @@ def method(lab: Lab) -> Iterator[Finding]:
             'restore_command: pgbackrest --stanza=main archive-get %f "%p"',
             tr("The backup is a few hours old. Where does the WAL written since then come from?"),
             tr("From the leader as long as it has it, then from the archive: give the replicas a restore_command."),
-            magic("leader", "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
+            on_cell("leader", "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
                             "pgbackrest --stanza=main archive-get %f \"%p\"'", "--user postgres --input y"),
         )  # fmt: skip
 
@@ -187,7 +187,7 @@ def _judge_method(lab: Lab, node: str, path: str, read: tuple[dict[str, Any] | N
             "config-yaml", node, tr("not YAML: {why}", why=why), path,
             tr("Count the spaces at the start of the line."),
             tr("Write Debian's own file again, then add the method to it."),
-            magic(node, f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
+            on_cell(node, f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
                         f"systemctl reload {lab.topology.patroni_unit}"),
         )  # fmt: skip
     key, found = judge_methods(document.get("postgresql"))
@@ -238,7 +238,7 @@ def _write_method(lab: Lab, node: str, path: str) -> str:
     body = (
         r"pgbackrest:\n    command: pgbackrest --stanza=main --delta restore\n    keep_data: true\n    no_params: true"
     )
-    return magic(
+    return on_cell(
         node,
         f"f={path}\n"
         "sed -i -e '/^  pgbackrest:/,/^  [a-z]/{/^  pgbackrest:/d;/^    /d}' -e '/^    - pgbackrest$/d' $f\n"

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch07 import HOME
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import on_cell
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-repeat("11.cluster", of="04.cluster")
-repeat("11.home", of="07.home")
+alias_check("11.cluster", of="04.cluster")
+alias_check("11.home", of="07.home")
 
 
-@check("11.settings", title=Message("Replication is as it was before"))
+@check("11.settings", title=LazyText("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     if Settings.from_config(lab.patroni.config()).synchronous != "off":
         yield Finding(
@@ -32,5 +32,5 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("synchronous_mode off"),
             tr("The chapter turns it on for one experiment."),
             tr("Turn it off again."),
-            magic(HOME, "patronictl edit-config --force -s synchronous_mode=null", "--user postgres"),
+            on_cell(HOME, "patronictl edit-config --force -s synchronous_mode=null", "--user postgres"),
         )

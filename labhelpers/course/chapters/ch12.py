@@ -8,23 +8,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import on_cell, run_probes
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-repeat("12.writers", of="06.writers")
+alias_check("12.writers", of="06.writers")
 
 
-@check("12.restart", title=Message("systemd starts a killed Patroni again"))
+@check("12.restart", title=LazyText("systemd starts a killed Patroni again"))
 def restart(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
-    facts, silent = ask(
+    facts, silent = run_probes(
         lab,
         lab.topology.postgres,
         {
@@ -44,7 +44,7 @@ def restart(lab: Lab) -> Iterator[Finding]:
                 "Restart=always",
                 tr("Who has to read the file again?"),
                 tr("systemd does: reload it. Patroni goes on meanwhile."),
-                magic(node, "systemctl daemon-reload"),
+                on_cell(node, "systemctl daemon-reload"),
             )
             continue
         yield Finding(
@@ -54,7 +54,7 @@ def restart(lab: Lab) -> Iterator[Finding]:
             "Restart=always",
             tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit),
             tr("A drop-in changes a line and leaves the package's file alone: systemctl edit {unit}", unit=unit),
-            magic(
+            on_cell(
                 node,
                 f"mkdir -p /etc/systemd/system/{unit}.service.d\n"
                 f"printf '[Service]\\nRestart=always\\n' > /etc/systemd/system/{unit}.service.d/restart.conf\n"
@@ -63,11 +63,11 @@ def restart(lab: Lab) -> Iterator[Finding]:
         )
 
 
-@check("12.alive", title=Message("No Patroni is frozen"))
+@check("12.alive", title=LazyText("No Patroni is frozen"))
 def alive(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     state = f"ps -o stat= -p $(systemctl show --value -p MainPID {unit})"
-    facts, silent = ask(lab, lab.topology.postgres, {"state": state})
+    facts, silent = run_probes(lab, lab.topology.postgres, {"state": state})
     yield from silent
     for node, fact in facts.items():
         if fact["state"].startswith("T"):
@@ -78,11 +78,11 @@ def alive(lab: Lab) -> Iterator[Finding]:
                 tr("its Patroni runs"),
                 tr("For systemd a service is active as long as its process is there. But what is the process doing?"),
                 tr("A process in state T goes on when it gets SIGCONT."),
-                magic(node, f"systemctl kill --kill-whom=main --signal=CONT {unit}"),
+                on_cell(node, f"systemctl kill --kill-whom=main --signal=CONT {unit}"),
             )
 
 
-@check("12.watchdog", title=Message("Every member has the watchdog that it requires"))
+@check("12.watchdog", title=LazyText("Every member has the watchdog that it requires"))
 def watchdog(lab: Lab) -> Iterator[Finding]:
     for node in lab.topology.postgres:
         if not (lab.patroni.node_status(node, timeout=3) or {}).get("watchdog_failed"):
@@ -95,7 +95,7 @@ def watchdog(lab: Lab) -> Iterator[Finding]:
             tr("a member that may become leader"),
             tr("What does its Patroni say about itself? curl -s http://{node}:8008/patroni | jq", node=node),
             tr("Its file requires a device that does not exist. Remove the section watchdog, then reload Patroni."),
-            magic(
+            on_cell(
                 node,
                 f"sed -i '/^watchdog:/,/^[^ ]/{{/^watchdog:/d; /^ /d}}' {path}\n"
                 f"systemctl reload {lab.topology.patroni_unit}",
@@ -103,6 +103,6 @@ def watchdog(lab: Lab) -> Iterator[Finding]:
         )
 
 
-repeat("12.cluster", of="04.cluster")
-repeat("12.home", of="07.home")
-repeat("12.settings", of="11.settings")
+alias_check("12.cluster", of="04.cluster")
+alias_check("12.home", of="07.home")
+alias_check("12.settings", of="11.settings")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import on_cell, run_probes
+from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -22,12 +22,12 @@ done
 wait"""
 
 
-@check("13.network", title=Message("Every database reaches the arbiters and the other databases"))
+@check("13.network", title=LazyText("Every database reaches the arbiters and the other databases"))
 def network(lab: Lab) -> Iterator[Finding]:
     """A cut of one link is in no list of Patroni's or etcd's, so each node tries each way itself."""
     arbiters, databases = lab.topology.etcd, lab.topology.postgres
     ways = [f"{node}:2379" for node in arbiters] + [f"{node}:{port}" for node in databases for port in (5432, 8008)]
-    facts, silent = ask(lab, databases, {"unreachable": _UNREACHABLE.format(ways=" ".join(ways))})
+    facts, silent = run_probes(lab, databases, {"unreachable": _UNREACHABLE.format(ways=" ".join(ways))})
     yield from silent
     for node, fact in facts.items():
         for way in sorted(fact["unreachable"].split()):
@@ -39,10 +39,10 @@ def network(lab: Lab) -> Iterator[Finding]:
                 tr("{way} answers", way=way),
                 tr("Does {way} answer other nodes? Then the service runs, and the way to it is cut.", way=way),
                 tr("Look at both ends: at the routes of this node, and at the firewalls."),
-                magic(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset"),
+                on_cell(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset"),
             )
 
 
-repeat("13.cluster", of="04.cluster")
-repeat("13.home", of="07.home")
-repeat("13.settings", of="11.settings")
+alias_check("13.cluster", of="04.cluster")
+alias_check("13.home", of="07.home")
+alias_check("13.settings", of="11.settings")

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch07 import HOME
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import accepts_writes, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import accepts_writes, on_cell
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("14.writer", title=Message("One database accepts writes"))
+@check("14.writer", title=LazyText("One database accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
     """Nodes that do not answer are no matter here: the cluster may do without them."""
     states = lab.containers.states()
@@ -32,15 +32,15 @@ def writer(lab: Lab) -> Iterator[Finding]:
             tr("one database, the leader"),
             tr("What does Patroni need before it may promote a PostgreSQL?"),
             tr("It needs the leader key. Is there a majority of arbiters that can grant it?"),
-            command("status", lab.topology.lab),
+            command_hint("status", lab.topology.lab),
         )
 
 
-repeat("14.cluster", of="04.cluster")
-repeat("14.home", of="07.home")
+alias_check("14.cluster", of="04.cluster")
+alias_check("14.home", of="07.home")
 
 
-@check("14.settings", title=Message("Failsafe mode is off, as before"))
+@check("14.settings", title=LazyText("Failsafe mode is off, as before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     if Settings.from_config(lab.patroni.config()).failsafe:
         yield Finding(
@@ -50,5 +50,5 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("failsafe_mode off"),
             tr("Which line of patronictl show-config is new?"),
             tr("Turn it off again."),
-            magic(HOME, "patronictl edit-config --force -s failsafe_mode=null", "--user postgres"),
+            on_cell(HOME, "patronictl edit-config --force -s failsafe_mode=null", "--user postgres"),
         )

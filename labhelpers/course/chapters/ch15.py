@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch07 import HOME
 from labhelpers.course.chapters.ch09 import AS_POSTGRES
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, leader_or_first, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import leader_or_first, on_cell, run_probes
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
@@ -30,10 +30,10 @@ or exists (select from pg_stat_activity where wait_event = 'SyncRep' and state_c
 replies every 10 s (``wal_receiver_status_interval``)."""
 
 
-@check("15.commits", title=Message("No commit waits in vain for a standby"))
+@check("15.commits", title=LazyText("No commit waits in vain for a standby"))
 def commits(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
-    facts, silent = ask(lab, [leader], {"names": f'{AS_POSTGRES} psql -XAtc "{_WAITS_FOR}"'})
+    facts, silent = run_probes(lab, [leader], {"names": f'{AS_POSTGRES} psql -XAtc "{_WAITS_FOR}"'})
     yield from silent
     for node, fact in facts.items():
         if fact["names"]:
@@ -47,7 +47,7 @@ def commits(lab: Lab) -> Iterator[Finding]:
                     "See which file sets it. In postgresql.auto.conf it was ALTER SYSTEM: reset it, and reload. "
                     "Otherwise strict mode keeps the leader from going on alone."
                 ),
-                magic(
+                on_cell(
                     node,
                     "psql -c \"select setting, sourcefile from pg_settings where name = 'synchronous_standby_names'\"\n"
                     "patronictl show-config | grep synchronous",
@@ -56,7 +56,7 @@ def commits(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("15.promise", title=Message("The application's commits wait for what they should"))
+@check("15.promise", title=LazyText("The application's commits wait for what they should"))
 def promise(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     _, rows = lab.postgres.query(leader, "show synchronous_commit")
@@ -69,15 +69,15 @@ def promise(lab: Lab) -> Iterator[Finding]:
             "synchronous_commit = on",
             tr("This is what the application's sessions get. The cluster's configuration may say something else."),
             tr("A role and a database can have settings of their own. Reset those."),
-            magic(leader, r"psql -c '\drds'", "--user postgres"),
+            on_cell(leader, r"psql -c '\drds'", "--user postgres"),
         )
 
 
-repeat("15.cluster", of="04.cluster")
-repeat("15.home", of="07.home")
+alias_check("15.cluster", of="04.cluster")
+alias_check("15.home", of="07.home")
 
 
-@check("15.settings", title=Message("Replication is as it was before"))
+@check("15.settings", title=LazyText("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     config = lab.patroni.config()
     read = Settings.from_config(config)
@@ -96,5 +96,5 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("none of these settings"),
             tr("The chapter sets them for its experiments."),
             tr("Remove them again."),
-            magic(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
+            on_cell(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
         )

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch07 import HOME
 from labhelpers.course.chapters.ch08 import parameters_of
 from labhelpers.course.chapters.ch09 import AS_POSTGRES
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import accepts_writes, ask, leader_or_first, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import accepts_writes, leader_or_first, on_cell, run_probes
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ _LAG = "maximum_lag_on_failover"
 _UNUSED = "select string_agg(slot_name, ', ' order by slot_name) from pg_replication_slots where not active"
 
 
-@check("16.writer", title=Message("A database accepts writes"))
+@check("16.writer", title=LazyText("A database accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
     """Nodes that do not run do not matter here: the cluster may do without them."""
     states = lab.containers.states()
@@ -41,14 +41,14 @@ def writer(lab: Lab) -> Iterator[Finding]:
         )
 
 
-repeat("16.cluster", of="04.cluster")
-repeat("16.home", of="07.home")
+alias_check("16.cluster", of="04.cluster")
+alias_check("16.home", of="07.home")
 
 
-@check("16.slots", title=Message("Somebody reads from each slot of the leader"))
+@check("16.slots", title=LazyText("Somebody reads from each slot of the leader"))
 def slots(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
-    facts, silent = ask(lab, [leader], {"unused": f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"'})
+    facts, silent = run_probes(lab, [leader], {"unused": f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"'})
     yield from silent
     for node, fact in facts.items():
         if fact["unused"]:
@@ -62,11 +62,13 @@ def slots(lab: Lab) -> Iterator[Finding]:
                     "A member's slot goes with its member. Any other is named in the configuration, below slots. "
                     "Remove it there, or Patroni creates it again."
                 ),
-                magic(node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config", "--user postgres"),
+                on_cell(
+                    node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config", "--user postgres"
+                ),
             )
 
 
-@check("16.settings", title=Message("The limits are as they were before"))
+@check("16.settings", title=LazyText("The limits are as they were before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     config = lab.patroni.config()
     default = Settings().maximum_lag_bytes
@@ -86,5 +88,5 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("{setting}: {default}, and no limit for slots", setting=_LAG, default=default),
             tr("Which limits does patronictl show-config name, and whom does each of them protect?"),
             tr("Set them back. null removes a setting."),
-            magic(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
+            on_cell(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
         )

@@ -9,11 +9,11 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch09 import read_ini
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, leader_or_first, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import leader_or_first, on_cell, run_probes
+from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
@@ -36,10 +36,10 @@ _LOADED = (
 """A reload starts a new process; one older than the file has not read it."""
 
 
-@check("17.haproxy", title=Message("HAProxy leads to the leader, and to no other node"))
+@check("17.haproxy", title=LazyText("HAProxy leads to the leader, and to no other node"))
 def haproxy(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
-    facts, silent = ask(lab, lab.topology.backup, {"status": STATUS})
+    facts, silent = run_probes(lab, lab.topology.backup, {"status": STATUS})
     yield from silent
     for node, fact in facts.items():
         rows = [line.split(",") for line in fact["status"].splitlines()]
@@ -52,7 +52,7 @@ def haproxy(lab: Lab) -> Iterator[Finding]:
                 tr("its statistics page answers on port 7000"),
                 tr("Does the service run, and is its file as in the chapter?"),
                 tr("Let HAProxy check its file, then start it."),
-                magic(node, f"haproxy -c -f {HAPROXY}\nsystemctl restart haproxy\nsystemctl status haproxy"),
+                on_cell(node, f"haproxy -c -f {HAPROXY}\nsystemctl restart haproxy\nsystemctl status haproxy"),
             )
             continue
         for proxy in dict.fromkeys(proxy for proxy, _, _ in servers):
@@ -65,13 +65,15 @@ def haproxy(lab: Lab) -> Iterator[Finding]:
                     leader,
                     tr("What does HAProxy ask each Patroni, and who answers 200?"),
                     tr("Only the leader answers 200 to /primary. After a change of leader, wait a few seconds."),
-                    magic(node, f"grep httpchk {HAPROXY}\n{STATUS}"),
+                    on_cell(node, f"grep httpchk {HAPROXY}\n{STATUS}"),
                 )
 
 
-@check("17.pooler", title=Message("PgBouncer goes through HAProxy"))
+@check("17.pooler", title=LazyText("PgBouncer goes through HAProxy"))
 def pooler(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.backup, {"file": f"cat {PGBOUNCER}", "runs": "systemctl is-active pgbouncer"})
+    facts, silent = run_probes(
+        lab, lab.topology.backup, {"file": f"cat {PGBOUNCER}", "runs": "systemctl is-active pgbouncer"}
+    )
     yield from silent
     for node, fact in facts.items():
         if not fact.ok("runs"):
@@ -82,7 +84,7 @@ def pooler(lab: Lab) -> Iterator[Finding]:
                 tr("PgBouncer runs"),
                 tr("What does its log say?"),
                 tr("Correct its file, then start it."),
-                magic(node, "tail /var/log/postgresql/pgbouncer.log\nsystemctl restart pgbouncer"),
+                on_cell(node, "tail /var/log/postgresql/pgbouncer.log\nsystemctl restart pgbouncer"),
             )
             continue
         target = read_ini(fact["file"]).get("databases", {}).get("app", "")
@@ -94,14 +96,14 @@ def pooler(lab: Lab) -> Iterator[Finding]:
                 "app = host=127.0.0.1 port=5001",
                 tr("Where does PgBouncer send the application when the leader changes?"),
                 tr("It knows only one address, and that should be HAProxy's."),
-                magic(node, f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\n"
+                on_cell(node, f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\n"
                       "systemctl restart pgbouncer"),
             )  # fmt: skip
 
 
-@check("17.quick", title=Message("HAProxy notices a new leader within two seconds"))
+@check("17.quick", title=LazyText("HAProxy notices a new leader within two seconds"))
 def quick(lab: Lab) -> Iterator[Finding]:
-    facts, silent = ask(lab, lab.topology.backup, {"file": f"cat {HAPROXY}", "loaded": _LOADED})
+    facts, silent = run_probes(lab, lab.topology.backup, {"file": f"cat {HAPROXY}", "loaded": _LOADED})
     yield from silent
     for node, fact in facts.items():
         needed = seconds_until_up(fact["file"])
@@ -113,7 +115,7 @@ def quick(lab: Lab) -> Iterator[Finding]:
                 tr("after two seconds at most"),
                 tr("How often does HAProxy ask, and how many good answers does it want?"),
                 tr("Lower inter or rise: their product counts."),
-                magic(node, f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
+                on_cell(node, f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
                       "systemctl reload haproxy"),
             )  # fmt: skip
         elif not fact.ok("loaded"):
@@ -124,7 +126,7 @@ def quick(lab: Lab) -> Iterator[Finding]:
                 tr("the file is in use"),
                 tr("Who has to read the file again?"),
                 tr("Reload HAProxy. It keeps the open connections."),
-                magic(node, "systemctl reload haproxy"),
+                on_cell(node, "systemctl reload haproxy"),
             )
 
 
@@ -142,7 +144,7 @@ def _seconds(number: str, unit: str) -> float:
     return int(number) * {"": 0.001, "ms": 0.001, "s": 1.0, "m": 60.0}[unit]
 
 
-@check("17.orders", title=Message("An order that is sent twice is stored once"))
+@check("17.orders", title=LazyText("An order that is sent twice is stored once"))
 def orders(lab: Lab) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     try:
@@ -168,10 +170,10 @@ def orders(lab: Lab) -> Iterator[Finding]:
             tr("one row, and a table that refuses another with the same key"),
             tr("What could PostgreSQL compare to see that the second attempt is the same order?"),
             tr("Empty the table, give it a primary key, and insert with on conflict do nothing."),
-            magic("leader", "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
+            on_cell("leader", "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
                   "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"", "--user postgres"),
         )  # fmt: skip
 
 
-repeat("17.cluster", of="04.cluster")
-repeat("17.home", of="07.home")
+alias_check("17.cluster", of="04.cluster")
+alias_check("17.home", of="07.home")

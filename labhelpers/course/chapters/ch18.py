@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from labhelpers.course.checks.registry import repeat
+from labhelpers.course.checks.registry import alias_check
 
 LEAVES_NO_TRACE = True
 
-repeat("18.cluster", of="04.cluster")
+alias_check("18.cluster", of="04.cluster")

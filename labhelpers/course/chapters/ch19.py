@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import leader_or_first, magic, selected
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import leader_or_first, on_cell, selected
+from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -29,7 +29,7 @@ and pg_relation_size(oid) > 0 and not exists (select from pg_statistic where sta
 """Autovacuum analyses the other tables by itself, once enough of their rows have changed."""
 
 
-@check("19.sequences", title=Message("Each sequence is ahead of its table"))
+@check("19.sequences", title=LazyText("Each sequence is ahead of its table"))
 def sequences(lab: Lab) -> Iterator[Finding]:
     for node, repair in selected(lab, [leader_or_first(lab)], _BEHIND):
         yield Finding(
@@ -39,11 +39,11 @@ def sequences(lab: Lab) -> Iterator[Finding]:
             tr("new numbers"),
             tr("Insert a row, and read the error."),
             tr("Set the sequence to the highest number in the table."),
-            magic(node, f'psql -d app -c "{repair}"', "--user postgres"),
+            on_cell(node, f'psql -d app -c "{repair}"', "--user postgres"),
         )
 
 
-@check("19.statistics", title=Message("No table waits in vain for statistics"))
+@check("19.statistics", title=LazyText("No table waits in vain for statistics"))
 def statistics(lab: Lab) -> Iterator[Finding]:
     for node, table in selected(lab, [leader_or_first(lab)], _UNKNOWN):
         yield Finding(
@@ -53,8 +53,8 @@ def statistics(lab: Lab) -> Iterator[Finding]:
             tr("rows in pg_stats"),
             tr("Compare the estimated rows with the real ones: EXPLAIN ANALYZE."),
             tr("Collect the statistics."),
-            magic(node, "vacuumdb --all --analyze-only", "--user postgres"),
+            on_cell(node, "vacuumdb --all --analyze-only", "--user postgres"),
         )
 
 
-repeat("19.cluster", of="04.cluster")
+alias_check("19.cluster", of="04.cluster")

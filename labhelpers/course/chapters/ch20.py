@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import magic, printed
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import on_cell, printed
+from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -20,7 +20,7 @@ started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
 [ -z "$started" ] || [ "${{started#@}}" -ge "$(stat -c %Y /var/lib/dpkg/info/patroni.list)" ] || echo outdated"""
 
 
-@check("20.running", title=Message("The installed Patroni is the one that runs"))
+@check("20.running", title=LazyText("The installed Patroni is the one that runs"))
 def running(lab: Lab) -> Iterator[Finding]:
     unit = lab.topology.patroni_unit
     for node, _ in printed(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
@@ -31,9 +31,9 @@ def running(lab: Lab) -> Iterator[Finding]:
             tr("a restart after the installation"),
             tr("Compare /var/log/dpkg.log with the start of the service."),
             tr("Restart Patroni there. On the leader, switch over first."),
-            magic(node, f"systemctl restart {unit}"),
+            on_cell(node, f"systemctl restart {unit}"),
         )
 
 
-repeat("20.cluster", of="04.cluster")
-repeat("20.home", of="07.home")
+alias_check("20.cluster", of="04.cluster")
+alias_check("20.home", of="07.home")

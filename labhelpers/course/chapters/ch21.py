@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import leader_or_first, magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import leader_or_first, on_cell
+from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("21.writes", title=Message("The cluster follows no other"))
+@check("21.writes", title=LazyText("The cluster follows no other"))
 def writes(lab: Lab) -> Iterator[Finding]:
     if lab.patroni.config().get("standby_cluster"):
         node = leader_or_first(lab)
@@ -27,8 +27,8 @@ def writes(lab: Lab) -> Iterator[Finding]:
             tr("a leader that accepts writes"),
             tr("Read the leader's role in the list."),
             tr("Make sure that no other site writes, then promote this one."),
-            magic(node, "patronictl edit-config --force -s standby_cluster=null", "--user postgres"),
+            on_cell(node, "patronictl edit-config --force -s standby_cluster=null", "--user postgres"),
         )
 
 
-repeat("21.cluster", of="04.cluster")
+alias_check("21.cluster", of="04.cluster")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import magic
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import on_cell
+from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("22.members", title=Message("etcd has no member besides the three arbiters"))
+@check("22.members", title=LazyText("etcd has no member besides the three arbiters"))
 def members(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.etcd[0]
     for member in lab.etcd.members():
@@ -28,8 +28,8 @@ def members(lab: Lab) -> Iterator[Finding]:
                 ", ".join(lab.topology.etcd),
                 tr("How many members does etcd list, and how many are a majority?"),
                 tr("Remove the member that never came."),
-                magic(node, f"etcdctl member remove {member.id}"),
+                on_cell(node, f"etcdctl member remove {member.id}"),
             )
 
 
-repeat("22.cluster", of="04.cluster")
+alias_check("22.cluster", of="04.cluster")

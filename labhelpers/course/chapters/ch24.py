@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import leader_or_first, magic, selected
-from labhelpers.course.checks.registry import check, repeat
+from labhelpers.course.checks.probes import leader_or_first, on_cell, selected
+from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -21,7 +21,7 @@ _OFF = (
 )
 
 
-@check("24.slots", title=Message("Each logical slot is copied to the replicas"))
+@check("24.slots", title=LazyText("Each logical slot is copied to the replicas"))
 def slots(lab: Lab) -> Iterator[Finding]:
     leader, permanent = leader_or_first(lab), lab.patroni.config().get("slots") or {}
     for _, slot in selected(lab, [leader], f"{_LOGICAL} and not failover"):
@@ -33,7 +33,7 @@ def slots(lab: Lab) -> Iterator[Finding]:
                 "failover = true",
                 tr("Compare pg_replication_slots on the three nodes."),
                 tr("Make it a failover slot."),
-                magic(
+                on_cell(
                     leader,
                     f"psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'",
                     "--user postgres",
@@ -48,8 +48,8 @@ def slots(lab: Lab) -> Iterator[Finding]:
                 f"{name}: on",
                 tr("Compare pg_replication_slots on the three nodes."),
                 tr("Switch it on for all members."),
-                magic(node, f"patronictl edit-config --force -p {name}=on", "--user postgres"),
+                on_cell(node, f"patronictl edit-config --force -p {name}=on", "--user postgres"),
             )
 
 
-repeat("24.cluster", of="04.cluster")
+alias_check("24.cluster", of="04.cluster")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, magic
+from labhelpers.course.checks.probes import on_cell, run_probes
 from labhelpers.course.checks.registry import check
 
 if TYPE_CHECKING:
@@ -16,10 +16,10 @@ if TYPE_CHECKING:
 TAG = "nofailover"
 
 
-@check("90.never-leads", title=Message("The last database never becomes leader"))
+@check("90.never-leads", title=LazyText("The last database never becomes leader"))
 def never_leads(lab: Lab) -> Iterator[Finding]:
     node, path = lab.topology.postgres[-1], lab.topology.patroni_config
-    facts, silent = ask(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})
+    facts, silent = run_probes(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})
     yield from silent
     if silent:
         return
@@ -35,7 +35,7 @@ def never_leads(lab: Lab) -> Iterator[Finding]:
             f"tags: {TAG}: true",
             tr("A tag in the file is not yet in use. Who has to read the file again?"),
             tr("Patroni does: reload its service."),
-            magic(node, reload),
+            on_cell(node, reload),
         )
         return
     yield Finding(
@@ -43,6 +43,6 @@ def never_leads(lab: Lab) -> Iterator[Finding]:
         f"tags: {TAG}: true",
         tr("Which section of the node's own file says what is special about it?"),
         tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG),
-        magic(node, f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
+        on_cell(node, f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
                     f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}"),
     )  # fmt: skip

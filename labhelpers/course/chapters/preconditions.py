@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch03 import cluster as etcd_cluster
 from labhelpers.course.chapters.ch04_cluster import cluster_findings
 from labhelpers.course.chapters.ch07 import rewind_findings
@@ -16,7 +16,7 @@ from labhelpers.course.chapters.ch08 import PARAMETER, parameters_of
 from labhelpers.course.chapters.ch09 import backup as full_backup
 from labhelpers.course.chapters.ch09 import stores_archiving
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import all_running, ask, leader_or_first
+from labhelpers.course.checks.probes import all_running, leader_or_first, run_probes
 from labhelpers.course.checks.registry import CheckResult, check, run_check
 
 if TYPE_CHECKING:
@@ -71,28 +71,28 @@ def _done(node: str, found: str) -> Finding:
     return Finding(ALREADY_DONE, node, found, tr("nothing of this chapter yet"), "")
 
 
-@check("start.nodes", title=Message("seven running nodes"))
+@check("start.nodes", title=LazyText("seven running nodes"))
 def nodes(lab: Lab) -> Iterator[Finding]:
     yield from all_running(lab, lab.topology.names)
 
 
-@check("start.no-etcd", title=Message("no etcd yet"))
+@check("start.no-etcd", title=LazyText("no etcd yet"))
 def no_etcd(lab: Lab) -> Iterator[Finding]:
     yield from _not_installed(lab, lab.topology.etcd, "etcd")
 
 
-@check("start.etcd", title=Message("one etcd cluster with a leader"))
+@check("start.etcd", title=LazyText("one etcd cluster with a leader"))
 def etcd(lab: Lab) -> Iterator[Finding]:
     yield from etcd_cluster(lab)
 
 
-@check("start.no-patroni", title=Message("no Patroni yet"))
+@check("start.no-patroni", title=LazyText("no Patroni yet"))
 def no_patroni(lab: Lab) -> Iterator[Finding]:
     yield from _not_installed(lab, lab.topology.postgres, "patroni")
 
 
 def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[Finding]:
-    facts, silent = ask(lab, nodes, {program: f"command -v {program}"})
+    facts, silent = run_probes(lab, nodes, {program: f"command -v {program}"})
     yield from silent
     there = [node for node, fact in facts.items() if fact[program]]
     if there:
@@ -100,12 +100,12 @@ def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[F
         yield _done(there[0], tr("{program} is installed on {listed}", program=program, listed=listed))
 
 
-@check("start.healthy", title=Message("a leader and two streaming replicas"))
+@check("start.healthy", title=LazyText("a leader and two streaming replicas"))
 def healthy(lab: Lab) -> Iterator[Finding]:
     yield from cluster_findings(lab)
 
 
-@check("start.default-connections", title=Message("max_connections at its default"))
+@check("start.default-connections", title=LazyText("max_connections at its default"))
 def default_connections(lab: Lab) -> Iterator[Finding]:
     stored = parameters_of(lab.patroni.config()).get(PARAMETER)
     if stored is not None:
@@ -113,18 +113,18 @@ def default_connections(lab: Lab) -> Iterator[Finding]:
         yield _done(node, tr("{parameter}: {stored} is stored already", parameter=PARAMETER, stored=stored))
 
 
-@check("start.no-archiving", title=Message("no archiving yet"))
+@check("start.no-archiving", title=LazyText("no archiving yet"))
 def no_archiving(lab: Lab) -> Iterator[Finding]:
     if stores_archiving(lab.patroni.config()):
         node = leader_or_first(lab)
         yield _done(node, tr("the WAL is archived already"))
 
 
-@check("start.backup", title=Message("a backup to restore"))
+@check("start.backup", title=LazyText("a backup to restore"))
 def backup(lab: Lab) -> Iterator[Finding]:
     yield from full_backup(lab)
 
 
-@check("start.rewind", title=Message("pg_rewind ready to use"))
+@check("start.rewind", title=LazyText("pg_rewind ready to use"))
 def rewind(lab: Lab) -> Iterator[Finding]:
     yield from rewind_findings(lab)

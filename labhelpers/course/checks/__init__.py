@@ -23,7 +23,7 @@ from __future__ import annotations
 from labhelpers.course.checks.finding import Finding
 from labhelpers.course.checks.registry import (
     Check,
-    CheckFailed,
+    CheckFailedError,
     CheckResult,
     cannot_tell,
     chapters,
@@ -39,7 +39,7 @@ from labhelpers.course.checks.registry import (
 
 __all__ = [
     "Check",
-    "CheckFailed",
+    "CheckFailedError",
     "CheckResult",
     "Finding",
     "cannot_tell",

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import EtcdUnreachable
+from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import ask, magic
+from labhelpers.course.checks.probes import on_cell, run_probes
 from labhelpers.lab.clients.etcd import EtcdMember
-from labhelpers.lab.diagnosis import Trouble, rejoin
+from labhelpers.lab.diagnosis import Problem, rejoin
 from labhelpers.lab.diagnosis.etcd_members import DATA
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
                 others=", ".join(others),
                 node=node,
             ),
-            magic(node, rejoin(node, members, others, lab.topology)),
+            on_cell(node, rejoin(node, members, others, lab.topology)),
         )
     if holders:
         listed = ", ".join(holders)
@@ -48,17 +48,17 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
                 "Delete nothing: {listed} has the keys of Patroni's cluster. Start all three, then read their logs.",
                 listed=listed,
             ),
-            magic("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager"),
+            on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager"),
         )
     return (
         tr("Only with an empty data directory. Stop all three, wipe their data, then start them together."),
-        magic("etcd", FOUND_AGAIN),
+        on_cell("etcd", FOUND_AGAIN),
     )
 
 
 def _holders(lab: Lab) -> list[str]:
     """The arbiters whose files contain Patroni's keys. Neither a running etcd nor a majority is needed to find them."""
-    facts, _ = ask(lab, lab.topology.etcd, {"keys": f"grep -rqaF /{lab.topology.scope}/ {DATA}"})
+    facts, _ = run_probes(lab, lab.topology.etcd, {"keys": f"grep -rqaF /{lab.topology.scope}/ {DATA}"})
     return [node for node, fact in facts.items() if fact.ok("keys")]
 
 
@@ -75,7 +75,7 @@ def _others(lab: Lab, node: str, holders: Iterable[str]) -> tuple[list[str], tup
             if other == node or not status.leader_id:
                 continue
             members[status.cluster_id] = lab.etcd.members(via=other)
-        except EtcdUnreachable:
+        except EtcdUnreachableError:
             continue
         clusters.setdefault(status.cluster_id, []).append(other)
     working = {
@@ -88,7 +88,7 @@ def _others(lab: Lab, node: str, holders: Iterable[str]) -> tuple[list[str], tup
     return working[cluster], members[cluster]
 
 
-def etcd_wide_findings(lab: Lab, troubles: Iterable[Trouble]) -> Iterator[Finding]:
+def etcd_wide_findings(lab: Lab, troubles: Iterable[Problem]) -> Iterator[Finding]:
     """The findings about etcd as a whole: it answers and has a majority, but nothing can be written."""
     for trouble in troubles:
         if trouble.kind not in _HINTS:
@@ -96,7 +96,7 @@ def etcd_wide_findings(lab: Lab, troubles: Iterable[Trouble]) -> Iterator[Findin
         hint, second, command = _HINTS[trouble.kind]()
         expected = tr("etcd accepts writes")
         node = lab.topology.etcd[0]
-        yield Finding(trouble.kind, node, trouble.text, expected, hint, second, magic(node, command))
+        yield Finding(trouble.kind, node, trouble.text, expected, hint, second, on_cell(node, command))
 
 
 _HINTS = {

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import MAIN, command
-from labhelpers.common.errors import PatroniRefused, PostgresUnreachable, ServiceUnreachable, letting_in
+from labhelpers.common.command_hints import MAIN, command_hint
+from labhelpers.common.errors import PatroniRefusedError, PostgresUnreachableError, ServiceUnreachableError, letting_in
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.lab.diagnosis import Trouble, without_answer
+from labhelpers.lab.diagnosis import Problem, without_answer
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -36,7 +36,7 @@ class Facts:
         return self.statuses.get(question) == 0
 
 
-def ask(lab: Lab, nodes: Iterable[str], questions: Mapping[str, str]) -> tuple[dict[str, Facts], list[Finding]]:
+def run_probes(lab: Lab, nodes: Iterable[str], questions: Mapping[str, str]) -> tuple[dict[str, Facts], list[Finding]]:
     """Run each question's command on each node, in one round trip a node.
 
     Returns the facts of the nodes that answered, and a finding for each that did not.
@@ -74,13 +74,14 @@ def _read(output: str) -> Facts:
 
 
 def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
-    """Each line that the script prints, with its node. Raises :class:`CommandFailed`."""
+    """Each line that the script prints, with its node. Raises :class:`CommandFailedError`."""
     for result in lab.nodes.run(list(nodes), script, user=user, timeout=PROBE_SECONDS):
         yield from ((result.node, line) for line in result.stdout.splitlines())
 
 
 def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
-    """Each row that a superuser gets in the application's database, with its node. Raises :class:`CommandFailed`."""
+    """Each row that a superuser gets in the application's database, with its node. Raises
+    :class:`CommandFailedError`."""
     return printed(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
 
 
@@ -99,7 +100,7 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     remedy = {
         "frozen": f"sudo lxc-unfreeze{path} {node}",
         "stopped": f"sudo lxc-start{path} {node}",
-        "absent": command("up", lab.topology.lab),
+        "absent": command_hint("up", lab.topology.lab),
     }[state]
     return Finding(
         f"node-{state}",
@@ -125,7 +126,7 @@ def why_silent(lab: Lab, node: str) -> Finding | None:
     return next(map(hanging, without_answer(lab.nodes, databases, lab.topology)), None)
 
 
-def hanging(trouble: Trouble) -> Finding:
+def hanging(trouble: Problem) -> Finding:
     """The finding that a node's PostgreSQL answers no new connection."""
     node = trouble.node or ""
     return Finding(
@@ -135,13 +136,13 @@ def hanging(trouble: Trouble) -> Finding:
         tr("{service} answers", service="PostgreSQL"),
         tr("In which state are its processes? ps -C postgres -o pid,stat,args"),
         tr("Let the process go on, or find out what it waits for."),
-        magic(node, trouble.remedy),
+        on_cell(node, trouble.remedy),
     )
 
 
-def no_answer(error: ServiceUnreachable) -> Finding:
+def no_answer(error: ServiceUnreachableError) -> Finding:
     """The finding that a service on a running node does not answer or refuses access."""
-    if isinstance(error, PatroniRefused):
+    if isinstance(error, PatroniRefusedError):
         return Finding(
             "rest-protected",
             error.node,
@@ -149,7 +150,7 @@ def no_answer(error: ServiceUnreachable) -> Finding:
             tr("Patroni answers this machine"),
             tr("What does its file say below restapi?"),
             letting_in(),
-            magic(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml"),
+            on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml"),
         )
     unit = {"etcd": "etcd", "Patroni": "'patroni@*'", "PostgreSQL": "'postgresql@*' 'patroni@*'"}[error.service]
     return Finding(
@@ -171,7 +172,7 @@ def _silent(lab: Lab, node: str, reason: str) -> Finding:
         tr("the node answers"),
         tr("Does SSH answer on the node?"),
         tr("Look at the lab's state."),
-        command("status", lab.topology.lab),
+        command_hint("status", lab.topology.lab),
     )
 
 
@@ -192,7 +193,7 @@ def accepts_writes(lab: Lab, node: str) -> bool:
     """Whether the node's PostgreSQL accepts writes; one that does not answer accepts none."""
     try:
         return not lab.postgres.is_in_recovery(node)
-    except PostgresUnreachable:
+    except PostgresUnreachableError:
         return False
 
 
@@ -209,7 +210,7 @@ def started(unit: str, enabled: str) -> str:
     return f"{unmask}systemctl enable --now {unit}"
 
 
-def magic(nodes: str, command: str, options: str = "") -> str:
+def on_cell(nodes: str, command: str, options: str = "") -> str:
     """The text of a cell: a magic line and the command below it."""
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
 

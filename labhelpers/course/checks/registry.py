@@ -3,12 +3,12 @@
 A check looks at the nodes, never at the notebook: it does not matter how the state was reached. It yields a
 :class:`Finding` for each thing that is wrong, from cause to consequence, and nothing when all is well::
 
-    @check("03.packages", title=Message("etcd is installed"))
+    @check("03.packages", title=LazyText("etcd is installed"))
     def packages(lab: Lab) -> Iterator[Finding]:
         ...
 
 A chapter is one module, ``chNN.py``, imported when the chapter is asked for; its checks stand in the order of the
-chapter's steps. One that an earlier chapter has is repeated: ``repeat("11.cluster", of="04.cluster")``.
+chapter's steps. One that an earlier chapter has is repeated: ``alias_check("11.cluster", of="04.cluster")``.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import CommandFailed, LabError, ServiceUnreachable, UsageProblem, WaitTimeout
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError, UsageError, WaitTimeoutError
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks.finding import Finding
 from labhelpers.course.checks.probes import NODE_AWAY, no_answer, why_silent
@@ -44,7 +44,7 @@ class Check:
 
     name: str
     chapter: str
-    title: Message
+    title: LazyText
     body: Body
     place: tuple[str, int]
     """The module and the line that declare it. They give the order, whichever module was imported first."""
@@ -66,13 +66,13 @@ class CheckResult:
     def passed(self) -> bool:
         return not self.findings
 
-    def to_ledger(self) -> progress_log.Check:
+    def to_ledger(self) -> progress_log.CheckEntry:
         """The entry for the trainee's ledger."""
         wrong = tuple(dict.fromkeys(finding.key for finding in self.findings))
-        return progress_log.Check(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
+        return progress_log.CheckEntry(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
 
 
-class CheckFailed(LabError):
+class CheckFailedError(LabError):
     """A step is not done, or not right. ``result`` has the findings."""
 
     def __init__(self, results: Iterable[CheckResult]) -> None:
@@ -103,7 +103,7 @@ _MODULES = {"start": "preconditions", TASK: "tasks"}
 """The checks that belong to no chapter: of the states that chapters start from, and of tasks."""
 
 
-def check(name: str, *, title: Message) -> Callable[[Body], Body]:
+def check(name: str, *, title: LazyText) -> Callable[[Body], Body]:
     """Register the function as the check of that name, which begins with its chapter and a dot."""
     place = _caller()
 
@@ -114,13 +114,13 @@ def check(name: str, *, title: Message) -> Callable[[Body], Body]:
     return register
 
 
-def repeat(name: str, *, of: str) -> None:
+def alias_check(name: str, *, of: str) -> None:
     """Register an earlier chapter's check again under this name, with its title."""
     _checks[name] = replace(find_check(of), name=name, chapter=name.partition(".")[0], place=_caller())
 
 
 def _caller() -> tuple[str, int]:
-    """The module and the line that called :func:`check` or :func:`repeat`."""
+    """The module and the line that called :func:`check` or :func:`alias_check`."""
     frame = sys._getframe(2)
     return frame.f_globals["__name__"], frame.f_lineno
 
@@ -173,7 +173,7 @@ def nothing_to_check(chapter: str) -> str:
 
 
 def find_check(name: str) -> Check:
-    """The check of that name. Raises :class:`UsageProblem`."""
+    """The check of that name. Raises :class:`UsageError`."""
     chapter = name.partition(".")[0]
     _load(chapter)
     if name not in _checks:
@@ -181,14 +181,14 @@ def find_check(name: str) -> Check:
             each.name for known in chapters() for each in checks_of(known)
         ]
         listed = ", ".join(known)
-        raise UsageProblem(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=listed))
+        raise UsageError(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=listed))
     return _checks[name]
 
 
-def run_check(lab: Lab, name: str, *, within: float = 0.0) -> CheckResult:
+def run_check(lab: Lab, name: str, *, timeout: float = 0.0) -> CheckResult:
     """Run a check. A node or a service that does not answer is a finding, never an exception.
 
-    ``within``: for so many seconds, a check that fails is repeated, unless a node does not run: it stays away.
+    ``timeout``: for so many seconds, a check that fails is repeated, unless a node does not run: it stays away.
     """
     found = find_check(name)
     results: list[CheckResult] = []
@@ -197,17 +197,17 @@ def run_check(lab: Lab, name: str, *, within: float = 0.0) -> CheckResult:
         results.append(CheckResult(found, tuple(_findings(lab, found))))
         return results[-1].passed or any(finding.key in NODE_AWAY for finding in results[-1].findings)
 
-    with suppress(WaitTimeout):
-        wait_until(is_over, what=name, within=within, every=1.0)
+    with suppress(WaitTimeoutError):
+        wait_until(is_over, what=name, timeout=timeout, every=1.0)
     return results[-1]
 
 
 def check_patiently(lab: Lab, name: str) -> CheckResult:
     """Run a check for a person who has just done something. A lab is never still, so a node may not have heard of it
     yet."""
-    result = run_check(lab, name, within=HEARD_SECONDS)
+    result = run_check(lab, name, timeout=HEARD_SECONDS)
     if any(finding.key in UNTIL_NEXT_ROUND for finding in result.findings):
-        result = run_check(lab, name, within=ROUND_SECONDS)
+        result = run_check(lab, name, timeout=ROUND_SECONDS)
     return result
 
 
@@ -223,7 +223,7 @@ def check_in_order(lab: Lab, names: Iterable[str]) -> Iterator[CheckResult]:
 def _findings(lab: Lab, found: Check) -> Iterator[Finding]:
     try:
         yield from found.body(lab)
-    except ServiceUnreachable as error:
+    except ServiceUnreachableError as error:
         yield why_silent(lab, error.node) or no_answer(error)
     except LabError as error:
         node = _node_of(error)
@@ -238,7 +238,7 @@ def _findings(lab: Lab, found: Check) -> Iterator[Finding]:
             str(found.title),
             tr("The check could not reach the lab. Is it up?"),
             tr("See what runs."),
-            command("status", lab.topology.lab),
+            command_hint("status", lab.topology.lab),
         )
 
 
@@ -247,4 +247,4 @@ def _node_of(error: LabError) -> str:
     node = getattr(error, "node", None)
     if isinstance(node, str):
         return node
-    return error.failed[0].node if isinstance(error, CommandFailed) and error.failed else ""
+    return error.failed[0].node if isinstance(error, CommandFailedError) and error.failed else ""

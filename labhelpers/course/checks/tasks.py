@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import PROBE_SECONDS, ask, lxc_option
+from labhelpers.course.checks.probes import PROBE_SECONDS, lxc_option, run_probes
 from labhelpers.course.checks.registry import TASK, check
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ def on(nodes: str, test: str) -> Goal:
 
     def lacking(lab: Lab) -> list[str]:
         names = lab.topology.expand(nodes.split())
-        facts, _ = ask(lab, names, {"test": TOOLS + test})
+        facts, _ = run_probes(lab, names, {"test": TOOLS + test})
         return [node for node in names if node not in facts or not facts[node].ok("test")]
 
     return lacking
@@ -57,7 +57,7 @@ def state(nodes: str, wanted: str) -> Goal:
     return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != wanted]
 
 
-def task(name: str, title: Message, goal: Goal, hint: Message, tool: str) -> None:
+def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> None:
     """Register the check ``task.<name>``."""
 
     @check(f"{TASK}.{name}", title=title)
@@ -68,7 +68,7 @@ def task(name: str, title: Message, goal: Goal, hint: Message, tool: str) -> Non
 
 
 @dataclass(slots=True)
-class Question:
+class LookupTask:
     """A task that is to find something out. On ``node``, the ``script`` prints each right answer on a line."""
 
     node: str
@@ -84,11 +84,11 @@ class Question:
         return found.splitlines()
 
 
-QUESTIONS: dict[str, Question] = {}
+QUESTIONS: dict[str, LookupTask] = {}
 """By the name of their check."""
 
 
-def question(name: str, title: Message, asked: Question, hint: Message, tool: str) -> None:
+def question(name: str, title: LazyText, asked: LookupTask, hint: LazyText, tool: str) -> None:
     """Register the check ``task.<name>``, which passes once the right answer was given."""
     QUESTIONS[f"{TASK}.{name}"] = asked
 
@@ -105,6 +105,6 @@ def _plain(answer: str) -> str:
     return re.sub(r"^(\d+)\s*(s|seconde?s?|bytes|octets)$", r"\1", answer.strip(" \t\"'`.").casefold())
 
 
-def _open(node: str, found: str, title: Message, hint: Message, tool: str) -> Finding:
+def _open(node: str, found: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
     last = tr("Unfold the solution below the empty cell.")
     return Finding("task-open", node, found, str(title), str(hint), tr("Use: {tool}", tool=tool), last)

@@ -93,9 +93,9 @@ def batch_kernel_manager(is_executing: Callable[[], bool] = lambda: True) -> typ
     """
     from jupyter_client.manager import AsyncKernelManager
 
-    class Batch(with_private_sockets(AsyncKernelManager)):  # type: ignore[misc]
+    class BatchKernelManager(with_private_sockets(AsyncKernelManager)):  # type: ignore[misc]
         async def _async_interrupt_kernel(self) -> None:
             if is_executing():
                 await super()._async_interrupt_kernel()
 
-    return Batch
+    return BatchKernelManager

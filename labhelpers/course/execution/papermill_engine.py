@@ -13,7 +13,7 @@ NAME = "workshop"
 SAVE_EVERY_SECONDS = 10.0
 
 
-class Engine(NBClientEngine):
+class PapermillEngine(NBClientEngine):
     """The notebook is still saved at its end, however it ends. Only a process that is killed leaves an older one."""
 
     @classmethod
@@ -31,4 +31,4 @@ class Engine(NBClientEngine):
             nb_man.save = save
 
 
-papermill_engines.register(NAME, Engine)
+papermill_engines.register(NAME, PapermillEngine)

@@ -9,16 +9,16 @@ import dataclasses
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from labhelpers.common.i18n import Language, Message
+from labhelpers.common.i18n import Language, LazyText
 
 Outcome = Literal["passed", "failed", "skipped", "interrupted", "not run"]
 MARKS: dict[Outcome, str] = {"passed": "✓", "failed": "✗", "skipped": "–", "interrupted": "✗", "not run": "–"}
-OUTCOMES: dict[Outcome, Message] = {
-    "passed": Message("passed"),
-    "failed": Message("failed"),
-    "skipped": Message("skipped"),
-    "interrupted": Message("interrupted"),
-    "not run": Message("not run"),
+OUTCOMES: dict[Outcome, LazyText] = {
+    "passed": LazyText("passed"),
+    "failed": LazyText("failed"),
+    "skipped": LazyText("skipped"),
+    "interrupted": LazyText("interrupted"),
+    "not run": LazyText("not run"),
 }
 
 

@@ -14,41 +14,41 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from labhelpers.common.errors import LabError, PatroniUnreachable, UsageProblem, did_you_mean
+from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageError, did_you_mean
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.interactive import in_batch
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
-from labhelpers.course.authoring.errors import NotebooksMissing, UnknownChapter
+from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
 from labhelpers.course.authoring.prerequisites import ChapterCode, all_chapter_code, digest, left_out, required_chapters
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
-from labhelpers.lifecycle.snapshots.errors import UnknownSave
+from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
 from labhelpers.lifecycle.snapshots.inspection import expectations, fingerprint, is_unchanged
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     Position,
-    Save,
+    Snapshot,
     read_position,
-    read_saves,
+    read_snapshots,
     record_path,
     write_position,
 )
 from labhelpers.lifecycle.snapshots.restore import Transition
-from labhelpers.lifecycle.snapshots.restore_result import Arrival, naming_kept_save, tell
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, tell
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-def goto(lab: Lab, target: str, *, progress: Report = silent, keep: bool = True) -> Arrival:
+def goto(lab: Lab, target: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:
     """Put the lab into the state that a chapter starts from, or into a save's.
 
-    Raises :class:`UsageProblem`, :class:`LabError`, and what :func:`labhelpers.lifecycle.snapshots.operations.goto`
+    Raises :class:`UsageError`, :class:`LabError`, and what :func:`labhelpers.lifecycle.snapshots.operations.goto`
     raises.
     """
     number = chapter_number(target)
@@ -56,18 +56,20 @@ def goto(lab: Lab, target: str, *, progress: Report = silent, keep: bool = True)
         return goto_start(lab, number, progress=progress, keep=keep)
     try:
         return operations.goto(lab, target, progress=progress, keep=keep)
-    except UnknownSave as unknown:
-        raise _unknown_target(target, chapter_numbers(), unknown.saves, chapter_names()) from None
+    except UnknownSnapshotError as unknown:
+        raise _unknown_target(target, chapter_numbers(), unknown.snapshots, chapter_names()) from None
 
 
 def chapter_number(target: str) -> str | None:
     """The chapter's number for ``7``, ``07`` or ``07_loss_of_the_primary``; None if there is no such chapter."""
-    with suppress(NotebooksMissing, UnknownChapter):
+    with suppress(NotebooksMissingError, UnknownChapterError):
         return choose([target], chapter_files())[0].number
     return None
 
 
-def prepare(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = True) -> Arrival | None:
+def prepare(
+    lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress, keep: bool = True
+) -> RestoreResult | None:
     """Put the lab into the state that the chapter starts from; None if it is already there.
 
     The former state is kept as an automatic save, which the arrival names, except with ``keep=False``. On a new
@@ -81,7 +83,7 @@ def prepare(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = T
 
 
 def starts_anywhere(chapter: str) -> bool:
-    """Whether the chapter can start from any state of the lab. Raises :class:`UsageProblem`."""
+    """Whether the chapter can start from any state of the lab. Raises :class:`UsageError`."""
     return _known(chapter).needs_nothing
 
 
@@ -131,7 +133,7 @@ def other_start(lab: Lab, chapter: str) -> str | None:
     )
 
 
-def remember(lab: Lab, chapter: str, *, progress: Report = silent) -> Save | None:
+def remember(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress) -> Snapshot | None:
     """After a chapter has passed, keep its final state if it began from the right one.
 
     This stops and starts the nodes, unless the state already exists. None: nothing to keep.
@@ -151,7 +153,7 @@ def _is_built_upon(after: tuple[ChapterCode, ...], course: Sequence[ChapterCode]
     return any(required_chapters(chapter.number, course) == after for chapter in course)
 
 
-def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: Report) -> Save:
+def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: ProgressCallback) -> Snapshot:
     """Keep the lab's state as the one that these chapters lead to, unless it is already kept."""
     known = find_state(lab, after)
     if known is not None:
@@ -159,9 +161,9 @@ def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: Report) -> Save:
             _note_position(lab, known)
         return known
     if expectations(lab).replicas is not None:
-        lab.patroni.wait_for_healthy(within=60)
+        lab.patroni.wait_for_healthy(timeout=60)
     name = f"after-{after[-1].number}"
-    stale = [save for save in read_saves(lab.paths) if save.kind == "state" and save.name == name]
+    stale = [save for save in read_snapshots(lab.paths) if save.kind == "state" and save.name == name]
     kept = Transition(lab, progress).save(name, "state", state=digest(after)).save
     assert kept is not None
     for save in stale:
@@ -169,7 +171,7 @@ def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: Report) -> Save:
     return kept
 
 
-def goto_start(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool = True) -> Arrival:
+def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:
     """Put the lab into the state that the chapter starts from. If it does not exist, it is built from the nearest one
     that does."""
     course = all_chapter_code()
@@ -177,7 +179,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool 
     if this.needs_nothing:
         with locked(lab.name, say_waiting):
             operations.resume(lab, progress)
-        return Arrival(None, None, 0.0, {})
+        return RestoreResult(None, None, 0.0, {})
     began = time.monotonic()
     chain = required_chapters(this.number, course)
     length, nearest = next(
@@ -188,10 +190,10 @@ def goto_start(lab: Lab, chapter: str, *, progress: Report = silent, keep: bool 
         return Transition(lab, progress).goto(nearest, keep=keep)
     refuse_in_exam(lab.paths)
     tell(not_there_yet(this.number, [each.number for each in missing]))
-    arrival = Arrival(nearest, None, 0.0, {})
+    arrival = RestoreResult(nearest, None, 0.0, {})
     if not _can_build_here(lab, chain[:length]):
         arrival = Transition(lab, progress).goto(nearest, keep=keep)
-    with naming_kept_save(lab.paths, arrival.automatic):
+    with naming_kept_snapshot(lab.paths, arrival.automatic):
         _build(lab, missing, this.number, progress)
         built = _keep(lab, chain, progress)
     return replace(arrival, save=built, ready_seconds=time.monotonic() - began)
@@ -213,12 +215,12 @@ def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
     )
 
 
-def find_state(lab: Lab, chain: Sequence[ChapterCode]) -> Save | None:
+def find_state(lab: Lab, chain: Sequence[ChapterCode]) -> Snapshot | None:
     """The save of the state that these chapters leave, if it exists and can be used."""
     if not chain:
         return fresh(lab)
     wanted = (digest(chain), fresh(lab).packages)
-    for save in reversed(read_saves(lab.paths)):
+    for save in reversed(read_snapshots(lab.paths)):
         if save.kind == "state" and (save.state, save.packages) == wanted and why_unusable(lab, save) is None:
             return save
     return None
@@ -232,7 +234,7 @@ def _known(chapter: str, course: Sequence[ChapterCode] | None = None) -> Chapter
     raise _unknown_target(chapter, chapter_numbers(), [])
 
 
-def _note_position(lab: Lab, save: Save) -> None:
+def _note_position(lab: Lab, save: Snapshot) -> None:
     """Note that the lab is at this save, although no ``goto`` put it there."""
     expected = save.expected if save.id == FRESH else expectations(lab)
     write_position(lab.paths, Position(save.id, save.name, save.state, True, fingerprint(lab), expected))
@@ -253,7 +255,7 @@ class _Haste:
 
     def begin(self) -> None:
         """As soon as there is a cluster with a configuration; until then nothing happens."""
-        with suppress(PatroniUnreachable):  # a new leader has its key a moment before it writes the configuration
+        with suppress(PatroniUnreachableError):  # a new leader has its key a moment before it writes the configuration
             if not self._usual and self._patroni.known_leader() and (usual := self._patroni.config().get("loop_wait")):
                 self._usual = {"loop_wait": usual}
                 self._patroni.patch_config({"loop_wait": 1})
@@ -263,7 +265,7 @@ class _Haste:
             self._patroni.patch_config(self._usual)
 
 
-def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Report) -> None:
+def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: ProgressCallback) -> None:
     """Execute the cells that build the state for the chapter ``wanted``, then open it, which checks the state.
 
     Raises :class:`LabError`.
@@ -310,12 +312,10 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Rep
     haste.end()
 
 
-def _unknown_target(
-    name: str, chapters: Iterable[str], saves: Iterable[str], titles: Iterable[str] = ()
-) -> UsageProblem:
+def _unknown_target(name: str, chapters: Iterable[str], saves: Iterable[str], titles: Iterable[str] = ()) -> UsageError:
     numbers = ", ".join(chapters)
     names = ", ".join(saves) or tr("none")
-    return UsageProblem(
+    return UsageError(
         tr(
             "There is no chapter and no save {name!r}. Chapters: {numbers}. Saves: {names}.",
             name=name,

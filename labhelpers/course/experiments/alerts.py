@@ -2,8 +2,8 @@
 
 An alarm is a program in ``/etc/alarms`` on the backup server. It rings when it fails, as a check of Nagios does.
 
->>> frozen = alarms.drill(lab, "primary-frozen", seconds=30)
->>> alarms.compare(frozen, cut)
+>>> frozen = alerts.drill(lab, "primary-frozen", seconds=30)
+>>> alerts.compare(frozen, cut)
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
         return " ".join(monitor.run(_EACH.format(script=_NOW)).stdout.split())
 
     quiet = tr("all alarms in /etc/alarms to be quiet")
-    wait_until(lambda: not ringing(), what=quiet, within=QUIET_WITHIN_SECONDS, every=1.0, seen=ringing)
-    with recording.recording(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]) as session:
+    wait_until(lambda: not ringing(), what=quiet, timeout=QUIET_WITHIN_SECONDS, every=1.0, seen=ringing)
+    with recording.record(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]) as session:
         await_commit(session)
         with incidents.incident(lab, incident) as running:
             began = time.time()  # the nodes have this machine's clock
@@ -81,9 +81,9 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
 
 
 def compare(*drills: Drill) -> Comparison:
-    """A row for each incident, and a column for each alarm. Raises :class:`UsageProblem`."""
+    """A row for each incident, and a column for each alarm. Raises :class:`UsageError`."""
     if not drills:
-        raise nothing_to_compare("alarms.compare(frozen, cut)")
+        raise nothing_to_compare("alerts.compare(frozen, cut)")
     rows = [
         {tr("incident"): each.incident}
         | {alarm: NOTHING if after is None else i18n.seconds(after) for alarm, after in each.rang.items()}

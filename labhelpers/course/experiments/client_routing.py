@@ -1,9 +1,9 @@
 """The ways from an application to the leader, side by side under one fault: how long a busy client waits on each, and
 what an idle connection gets when it is used again.
 
->>> freeze = client_ways.start(lab, "17-freeze")      # a client and an idle connection on each way
+>>> freeze = client_routing.start(lab, "17-freeze")      # a client and an idle connection on each way
 >>> freeze.write_again()                              # after the fault
->>> client_ways.compare(switchover, freeze)
+>>> client_routing.compare(switchover, freeze)
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ import pandas as pd
 import psycopg
 
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import Message, seconds, tr
+from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
 from labhelpers.recording import experiment
@@ -45,8 +45,8 @@ HANGS_SECONDS = 5.0
 """An idle connection that has no answer after this time hangs."""
 
 IdleState: TypeAlias = Literal["writes", "error", "hangs"]
-_STATES: dict[IdleState, Message] = {
-    "writes": Message("writes"), "error": Message("error"), "hangs": Message("hangs"),
+_STATES: dict[IdleState, LazyText] = {
+    "writes": LazyText("writes"), "error": LazyText("error"), "hangs": LazyText("hangs"),
 }  # fmt: skip
 
 
@@ -58,27 +58,27 @@ class Way:
     """
 
     name: str
-    title: Message
+    title: LazyText
     port: int | None = None
     published: Mapping[str, float] = field(default_factory=dict)
 
 
 WAYS = (
-    Way("libpq", Message("libpq, three hosts"), published={SWITCHOVER: 1.2, "primary-frozen": 21.2}),
-    Way("haproxy", Message("HAProxy"), 5000),
+    Way("libpq", LazyText("libpq, three hosts"), published={SWITCHOVER: 1.2, "primary-frozen": 21.2}),
+    Way("haproxy", LazyText("HAProxy"), 5000),
     Way(
         "haproxy-closes",
-        Message("HAProxy, closes sessions"),
+        LazyText("HAProxy, closes sessions"),
         5001,
         published={SWITCHOVER: 6.2, "primary-frozen": 29.1},
     ),
-    Way("pgbouncer", Message("PgBouncer, then HAProxy"), 6432),
+    Way("pgbouncer", LazyText("PgBouncer, then HAProxy"), 6432),
 )
 """The medians are those of https://github.com/jlluesma/patroni-routing-bench (135 runs, commit d743fa2): rows 01 and
 06, its ``switchover``, and its ``hard_kill`` beside the freeze, because in both the lease has to run out."""
 
 
-class Trial:
+class RoutingExperiment:
     """One recording with a client on each way, and one idle connection on each. Create it with :func:`start`."""
 
     def __init__(self, lab: Lab, session: Session, idle: Mapping[str, Writer]) -> None:
@@ -93,10 +93,10 @@ class Trial:
     def write_again(self) -> Comparison:
         """Wait until each client writes again, then write one row over each idle connection.
 
-        Returns what the idle connections got. Raises ``WaitTimeout``.
+        Returns what the idle connections got. Raises ``WaitTimeoutError``.
         """
         experiment.wait_for_writes(self.session)
-        wait_until(self._is_calm, what=tr("a commit on every way"), within=WRITES_WITHIN_SECONDS, every=0.5)
+        wait_until(self._is_calm, what=tr("a commit on every way"), timeout=WRITES_WITHIN_SECONDS, every=0.5)
         _wait_for_haproxy(self.lab)
         with ThreadPoolExecutor(len(self._idle)) as pool:
             asked = {name: pool.submit(writer.attempt, 1) for name, writer in self._idle.items()}
@@ -163,10 +163,10 @@ def set_up(lab: Lab) -> None:
     _wait_for_haproxy(lab)
 
 
-def start(lab: Lab, name: str) -> Trial:
+def start(lab: Lab, name: str) -> RoutingExperiment:
     """Open an idle connection on each way, then start a recording with a client on each.
 
-    Raises :class:`LabError` without a connection, ``WaitTimeout`` while HAProxy does not know the leader,
+    Raises :class:`LabError` without a connection, ``WaitTimeoutError`` while HAProxy does not know the leader,
     and what ``experiment.start`` raises.
     """
     _wait_for_haproxy(lab)
@@ -190,13 +190,13 @@ def start(lab: Lab, name: str) -> Trial:
                 ) from error
         session = experiment.start(lab, name, others=specs)
         on_failure.pop_all()
-    return Trial(lab, session, idle)
+    return RoutingExperiment(lab, session, idle)
 
 
 def _wait_for_haproxy(lab: Lab) -> None:
     """Wait until HAProxy has noticed who leads. Before that, it also opens connections to the former leader."""
     what = tr("HAProxy to lead to the leader only (%check 17.haproxy)")
-    wait_until(lambda: run_check(lab, "17.haproxy").passed, what=what, within=NOTICES_WITHIN_SECONDS, every=1.0)
+    wait_until(lambda: run_check(lab, "17.haproxy").passed, what=what, timeout=NOTICES_WITHIN_SECONDS, every=1.0)
 
 
 def state_of(answer: Attempt) -> IdleState:
@@ -206,11 +206,11 @@ def state_of(answer: Attempt) -> IdleState:
     return "hangs" if answer.seconds >= HANGS_SECONDS else "error"
 
 
-def compare(*trials: Trial) -> Comparison:
+def compare(*trials: RoutingExperiment) -> Comparison:
     """One row for each fault and way: the client's outage, what the idle connection got, and the public bench's median
-    where it has one. An empty column is left out. Raises :class:`UsageProblem`."""
+    where it has one. An empty column is left out. Raises :class:`UsageError`."""
     if not trials:
-        raise nothing_to_compare("client_ways.compare(switchover, freeze)")
+        raise nothing_to_compare("client_routing.compare(switchover, freeze)")
     table = pd.DataFrame([trial.row(way) for trial in trials for way in WAYS])
     if table[tr("incident")].nunique() == len(trials):
         table = table.drop(columns=tr("recording"))

@@ -36,7 +36,8 @@ class Delivery:
 
 
 def count(session: Session) -> Delivery:
-    """End the recording once the consumer has caught up, and print what it has received. Raises ``WaitTimeout``."""
+    """End the recording once the consumer has caught up, and print what it has received. Raises
+    ``WaitTimeoutError``."""
     node, client = session.lab.nodes[session.lab.topology.backup[0]], session.clients[0].name
 
     def received() -> Counter[int]:
@@ -44,7 +45,7 @@ def count(session: Session) -> Delivery:
 
     def await_row(number: int) -> None:
         what = tr("the consumer to catch up")
-        wait_until(lambda: max(received(), default=0) >= number, what=what, within=ARRIVES_WITHIN_SECONDS, every=1.0)
+        wait_until(lambda: max(received(), default=0) >= number, what=what, timeout=ARRIVES_WITHIN_SECONDS, every=1.0)
 
     if not session.stopped:
         await_row(await_commit(session).sequence)

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
 from labhelpers.common.child_environment import as_child, for_python, python_argv
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import wait_until
@@ -25,9 +25,9 @@ from labhelpers.course.oncall import report, state
 from labhelpers.course.oncall.scenarios import CASES, CAUSES
 from labhelpers.course.oncall.state import Call, Logbook, changing
 from labhelpers.lab import exam_mode
-from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.recording_lock import take_lock
 
 if TYPE_CHECKING:
@@ -40,19 +40,25 @@ LOG = "shift.log"
 
 
 def chapters_in(text: str) -> tuple[str, ...]:
-    """The chapters with cases that ``03-09,11`` names. Raises :class:`UsageProblem`."""
+    """The chapters with cases that ``03-09,11`` names. Raises :class:`UsageError`."""
     known, found = sorted({case.chapter for case in CASES.values()} - {""}), set[str]()
     for part in text.split(","):
         first, _, last = part.strip().partition("-")
         named = {each for each in known if f"{first:0>2}" <= each <= f"{last or first:0>2}"}
         if not named or not (first + last).isdecimal():
-            raise UsageProblem(tr("{part!r} names no chapter with faults. For example: --chapters 03-09,11", part=part))
+            raise UsageError(tr("{part!r} names no chapter with faults. For example: --chapters 03-09,11", part=part))
         found |= named
     return tuple(sorted(found))
 
 
 def begin(
-    lab: Lab, minutes: int, seed: int | None, chapters: Sequence[str], *, exam: bool, progress: Report = silent
+    lab: Lab,
+    minutes: int,
+    seed: int | None,
+    chapters: Sequence[str],
+    *,
+    exam: bool,
+    progress: ProgressCallback = no_progress,
 ) -> None:
     """Save the lab's state, and start the process that runs the shift."""
     if exam_mode.holder(lab.paths):
@@ -63,7 +69,7 @@ def begin(
         for finding in result.findings:
             raise LabError(
                 tr("A shift begins on a healthy cluster. {node}: {found}. To get one: {goto}", node=finding.node,
-                   found=finding.found, goto=command("goto 11", lab.name))
+                   found=finding.found, goto=command_hint("goto 11", lab.name))
             )  # fmt: skip
     take_lock(lab.paths.recordings, lab.name).close()
     back = operations.keep_to_return(lab, progress=progress)
@@ -78,7 +84,7 @@ def begin(
     ending = threading.Thread(target=process.wait, daemon=True)
     ending.start()
     what = tr("the shift to begin")
-    wait_until(lambda: state.read(lab.paths).began or not ending.is_alive(), what=what, within=2 * ANSWER_SECONDS)
+    wait_until(lambda: state.read(lab.paths).began or not ending.is_alive(), what=what, timeout=2 * ANSWER_SECONDS)
     _require_no_remains(lab.paths)
     if problem := state.read(lab.paths).problem:
         raise LabError(problem)
@@ -89,7 +95,7 @@ def _require_no_remains(paths: LabPaths) -> None:
     if book and not book.is_over:
         raise LabError(
             tr("The shift was cut off (see {log}). Put the lab back: {back}", log=paths.log / LOG,
-               back=command("shift --give-up"))
+               back=command_hint("shift --give-up"))
         )  # fmt: skip
 
 
@@ -122,11 +128,11 @@ def _news(book: Logbook) -> Iterator[str]:
     yield tr(
         "You are on call for {minutes} minutes (seed {seed}). Work in another terminal, in new shells: {ssh}. "
         "What you type on the nodes goes into the report.",
-        minutes=book.minutes, seed=book.seed, ssh=command("ssh NODE"),
+        minutes=book.minutes, seed=book.seed, ssh=command_hint("ssh NODE"),
     )  # fmt: skip
-    yield tr("After each page, repair the fault and say what it was: {cause}", cause=command("shift --cause WORD"))
+    yield tr("After each page, repair the fault and say what it was: {cause}", cause=command_hint("shift --cause WORD"))
     yield "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
-    yield tr("To go on without waiting: {next}", next=command("shift --next"))
+    yield tr("To go on without waiting: {next}", next=command_hint("shift --next"))
     for number, call in enumerate(book.calls, start=1):
         at, due = (time.strftime("%X", time.localtime(book.began + each)) for each in (call.paged_at, call.due_at))
         yield "\n" + tr(
@@ -146,14 +152,14 @@ def _running(paths: LabPaths) -> Iterator[Logbook]:
     _require_no_remains(paths)
     with changing(paths) as book:
         if book.is_over:
-            raise LabError(tr("The shift is over. Its result: {report}", report=command("shift --report")))
+            raise LabError(tr("The shift is over. Its result: {report}", report=command_hint("shift --report")))
         yield book
 
 
 def _noticed(book: Logbook) -> Call:
     call = book.open_call
     if call is None:
-        raise LabError(tr("The pager is quiet. Wait for the next page: {listen}", listen=command("shift")))
+        raise LabError(tr("The pager is quiet. Wait for the next page: {listen}", listen=command_hint("shift")))
     call.noticed_at = call.noticed_at or book.now
     return call
 
@@ -167,7 +173,7 @@ def acknowledge(paths: LabPaths) -> None:
 def name_cause(paths: LabPaths, cause: str) -> None:
     """Note the answer to "What was it?". The last one before the call is closed counts."""
     if cause not in CAUSES:
-        raise UsageProblem(tr("{cause!r} is not among the causes: {listed}.", cause=cause, listed=", ".join(CAUSES)))
+        raise UsageError(tr("{cause!r} is not among the causes: {listed}.", cause=cause, listed=", ".join(CAUSES)))
     with _running(paths) as book:
         call = _noticed(book)
         call.answer, call.named_at = cause, book.now
@@ -189,15 +195,15 @@ def hint(paths: LabPaths) -> str:
         call = state.read(paths).calls[len(book.calls) - 1]
         return call.hint if call.hints_given == call.hints else ""
 
-    return wait_until(given, what=tr("a hint"), within=ANSWER_SECONDS, every=0.5)
+    return wait_until(given, what=tr("a hint"), timeout=ANSWER_SECONDS, every=0.5)
 
 
-def give_up(lab: Lab, *, progress: Report = silent) -> Arrival:
+def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
     """End the shift, and return the lab to its state before it."""
     book = state.read(lab.paths)
     if (holder := exam_mode.holder(lab.paths)) and holder.process.alive:
         os.kill(holder.process.pid, signal.SIGTERM)
-        wait_until(lambda: not exam_mode.holder(lab.paths), what=tr("the shift to end"), within=2 * ANSWER_SECONDS)
+        wait_until(lambda: not exam_mode.holder(lab.paths), what=tr("the shift to end"), timeout=2 * ANSWER_SECONDS)
     state.path_of(lab.paths).unlink()
     # Without its process the shift may be long over, and the lab may hold newer work.
     return operations.goto(lab, book.back, progress=progress, keep=holder is None)

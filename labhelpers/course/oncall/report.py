@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.html_pages import environment
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.oncall.scenarios import CAUSES, FALSE_ALARM
-from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Command, Harm, Logbook
+from labhelpers.course.oncall.scenarios import CAUSES, FALSE_ALERT
+from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Harm, Logbook, ShellCommand
 from labhelpers.recording.events import Mark
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ def figures(call: Call) -> dict[str, str]:
     return {
         tr("noticed after"): after(call.noticed_at),
         tr("named after"): after(call.named_at) + answer,
-        tr("repaired after"): after(None if call.case == FALSE_ALARM else call.repaired_at),
+        tr("repaired after"): after(None if call.case == FALSE_ALERT else call.repaired_at),
         tr("by the fault"): harm(call.by_fault),
         tr("by the repair"): harm(call.by_repair),
         tr("points earned"): f"{call.points}/{POINTS}",
@@ -63,7 +63,7 @@ def text(paths: LabPaths, book: Logbook) -> str:
     for number, call in enumerate(book.calls, start=1):
         lines += ["", f"{number}. {truth(call)}", *(f"   {name:20}{value}" for name, value in figures(call).items())]
     page = tr("The report: {page}", page=page_of(paths, book))
-    back = tr("Return the lab to its state before the shift: {back}", back=command(f"goto {book.kept_as}"))
+    back = tr("Return the lab to its state before the shift: {back}", back=command_hint(f"goto {book.kept_as}"))
     return "\n".join([*lines, "", *filter(None, (book.problem, verdict(book), page, back))])
 
 
@@ -89,7 +89,7 @@ def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
     state_files.write(page_of(paths, book).with_suffix(".json"), book)
 
 
-def _commands(book: Logbook, begin: float, end: float) -> list[tuple[int, Command]]:
+def _commands(book: Logbook, begin: float, end: float) -> list[tuple[int, ShellCommand]]:
     return [(number, each) for number, each in enumerate(book.commands, start=1) if begin <= each.at < end]
 
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
@@ -21,7 +21,7 @@ from labhelpers.course.challenges.model import carry_out
 from labhelpers.course.checks import Finding, run_check
 from labhelpers.course.oncall import report, shell_history, state
 from labhelpers.course.oncall.attribution import Count, divide
-from labhelpers.course.oncall.scenarios import CASES, FALSE_ALARM, Case, draw
+from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario, draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import exam_mode, progress_log
@@ -45,7 +45,7 @@ def serve(lab: Lab) -> None:
     with exam_mode.serving(lab.paths, exam=state.read(lab.paths).exam):
         try:
             shell_history.begin(lab)
-            with recording.recording(lab, "shift") as session:
+            with recording.record(lab, "shift") as session:
                 await_commit(session)
                 Duty(lab, session).run()
         except LabError as error:
@@ -57,7 +57,8 @@ def serve(lab: Lab) -> None:
                 report.write(lab.paths, book, session.recording)
         progress_log.begin()
         progress_log.write(
-            lab.paths, progress_log.Shift(book.seed, book.exam, book.points, POINTS * book.planned, book.outage_seconds)
+            lab.paths,
+            progress_log.ShiftEntry(book.seed, book.exam, book.points, POINTS * book.planned, book.outage_seconds),
         )
 
 
@@ -89,23 +90,23 @@ class Duty:
             self._session.check()
             time.sleep(1.0)
 
-    def _choose(self, cases: Sequence[Case]) -> Case:
+    def _choose(self, cases: Sequence[OnCallScenario]) -> OnCallScenario:
         had = {call.case for call in self._book.calls}
         fit = (case for case in cases if case.name not in had and self._wrong(case) is None)
-        return next(fit, CASES[FALSE_ALARM])
+        return next(fit, CASES[FALSE_ALERT])
 
-    def _wrong(self, case: Case) -> Finding | None:
+    def _wrong(self, case: OnCallScenario) -> Finding | None:
         self._session.check()
         return next((found for name in case.checks for found in run_check(self._lab, name).findings), None)
 
-    def _call(self, case: Case, seconds: float) -> float:
+    def _call(self, case: OnCallScenario, seconds: float) -> float:
         """One case from its fault to its bill. Returns when its time is up."""
         fault_at = self._book.now
         values, found = self._break(case)
         at_page = self._count() or Count()
         with changing(self._lab.paths) as book:
             due = max(fault_at + seconds, book.now + seconds / 2)
-            book.calls.append(Call(case.page.told(**values), fault_at, book.now, due))
+            book.calls.append(Call(case.page.translate(**values), fault_at, book.now, due))
             book.hurry = False
         while not self._look(case, found):
             time.sleep(LOOK_EVERY_SECONDS)
@@ -115,22 +116,22 @@ class Duty:
             self._bill(at_page)
         return due
 
-    def _break(self, case: Case) -> tuple[dict[str, str], str]:
+    def _break(self, case: OnCallScenario) -> tuple[dict[str, str], str]:
         """Make the fault and wait for its effect. Returns the drawn values, and what is wrong in words."""
         lab = self._lab
-        if case.name == FALSE_ALARM:
+        if case.name == FALSE_ALERT:
             return {}, ""
         if challenge := CHALLENGES.get(case.name):
             values = challenge.draw(self._book.seed, lab.topology, lab.patroni.known_leader())
             carry_out(lab, challenge.wrong, values)
-            finding = wait_until(lambda: self._wrong(case), what=case.name, within=SHOWS_SECONDS, every=1.0)
+            finding = wait_until(lambda: self._wrong(case), what=case.name, timeout=SHOWS_SECONDS, every=1.0)
             return values, tr("seen from {node}: {message}", node=finding.node, message=finding.found)
         incident = incidents.inject(lab, case.name, minutes=LONGEST_MINUTES)
         # As a pager does, it leaves the cluster the time to help itself.
         time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
         return {}, tr("{title}: {where}", title=incidents.kind_of(case.name).title, where=incident.where)
 
-    def _look(self, case: Case, found: str) -> bool:
+    def _look(self, case: OnCallScenario, found: str) -> bool:
         """Bring the open call up to date; whether that has closed it."""
         before = self._book  # a wish to go on counts only for a look that began after it
         wrong, commands = self._wrong(case), shell_history.so_far(self._lab, before.began)
@@ -147,16 +148,16 @@ class Duty:
                 call.closed_at, call.case, call.causes, call.found = book.now, case.name, case.causes, found
         return call.closed_at is not None
 
-    def _tidy_up(self, case: Case, values: dict[str, str]) -> None:
+    def _tidy_up(self, case: OnCallScenario, values: dict[str, str]) -> None:
         if case.name in CHALLENGES and self._wrong(case):
             for script in CHALLENGES[case.name].solution:
                 with suppress(LabError):  # the trainee may have done this step; the checks below decide
                     carry_out(self._lab, [script], values)
         incidents.heal(self._lab)
         try:
-            wait_until(lambda: not self._wrong(case), what=case.name, within=SHOWS_SECONDS, every=LOOK_EVERY_SECONDS)
+            wait_until(lambda: not self._wrong(case), what=case.name, timeout=SHOWS_SECONDS, every=LOOK_EVERY_SECONDS)
             await_commit(self._session, SHOWS_SECONDS)
-        except WaitTimeout:
+        except WaitTimeoutError:
             raise LabError(tr("Your colleague could not repair the cluster either.")) from None
 
     def _count(self) -> Count | None:

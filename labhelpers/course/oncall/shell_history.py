@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from labhelpers.course.oncall.state import Command
+from labhelpers.course.oncall.state import ShellCommand
 from labhelpers.lab.nodes.remote_command import BASH
 
 if TYPE_CHECKING:
@@ -34,11 +34,11 @@ sed -i '1i . {HOOK}' /etc/bash.bashrc"""
 
 
 def begin(lab: Lab) -> None:
-    """From now on, in each new shell. Raises :class:`CommandFailed`."""
+    """From now on, in each new shell. Raises :class:`CommandFailedError`."""
     lab.nodes.run(lab.topology.names, _INSTALL, timeout=ASK_SECONDS)
 
 
-def so_far(lab: Lab, began: float) -> set[Command]:
+def so_far(lab: Lab, began: float) -> set[ShellCommand]:
     """Those of the nodes that answer, in seconds since ``began`` (seconds since 1970), without the lab's passwords."""
     found = set()
     for answer in lab.nodes.try_run(lab.topology.names, f"tail -n 2000 {LOG}", timeout=ASK_SECONDS):
@@ -47,7 +47,7 @@ def so_far(lab: Lab, began: float) -> set[Command]:
             text = text.replace(lab.secret(secret.stem), "••••••••")
         for at, typed in re.findall(r"^([0-9]{10}\.[0-9]+) (.+)", text, re.M):
             shown = typed if len(typed) <= LONGEST_CHARACTERS else f"{typed[:LONGEST_CHARACTERS]} …"
-            found.add(Command(float(at) - began, answer.node, shown))
+            found.add(ShellCommand(float(at) - began, answer.node, shown))
     return found
 
 

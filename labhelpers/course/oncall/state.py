@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from labhelpers.common import state_files
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import held
@@ -32,7 +32,7 @@ class Harm:
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class ShellCommand:
     at: float
     node: str
     text: str
@@ -96,7 +96,7 @@ class Logbook:
     problem: str = ""
     recording: str = ""
     calls: list[Call] = field(default_factory=list)
-    commands: list[Command] = field(default_factory=list)
+    commands: list[ShellCommand] = field(default_factory=list)
 
     @property
     def now(self) -> float:
@@ -128,14 +128,14 @@ def read(paths: LabPaths) -> Logbook:
     """The present shift, or the last one. Raises :class:`LabError` if there is none."""
     book = last(paths)
     if book is None:
-        raise LabError(tr("No shift is under way. Begin one: {begin}", begin=command("shift")))
+        raise LabError(tr("No shift is under way. Begin one: {begin}", begin=command_hint("shift")))
     return book
 
 
 @contextmanager
 def changing(paths: LabPaths) -> Iterator[Logbook]:
     """The logbook, which is written at the end of the block. Raises :class:`LabError`."""
-    with held(paths.root / "shift.json.lock", within=30):
+    with held(paths.root / "shift.json.lock", timeout=30):
         book = read(paths)
         yield book
         state_files.write(path_of(paths), book)

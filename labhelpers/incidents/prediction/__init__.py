@@ -9,19 +9,27 @@ runs         what that process does: it simulates, and sums the runs up
 sketch       what the reading edition's simulator shows
 outcome      a prediction: its interval, its words, its verdict
 
->>> foresee(healthy(("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")).ask(Fault("freeze", ("pg-1",)))).leaders
+>>> predict(healthy(("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")).ask(Fault("freeze", ("pg-1",)))).leaders
 ('pg-2', 'pg-3')
 """
 
 from __future__ import annotations
 
-from labhelpers.incidents.prediction.cache import Foresight, foresee, known
-from labhelpers.incidents.prediction.from_lab import InitialState, healthy
+from labhelpers.incidents.prediction.cache import BackgroundPredictor, cached_prediction, predict
+from labhelpers.incidents.prediction.from_lab import PredictionInput, healthy
 from labhelpers.incidents.prediction.outcome import Mechanism, Prediction
-from labhelpers.incidents.prediction.query import Question
+from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.simulation.patroni_settings import Settings, Timing
 
 __all__ = [
-    "Foresight", "InitialState", "Mechanism", "Prediction", "Question", "Settings", "Timing", "foresee", "healthy",
-    "known",
+    "BackgroundPredictor",
+    "Mechanism",
+    "Prediction",
+    "PredictionInput",
+    "Settings",
+    "SimQuery",
+    "Timing",
+    "cached_prediction",
+    "healthy",
+    "predict",
 ]  # fmt: skip

@@ -20,7 +20,7 @@ from pathlib import Path
 from labhelpers.common.child_environment import as_child, for_python, python_argv
 from labhelpers.common.state_files import decode, read
 from labhelpers.incidents.prediction.outcome import Prediction
-from labhelpers.incidents.prediction.query import Question
+from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.simulation.model import RUNS
 
 TABLE = Path(__file__).with_name("table.json")
@@ -28,21 +28,21 @@ TABLE = Path(__file__).with_name("table.json")
 _simulating = threading.Lock()
 
 
-def foresee(question: Question | None) -> Prediction:
+def predict(question: SimQuery | None) -> Prediction:
     """The prediction; a new one takes a second or two. Without a question, or if the simulation fails, it says so."""
-    if question is not None and known(question) is None:
+    if question is not None and cached_prediction(question) is None:
         with _simulating:
-            if known(question) is None:  # another thread may have asked the same
+            if cached_prediction(question) is None:  # another thread may have asked the same
                 [_answers()[question.key]] = simulated([(question, RUNS)])
-    return known(question) or Prediction("unknown")
+    return cached_prediction(question) or Prediction("unknown")
 
 
-def known(question: Question | None) -> Prediction | None:
+def cached_prediction(question: SimQuery | None) -> Prediction | None:
     """The prediction if it is there already, else None."""
     return Prediction("unknown") if question is None else _read(question, _answers().get(question.key))
 
 
-def _read(question: Question, answer: str | None) -> Prediction | None:
+def _read(question: SimQuery, answer: str | None) -> Prediction | None:
     return None if answer is None else decode(question.with_names(answer), Prediction)
 
 
@@ -55,7 +55,7 @@ def _answers() -> dict[str, str]:
     return {key: json.dumps(answer) for key, answer in table.get(__version__, {}).items()}
 
 
-def simulated(asked: Sequence[tuple[Question, int]], *, is_urgent: bool = True) -> Generator[str, None, None]:
+def simulated(asked: Sequence[tuple[SimQuery, int]], *, is_urgent: bool = True) -> Generator[str, None, None]:
     """For each question the answer from so many runs, as JSON and as soon as it is there."""
     argv = [*([] if is_urgent else ["nice"]), *python_argv("labhelpers.incidents.prediction.worker")]
     left = list(asked)
@@ -80,25 +80,25 @@ def simulated(asked: Sequence[tuple[Question, int]], *, is_urgent: bool = True) 
                 yield json.dumps({"mechanism": "unknown", "failure": said})
 
 
-class Foresight:
+class BackgroundPredictor:
     """Answers many questions in the background: first each from a single run, then from all."""
 
     def __init__(self) -> None:
-        self._wanted: dict[str, Question] = {}
+        self._wanted: dict[str, SimQuery] = {}
         self._estimates: dict[str, str] = {}
 
-    def want(self, questions: Iterable[Question | None]) -> None:
+    def want(self, questions: Iterable[SimQuery | None]) -> None:
         """Work on these from now on, and on no others. It returns at once."""
         wanted = {question.key: question for question in questions if question is not None}
         if wanted.keys() != self._wanted.keys():
             self._wanted = wanted
             threading.Thread(target=self._work, args=(wanted,), name="foresight", daemon=True).start()
 
-    def so_far(self, question: Question | None) -> Prediction | None:
+    def so_far(self, question: SimQuery | None) -> Prediction | None:
         """The best answer that there is now, or None."""
-        return known(question) or (_read(question, self._estimates.get(question.key)) if question else None)
+        return cached_prediction(question) or (_read(question, self._estimates.get(question.key)) if question else None)
 
-    def _work(self, wanted: dict[str, Question]) -> None:
+    def _work(self, wanted: dict[str, SimQuery]) -> None:
         new = [question for key, question in wanted.items() if key not in _answers()]
         asked = [(one, 1) for one in new if one.key not in self._estimates] + [(one, RUNS) for one in new]
         with closing(simulated(asked, is_urgent=False)) as answers:

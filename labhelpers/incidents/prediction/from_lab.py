@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labhelpers import simulation
-from labhelpers.incidents.prediction.query import Question
+from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
 from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, own_settings_of, settings_of
@@ -28,37 +28,37 @@ DEBIANS = Settings(
 
 
 @dataclass(frozen=True, slots=True)
-class InitialState:
+class PredictionInput:
     """The state before a fault. ``present``: the faults that are already there, with a time before now. ``earlier``:
     the cluster before the first of them. ``watchdogs``: that section of each member's own file."""
 
     cluster: Cluster
     settings: Settings
-    arbiters: tuple[str, ...]
+    etcd_members: tuple[str, ...]
     etcd_leader: str | None = None
     present: tuple[Fault, ...] = ()
     earlier: Cluster | None = None
     watchdogs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
-    def ask(self, fault: Fault) -> Question | None:
+    def ask(self, fault: Fault) -> SimQuery | None:
         """What does this fault do now? None: nobody has seen the cluster with a leader, or it is not simulated."""
         first = self.earlier or self.cluster
         is_standby = "standby_cluster" in settings_of(self.settings.written)
         if first.leader is None or is_standby or self.settings.timing.ttl_seconds > LONGEST_TTL_SECONDS:
             return None
         members = {member.node: member for member in (*first.members, *self.cluster.members)}
-        machines = {*members, *self.arbiters, CLIENT}
+        machines = {*members, *self.etcd_members, CLIENT}
         faults = [_among(machines, each) for each in (*self.present, *self._unwell(), fault)]
         own = {
             node: own_settings_of({"tags": member.tags, "watchdog": self.watchdogs.get(node)})
             for node, member in members.items()
         }
         # The course gives Patroni the arbiters' names, and they call themselves by their addresses.
-        cluster = simulation.Cluster(own, self.arbiters, _dynamic(self.settings), etcd_has_two_names=True)
+        cluster = simulation.SimulatedCluster(own, self.etcd_members, _dynamic(self.settings), etcd_has_two_names=True)
         leader = self.cluster.leader.node if self.cluster.leader else None
         stuck = dict.fromkeys(_on_older_timelines(first), 1)
         has_changed = leader != first.leader.node
-        situation = simulation.Situation(
+        situation = simulation.InitialState(
             leader,
             timeline=1 + bool(stuck) + has_changed,
             synchronous=tuple(member.node for member in first.replicas if member.role == "sync_standby"),
@@ -67,7 +67,7 @@ class InitialState:
             led_before=first.leader.node if has_changed else "",
             etcd_leader=self._etcd_leader(faults),
         )
-        return Question.of(cluster, faults, situation)
+        return SimQuery.of(cluster, faults, situation)
 
     @property
     def _struck(self) -> set[str]:
@@ -93,17 +93,17 @@ class InitialState:
     def _etcd_leader(self, faults: Sequence[Fault]) -> str:
         """It matters only where the arbiters have different fates."""
         groups = (group for fault in faults for group in (fault.nodes, *fault.groups))
-        matters = any(0 < len(set(group) & set(self.arbiters)) < len(self.arbiters) for group in groups)
+        matters = any(0 < len(set(group) & set(self.etcd_members)) < len(self.etcd_members) for group in groups)
         return (self.etcd_leader or "") if matters else ""
 
 
-def healthy(members: Sequence[str], arbiters: Sequence[str], settings: Settings = DEBIANS) -> InitialState:
+def healthy(members: Sequence[str], arbiters: Sequence[str], settings: Settings = DEBIANS) -> PredictionInput:
     """A cluster without a fault. The first of each kind leads; in synchronous mode, commits wait for the next."""
     leader, *replicas = members
     standbys = replicas[: settings.synchronous_nodes] if settings.synchronous == "on" else []
     following = (Member(node, "sync_standby" if node in standbys else "replica", "streaming") for node in replicas)
     cluster = Cluster("", (Member(leader, "leader", "running"), *following))
-    return InitialState(cluster, settings, tuple(arbiters), arbiters[0])
+    return PredictionInput(cluster, settings, tuple(arbiters), arbiters[0])
 
 
 def _on_older_timelines(cluster: Cluster) -> list[str]:

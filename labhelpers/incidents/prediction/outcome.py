@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.i18n import seconds as written
 from labhelpers.simulation.trace import Line
 
@@ -23,26 +23,26 @@ Measure: TypeAlias = Literal["pause", "first commit", "last commit", "promotion"
 class Row:
     """What happens to the leader's writes. ``measure``: what a recording compares with the prediction, if anything."""
 
-    words: Message
+    words: LazyText
     measure: Measure | None = None
     another_leader: bool = False
 
 
 MECHANISMS: Mapping[Mechanism, Row] = {
-    "none": Row(Message("Writes go on."), "pause"),
-    "failover": Row(Message("{leaders} leads after {after}. {lost}"), "first commit", another_leader=True),
-    "restart": Row(Message("{leaders} writes again after {after}."), "first commit"),
-    "standby": Row(Message("Commits wait {after} for the lost standby."), "first commit"),
-    "read-only": Row(Message("Read-only after {after}; nobody takes over."), "last commit"),
+    "none": Row(LazyText("Writes go on."), "pause"),
+    "failover": Row(LazyText("{leaders} leads after {after}. {lost}"), "first commit", another_leader=True),
+    "restart": Row(LazyText("{leaders} writes again after {after}."), "first commit"),
+    "standby": Row(LazyText("Commits wait {after} for the lost standby."), "first commit"),
+    "read-only": Row(LazyText("Read-only after {after}; nobody takes over."), "last commit"),
     "two-leaders": Row(
-        Message("{old} still writes. After {after} {leaders} leads too: from then on, what {old} writes is lost."),
+        LazyText("{old} still writes. After {after} {leaders} leads too: from then on, what {old} writes is lost."),
         "promotion", another_leader=True,
     ),
     "orphan-waits": Row(
-        Message("{leaders} leads after {after}; from then on commits on {old} wait."), "promotion", another_leader=True
+        LazyText("{leaders} leads after {after}; from then on commits on {old} wait."), "promotion", another_leader=True
     ),
-    "until-healed": Row(Message("Nobody can write until it is healed.")),
-    "unknown": Row(Message("The outcome can't be predicted.")),
+    "until-healed": Row(LazyText("Nobody can write until it is healed.")),
+    "unknown": Row(LazyText("The outcome can't be predicted.")),
 }  # fmt: skip
 
 
@@ -109,7 +109,7 @@ class Prediction:
 
     def short(self) -> str:
         """The outcome in a few words that fit on a card."""
-        said = MECHANISMS[self.mechanism].words.told(
+        said = MECHANISMS[self.mechanism].words.translate(
             leaders=tr(" or ").join(sorted(self.leaders)), after=self.interval, old=self.old_leader,
             lost=tr("The last commits may be lost.") if self.loses else tr("No commit is lost."),
         )  # fmt: skip

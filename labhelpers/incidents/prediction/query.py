@@ -12,18 +12,18 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 
-from labhelpers.simulation import Cluster, Fault, Situation
+from labhelpers.simulation import Fault, InitialState, SimulatedCluster
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class SimQuery:
     """``text``: cluster, faults and situation as JSON. ``names``: who ``node0``, ``node1``, … are in it."""
 
     text: str
     names: tuple[str, ...]
 
     @classmethod
-    def of(cls, cluster: Cluster, faults: Sequence[Fault], situation: Situation) -> Question:
+    def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], situation: InitialState) -> SimQuery:
         """What do these faults do to that cluster?"""
 
         def part(name: str) -> tuple[object, ...]:
@@ -62,11 +62,11 @@ class Question:
         return re.sub(r"\bnode\d+\b", lambda alias: names.get(alias[0], alias[0]), text)
 
 
-def parts_of(text: str) -> tuple[Cluster, list[Fault], Situation]:
+def parts_of(text: str) -> tuple[SimulatedCluster, list[Fault], InitialState]:
     """The arguments of :func:`labhelpers.simulation.simulate`, from a question's text."""
     cluster, faults, situation = json.loads(text)
     return (
-        Cluster(**{**cluster, "etcd": tuple(cluster["etcd"]), "watchdogs": frozenset(cluster["watchdogs"])}),
+        SimulatedCluster(**{**cluster, "etcd": tuple(cluster["etcd"]), "watchdogs": frozenset(cluster["watchdogs"])}),
         [Fault(**fault) for fault in faults],
-        Situation(**situation),
+        InitialState(**situation),
     )

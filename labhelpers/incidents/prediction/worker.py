@@ -16,7 +16,7 @@ from patroni.version import __version__
 
 from labhelpers.incidents.prediction.outcome import Mechanism, Prediction
 from labhelpers.incidents.prediction.query import parts_of
-from labhelpers.simulation import ImpossibleSituation, NotSimulated, Story, simulate
+from labhelpers.simulation import ImpossibleStateError, NotSimulatedError, Trace, simulate
 from labhelpers.simulation.summary import span
 from labhelpers.simulation.trace import PAUSE_SECONDS, OutcomeKind
 
@@ -28,14 +28,14 @@ _USUAL: Mapping[OutcomeKind, Mechanism] = {
 
 
 def answer(text: str, runs: int) -> Prediction:
-    """The prediction for a question's text, from so many runs. Raises ``SimulationFault``."""
+    """The prediction for a question's text, from so many runs. Raises ``SimulationError``."""
     try:
         return summed_up([simulate(*parts_of(text), seed) for seed in range(runs)])
-    except (ImpossibleSituation, NotSimulated):
+    except (ImpossibleStateError, NotSimulatedError):
         return Prediction("unknown")
 
 
-def summed_up(stories: Sequence[Story]) -> Prediction:
+def summed_up(stories: Sequence[Trace]) -> Prediction:
     """The most frequent outcome of these runs, with the others."""
     alike = defaultdict(list)
     for story in stories:
@@ -44,7 +44,7 @@ def summed_up(stories: Sequence[Story]) -> Prediction:
     return replace(first, otherwise=tuple(others))
 
 
-def _mechanism(story: Story) -> Mechanism:
+def _mechanism(story: Trace) -> Mechanism:
     kind = story.outcome.kind
     was_down = any(state.member == story.leader and state.role is None for state in story.states)
     if kind in ("steady", "resumed") and was_down:
@@ -56,28 +56,28 @@ def _mechanism(story: Story) -> Mechanism:
     return _USUAL[kind]
 
 
-def _wrote_until_replaced(story: Story) -> bool:
+def _wrote_until_replaced(story: Trace) -> bool:
     return max(story.acknowledged[story.leader or ""], default=0.0) > _seconds(story) - 2 * PAUSE_SECONDS
 
 
-def _primaries(story: Story) -> set[str]:
+def _primaries(story: Trace) -> set[str]:
     """Whose PostgreSQL is a primary in the end."""
     roles = {state.member: state.role for state in story.states}
     return {member for member, role in roles.items() if role == "primary"}
 
 
-def _leaders(story: Story) -> set[str]:
+def _leaders(story: Trace) -> set[str]:
     """Who writes in the end, and of two the new one. If nobody does, a primary that holds the key."""
     writers = set(story.outcome.writers)
     return writers - {story.leader} or writers or _primaries(story) & {story.keys[-1].holder}
 
 
-def _seconds(story: Story) -> float:
+def _seconds(story: Trace) -> float:
     """When the change came. A very short restart is only a gap between two commits."""
     return story.outcome.seconds or story.outcome.outage_seconds or 0.0
 
 
-def _of(mechanism: Mechanism, stories: Sequence[Story]) -> Prediction:
+def _of(mechanism: Mechanism, stories: Sequence[Trace]) -> Prediction:
     typical = sorted(stories, key=_seconds)[len(stories) // 2]
     reason = typical.reason
     file, _, line = reason.source.partition(":") if reason else ("", "", "")

@@ -13,7 +13,8 @@
     %challenge NAME                 repair a fault from its symptom
     %commission NN  %shift          meet a customer's wish; be on call
 
-Errors are :class:`labhelpers.common.errors.LabError`, one sentence each, never ``UsageError``, which nbval ignores.
+Errors are :class:`labhelpers.common.errors.LabError`, one sentence each, never IPython's own
+``UsageError``, which nbval ignores.
 
 The magics:
 

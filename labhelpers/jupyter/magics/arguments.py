@@ -1,8 +1,8 @@
 """Reads the line of a magic: options, nodes and variables.
 
 IPython's ``magic_arguments`` describe the options, so ``%%on?`` explains them; but its splitting keeps quotes and
-its errors are ``UsageError``, which nbval counts as passed. So the line is split here, and errors in it are our own
-:class:`UsageProblem`.
+its errors are IPython's ``UsageError``, which nbval counts as passed. So the line is split here, and errors in it are
+our own :class:`UsageError`.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from IPython.core.error import UsageError
+from IPython.core.error import UsageError as IPythonUsageError
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ LONGEST_SECONDS = 86_400
 def split(line: str) -> list[str]:
     """The words of a line, split as in a shell, except that a backslash has no special meaning.
 
-    Raises :class:`UsageProblem` for an unclosed quote.
+    Raises :class:`UsageError` for an unclosed quote.
 
     >>> split(r'pg-1 --user postgres --input "pg-2\\n\\ny\\n"')
     ['pg-1', '--user', 'postgres', '--input', 'pg-2\\\\n\\\\ny\\\\n']
@@ -42,20 +42,20 @@ def split(line: str) -> list[str]:
     try:
         return list(words)
     except ValueError as error:
-        raise UsageProblem(tr("The line has an unclosed quote: {line}", line=line)) from error
+        raise UsageError(tr("The line has an unclosed quote: {line}", line=line)) from error
 
 
 def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
-    """The arguments of ``magic`` in ``line``. Raises :class:`UsageProblem`."""
+    """The arguments of ``magic`` in ``line``. Raises :class:`UsageError`."""
     parser: argparse.ArgumentParser = magic.parser  # type: ignore[attr-defined]
     name = magic.__name__
     name = ("%%" if name in CELL_MAGICS else "%") + name
     try:
         return parser.parse_intermixed_args(split(line))
-    except (UsageError, SystemExit) as error:
+    except (IPythonUsageError, SystemExit) as error:
         usage = " ".join(parser.format_usage().replace("::", "").split()).lstrip("%")
         usage = name + usage.removeprefix(magic.__name__)
-        raise UsageProblem(
+        raise UsageError(
             tr("{name}: {error}. Usage: {usage}. More: {name}?", name=name, error=error, usage=usage)
         ) from error
 
@@ -80,11 +80,11 @@ def duration(text: str) -> float:
 def split_command(line: str) -> tuple[str, str]:
     """The parts of the line before and after the ``--`` of ``%watch``. The command is kept as written.
 
-    Raises :class:`UsageProblem` where there is no command.
+    Raises :class:`UsageError` where there is no command.
     """
     before, dashes, command = f" {line.strip()} ".partition(" -- ")
     if not dashes or not command.strip():
-        raise UsageProblem(
+        raise UsageError(
             tr("Write the command to watch after --, such as: %watch pg-2 --user postgres -- patronictl list")
         )
     return before.strip(), command.strip()
@@ -103,7 +103,7 @@ def answers_of(text: str) -> list[str]:
 def interpolate(words: Iterable[str], names: Mapping[str, Any]) -> list[str]:
     """The words, with ``$name`` and ``{name}`` replaced by the notebook's variable of that name.
 
-    A list becomes several words, so ``%%on $replicas`` works. Raises :class:`UsageProblem` if the notebook has no such
+    A list becomes several words, so ``%%on $replicas`` works. Raises :class:`UsageError` if the notebook has no such
     variable, or it is neither a string nor a list.
     """
     out: list[str] = []
@@ -114,14 +114,14 @@ def interpolate(words: Iterable[str], names: Mapping[str, Any]) -> list[str]:
             continue
         name = match[1] or match[2]
         if name not in names:
-            raise UsageProblem(tr("There is no variable {name} in this notebook.", name=name))
+            raise UsageError(tr("There is no variable {name} in this notebook.", name=name))
         value = names[name]
         if isinstance(value, str):
             out.append(value)
         elif isinstance(value, Iterable):
             out.extend(str(item) for item in value)
         else:
-            raise UsageProblem(
+            raise UsageError(
                 tr("The variable {name} is {value!r}: neither a string nor a list of strings.", name=name, value=value)
             )
     return out
@@ -130,7 +130,7 @@ def interpolate(words: Iterable[str], names: Mapping[str, Any]) -> list[str]:
 def nodes_of(lab: Lab, words: Iterable[str]) -> list[str]:
     """The nodes that ``words`` name, in node order: nodes, groups, and the present ``leader`` or ``replicas``.
 
-    Raises :class:`UnknownNode`, and :class:`UsageProblem` if no node is named or there is no leader.
+    Raises :class:`UnknownNodeError`, and :class:`UsageError` if no node is named or there is no leader.
     """
     named: list[str] = []
     for word in words:
@@ -141,7 +141,7 @@ def nodes_of(lab: Lab, words: Iterable[str]) -> list[str]:
         else:
             named.append(word)
     if not named:
-        raise UsageProblem(
+        raise UsageError(
             tr("Name at least one node: {names}, or etcd, postgres, backup, all.", names=", ".join(lab.topology.names))
         )
     return lab.topology.expand(named)
@@ -150,7 +150,7 @@ def nodes_of(lab: Lab, words: Iterable[str]) -> list[str]:
 def _leader(lab: Lab) -> str:
     leader = lab.patroni.leader()
     if leader is None:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "There is no leader just now, so 'leader' and 'replicas' name no node. See: %%on postgres, "
                 "patronictl list"

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any
 from IPython.core.magic import Magics, magics_class
 
 import labhelpers
-from labhelpers.common.errors import LabAbsent
+from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
-    from labhelpers.jupyter.widgets.question import Question
+    from labhelpers.jupyter.widgets.question import Quiz
     from labhelpers.lab.lab import Lab
 
 
@@ -32,17 +32,17 @@ class NotebookSession:
     chapter: str | None = None
     task: str | None = None
     """The check of the task that the trainee works on."""
-    predictions: dict[str, Question] = field(default_factory=dict)
+    predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)
     passed: dict[str, set[str]] = field(default_factory=dict)
     lab: Callable[[], Lab] = _current_lab
-    """Gives the lab that ``%chapter`` opened, or else the default one, opened now. Raises :class:`LabAbsent`."""
+    """Gives the lab that ``%chapter`` opened, or else the default one, opened now. Raises :class:`LabNotFoundError`."""
 
     def lab_name(self) -> str:
         """The name of that lab. It need not exist: ``%%host`` can build it."""
         try:
             return self.lab().topology.lab
-        except LabAbsent as absent:
+        except LabNotFoundError as absent:
             return absent.lab
 
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 
-from labhelpers.common.command_output import Result
-from labhelpers.common.errors import CommandFailed, CommandSucceeded, UsageProblem
+from labhelpers.common.command_output import CommandResult
+from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.blocks import Block, BlocksView
-from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.prompt_answers import typed
 from labhelpers.jupyter.widgets.output import Canvas, NotebookCanvas, colour_of
@@ -56,8 +56,8 @@ def run_on_nodes(
 ) -> None:
     """Run ``script`` on the nodes side by side and show it. ``timeout`` in seconds.
 
-    Raises :class:`CommandFailed` after all blocks are shown (:class:`CommandSucceeded` where a failure was
-    expected), and :class:`Interrupted` where a person stopped it.
+    Raises :class:`CommandFailedError` after all blocks are shown (:class:`CommandSucceededError` where a failure was
+    expected), and :class:`CellInterruptedError` where a person stopped it.
     """
     hidden = list((secrets or {}).values())
     blocks = [Block(name, colour_of(name, lab.topology), failure_expected=failure_expected) for name in names]
@@ -76,7 +76,7 @@ def run_on_nodes(
         except KeyboardInterrupt:
             running = view.interrupt()
             lab.nodes.try_run(running, end_marked(mark), timeout=5)
-            raise Interrupted(running) from None
+            raise CellInterruptedError(running) from None
         for result in results:
             view.finish(result.node, result.exited, result.error, result.seconds)
     _judge(results, failure_expected)
@@ -100,7 +100,7 @@ def run_on_this_machine(
         try:
             result = run_on_host(command, name=name, lab=lab, timeout=timeout, on_line=view.add)
         except KeyboardInterrupt:
-            raise Interrupted(view.interrupt()) from None
+            raise CellInterruptedError(view.interrupt()) from None
         view.finish(name, result.exited, result.error, result.seconds)
     _judge([result], failure_expected)
 
@@ -121,13 +121,13 @@ def end_marked(mark: str) -> str:
     )
 
 
-def _judge(results: Sequence[Result], failure_expected: bool) -> None:
+def _judge(results: Sequence[CommandResult], failure_expected: bool) -> None:
     if failure_expected:
         succeeded = [result.node for result in results if result.ok]
         if succeeded:
-            raise CommandSucceeded(succeeded)
+            raise CommandSucceededError(succeeded)
     elif any(result.failed for result in results):
-        raise CommandFailed(results)
+        raise CommandFailedError(results)
 
 
 @magics_class
@@ -207,11 +207,11 @@ class CommandMagics(WorkshopMagics):
 
 
 def secrets_of(words: Sequence[str], lab: Lab) -> dict[str, str]:
-    """``VAR=NAME`` → the variables and the lab's secrets of those names. Raises :class:`UsageProblem`."""
+    """``VAR=NAME`` → the variables and the lab's secrets of those names. Raises :class:`UsageError`."""
     secrets = {}
     for word in words:
         variable, equals, name = word.partition("=")
         if not equals or not variable.isidentifier() or not name:
-            raise UsageProblem(tr("--secret {word}: write VARIABLE=NAME, such as APP_PASSWORD=app.", word=word))
+            raise UsageError(tr("--secret {word}: write VARIABLE=NAME, such as APP_PASSWORD=app.", word=word))
         secrets[variable] = lab.secret(name)
     return secrets

@@ -19,7 +19,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.cluster_state import WRITABLE_ROLES, Cluster, health
 
@@ -88,7 +88,7 @@ def _one(text: str, known: tuple[str, ...]) -> Condition:
     match = _FORM.fullmatch(text)
     name, sign, value = (match["name"], match["sign"], match["value"]) if match else (text, None, None)
     if name in ("leader", "member-gone") and value is not None and value not in known:
-        raise UsageProblem(
+        raise UsageError(
             tr("--until {text}: there is no {value} among {known}.", text=text, value=value, known=", ".join(known))
         )
     if name == "leader" and sign == "=":
@@ -101,7 +101,7 @@ def _one(text: str, known: tuple[str, ...]) -> Condition:
         return lambda seen: streaming(seen) >= int(value)
     if sign is None and name in _PLAIN:
         return _PLAIN[name]
-    raise UsageProblem(
+    raise UsageError(
         tr(
             "--until {text}: this is not a condition. The conditions are: leader, leader=NODE, leader!=NODE, "
             "healthy, streaming=N, no-leader, member-gone=NODE, failed.",
@@ -119,6 +119,6 @@ _PLAIN: dict[str, Condition] = {
 
 
 def condition(text: str, known: tuple[str, ...]) -> Condition:
-    """The condition that ``text`` names; ``known`` are the database nodes. Raises :class:`UsageProblem`."""
+    """The condition that ``text`` names; ``known`` are the database nodes. Raises :class:`UsageError`."""
     parts = [_one(part.strip(), known) for part in text.split(",")]
     return lambda seen: all(part(seen) for part in parts)

@@ -11,16 +11,16 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import line_magic, magics_class, no_var_expand
 
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_numbers
-from labhelpers.course.authoring.errors import UnknownChapter
+from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
 from labhelpers.course.checks import (
     Check,
-    CheckFailed,
+    CheckFailedError,
     CheckResult,
     check_in_order,
     check_patiently,
@@ -34,7 +34,7 @@ from labhelpers.incidents import auto_undo
 from labhelpers.jupyter.magics import checkview
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.errors import WrongState
+from labhelpers.jupyter.magics.errors import WrongStateError
 from labhelpers.jupyter.widgets.output import GOOD, MUTED, WARN, NotebookCanvas, card, escape
 from labhelpers.lab import progress_log
 from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
@@ -59,19 +59,19 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
             return True
         return any(each.key in LASTING for each in results[-1].findings)
 
-    with contextlib.suppress(WaitTimeout):
-        wait_until(is_settled, what=chapter, within=SETTLE_SECONDS, every=1.0)
+    with contextlib.suppress(WaitTimeoutError):
+        wait_until(is_settled, what=chapter, timeout=SETTLE_SECONDS, every=1.0)
     return results
 
 
-def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongState | None:
+def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError | None:
     """The error that says what the chapter lacks and how to get there; None if nothing is missing."""
     findings = [finding for result in results for finding in result.findings]
     if not findings:
         return None
     first = findings[0]
     if first.key == ALREADY_DONE:
-        return WrongState(
+        return WrongStateError(
             tr(
                 "This chapter's work is already done: {found}. To do it again: %goto {chapter}. To continue, run "
                 "the cell where you stopped.",
@@ -81,12 +81,12 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongState | No
         )
     if first.key in LASTING:
         typed = first.command.partition("\n")[2]
-        return WrongState(
+        return WrongStateError(
             tr("Chapter {chapter} can't start: {found}. Type this on {node}, then run this cell again: {typed}",
                chapter=chapter, found=first.found, node=first.node, typed=typed)
         )  # fmt: skip
     if first.key in NODE_AWAY and first.command:
-        return WrongState(
+        return WrongStateError(
             tr(
                 "Chapter {chapter} needs all its nodes. {node}: {found}. Bring it back, then run this cell again: "
                 "{command}",
@@ -96,7 +96,7 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongState | No
                 command=first.command,
             )
         )
-    return WrongState(
+    return WrongStateError(
         tr(
             "The lab is not in the state that chapter {chapter} starts from. {node}: {found}. To get there: %goto "
             "{chapter}, or do the chapters before it.",
@@ -125,7 +125,7 @@ class CourseMagics(WorkshopMagics):
         number = f"{named:0>2}" if named else named
         known = chapter_numbers()
         if known and number not in known:
-            raise UnknownChapter(number, known)
+            raise UnknownChapterError(number, known)
         lab = self.session.lab()
         self.session.chapter = number
         if progress_log.is_kept():
@@ -190,7 +190,7 @@ class CourseMagics(WorkshopMagics):
             report = [checkview.report_of(each) for each in results]
             canvas.draw_bundle({"text/html": html, "text/plain": "\n".join(plain)}, report=report)
         if any(not result.passed for result in results):
-            raise CheckFailed(results)
+            raise CheckFailedError(results)
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -217,7 +217,7 @@ class CourseMagics(WorkshopMagics):
         name = failing.check.name
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
-        self.write_down(progress_log.Hint(name, level, chapter=failing.check.own_chapter))
+        self.write_down(progress_log.HintEntry(name, level, chapter=failing.check.own_chapter))
         html = checkview.hints_html(failing.findings, level)
         NotebookCanvas().draw(html, checkview.result_text(failing, level))
 
@@ -242,7 +242,7 @@ class CourseMagics(WorkshopMagics):
     def _checks(self, name: str | None) -> list[Check]:
         """The checks meant by a check's name, a chapter's number, or nothing (the open chapter's).
 
-        Empty if the chapter has none, which is then reported. Raises :class:`UsageProblem` and :class:`LabError`.
+        Empty if the chapter has none, which is then reported. Raises :class:`UsageError` and :class:`LabError`.
         """
         if name and "." in name:
             return [find_check(name)]

@@ -10,7 +10,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 
 
-class Interrupted(LabError):
+class CellInterruptedError(LabError):
     """A person stopped a running cell."""
 
     def __init__(self, nodes: Iterable[str]) -> None:
@@ -25,7 +25,7 @@ class Interrupted(LabError):
         )
 
 
-class WrongState(LabError):
+class WrongStateError(LabError):
     """The lab is not in the state that the chapter starts from."""
 
 

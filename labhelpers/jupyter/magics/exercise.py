@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.interactive import in_batch
-from labhelpers.course.checks import CheckFailed, CheckResult, find_check, run_check
+from labhelpers.course.checks import CheckFailedError, CheckResult, find_check, run_check
 from labhelpers.course.checks.tasks import QUESTIONS
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
@@ -64,11 +64,11 @@ class ExerciseMagics(WorkshopMagics):
         """Answer the question of the present task, as in the field on its card."""
         given, name = " ".join(parse(self.answer, line).words), self.session.task
         if name is None or name not in QUESTIONS:
-            raise UsageProblem(tr("No question is open. Run the cell %task below the question first."))
+            raise UsageError(tr("No question is open. Run the cell %task below the question first."))
         QUESTIONS[name].given = given
         result = self._look(name, 0.0)
         if not result.passed:
-            raise CheckFailed([result])
+            raise CheckFailedError([result])
         NotebookCanvas().draw(task_html(result), task_text(result))
 
     @no_var_expand
@@ -85,7 +85,7 @@ class ExerciseMagics(WorkshopMagics):
         canvas = NotebookCanvas()
         if name in QUESTIONS:
             if not self._look(name, 0.0).passed:
-                self.write_down(progress_log.Solution(name))
+                self.write_down(progress_log.SolutionEntry(name))
             self._run(name, cell)
             _say(canvas, tr("The answer: {answer}", answer=QUESTIONS[name].answers(self.session.lab())[0]))
             return
@@ -96,17 +96,17 @@ class ExerciseMagics(WorkshopMagics):
             canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), f"✓ {said}")
             return
         _say(canvas, tr("{name} does not pass yet: running the solution.", name=name))
-        self.write_down(progress_log.Solution(name))
+        self.write_down(progress_log.SolutionEntry(name))
         if self._card:
             self._card.close()
         self._run(name, cell)
         result = self._look(name, SOLVED_SECONDS)
         if not result.passed:
-            raise CheckFailed([result])
+            raise CheckFailedError([result])
         NotebookCanvas().draw(task_html(result), task_text(result))
 
-    def _look(self, name: str, within: float) -> CheckResult:
-        result = run_check(self.session.lab(), name, within=within)
+    def _look(self, name: str, timeout: float) -> CheckResult:
+        result = run_check(self.session.lab(), name, timeout=timeout)
         if self._card:
             self._card.show(result)
         return result

@@ -11,12 +11,12 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 
-from labhelpers.common.errors import CommandFailed, LabError, UsageProblem
+from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.blocks import FOLD_ABOVE
-from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.widgets.output import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
 
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
@@ -42,13 +42,13 @@ def fields_of(topology: Any, node: str) -> dict[str, str]:
 def render(body: str, fields: Mapping[str, str]) -> str:
     """The body with each ``{{ field }}`` replaced, ending with one line feed. Nothing else is replaced.
 
-    Raises :class:`UsageProblem` for an unknown field.
+    Raises :class:`UsageError` for an unknown field.
     """
 
     def value(match: re.Match[str]) -> str:
         if match[1] not in fields:
             listed = ", ".join(sorted(fields))
-            raise UsageProblem(
+            raise UsageError(
                 tr("There is no value {{{{ {name} }}}}. The values are: {listed}.", name=match[1], listed=listed)
             )
         return fields[match[1]]
@@ -109,7 +109,7 @@ def write_on_nodes(
     """Write the file on the nodes side by side: one that does not answer does not delay the others.
 
     Returns each node's change ("" if there was none), or why it failed. Everything is rendered before anything is
-    written. Raises :class:`Interrupted` where a person stopped it.
+    written. Raises :class:`CellInterruptedError` where a person stopped it.
     """
     texts = {name: render(body, fields_of(lab.topology, name)) for name in names}
 
@@ -127,19 +127,19 @@ def write_on_nodes(
     except KeyboardInterrupt:
         for name in names:  # an interrupt reaches only the waiting thread
             lab.nodes[name].close()
-        raise Interrupted(names) from None
+        raise CellInterruptedError(names) from None
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
 
 
 def present(node: Any, path: str) -> str:
-    """The file's text, "" where there is none. Raises :class:`CommandFailed` if it can't be read, because its text
+    """The file's text, "" where there is none. Raises :class:`CommandFailedError` if it can't be read, because its text
     would be lost when the file is replaced."""
     there = node.try_run(f"test -e {shlex.quote(path)}")
     if there.exited == 1:
         return ""
     if not there.ok:
-        raise CommandFailed([there])
+        raise CommandFailedError([there])
     return str(node.read(path))
 
 
@@ -160,9 +160,9 @@ class FileMagics(WorkshopMagics):
         {{ network }} and their like are filled in for each node; the change is shown."""
         args = parse(self.file, line)
         if not args.path.startswith("/"):
-            raise UsageProblem(tr("{path}: write an absolute path.", path=args.path))
+            raise UsageError(tr("{path}: write an absolute path.", path=args.path))
         if not re.fullmatch(r"[0-7]{3,4}", args.mode):
-            raise UsageProblem(tr("--mode {mode}: write an octal mode, such as 644.", mode=args.mode))
+            raise UsageError(tr("--mode {mode}: write an octal mode, such as 644.", mode=args.mode))
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
         written = write_on_nodes(lab, names, args.path, cell, owner=args.owner, mode=args.mode, append=args.append)

@@ -9,7 +9,7 @@ import signal
 import subprocess
 import time
 
-from labhelpers.common.command_output import Result, Stream
+from labhelpers.common.command_output import CommandResult, OutputStream
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import physical_wait
@@ -35,7 +35,7 @@ def run_on_host(
     lab: str,
     timeout: float,
     on_line: OnLine | None = None,
-) -> Result:
+) -> CommandResult:
     """Run ``script`` with bash. ``timeout`` is in seconds; a failure is in the result (``name``'s), not raised.
 
     A KeyboardInterrupt ends the script and everything that it started, then passes on.
@@ -47,7 +47,7 @@ def run_on_host(
         stdin=subprocess.DEVNULL, start_new_session=True, env=host_environment(lab),
     )  # fmt: skip
     late = tr("stopped after {timeout:g} s", timeout=timeout)
-    return Result(
+    return CommandResult(
         name,
         script,
         exited,
@@ -58,8 +58,8 @@ def run_on_host(
     )
 
 
-def _stream(name: str, label: str, on_line: OnLine | None) -> Stream:
-    return Stream(None if on_line is None else lambda line: on_line(name, line, label))
+def _stream(name: str, label: str, on_line: OnLine | None) -> OutputStream:
+    return OutputStream(None if on_line is None else lambda line: on_line(name, line, label))
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:

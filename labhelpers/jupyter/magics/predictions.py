@@ -9,7 +9,7 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
@@ -80,7 +80,7 @@ _OPTION = re.compile(r"""--(?P<name>unit|must)\s+(?:"(?P<double>[^"]*)"|'(?P<sin
 
 
 def split_outcome(line: str) -> OutcomeLine:
-    """The parts of the line; the expression is kept as written. Raises :class:`UsageProblem`."""
+    """The parts of the line; the expression is kept as written. Raises :class:`UsageError`."""
     key, _, rest = line.strip().partition(" ")
     rest = rest.strip()
     known = rest.split(" ", 1)[0] == "--known"
@@ -90,7 +90,7 @@ def split_outcome(line: str) -> OutcomeLine:
         options[match["name"]] = match["double"] or match["single"] or match["plain"] or ""
         rest = rest[match.end() :]
     if not key or not rest:
-        raise UsageProblem(
+        raise UsageError(
             tr("%outcome: write a key and an expression, such as: %outcome duration --unit s outage.seconds")
         )
     return OutcomeLine(key, rest, **options, known=known)

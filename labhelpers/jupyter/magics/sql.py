@@ -14,10 +14,10 @@ import pandas as pd
 import psycopg
 
 from labhelpers.common.command_output import shortened
-from labhelpers.common.errors import LabError, PostgresUnreachable
+from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import physical_wait
-from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.widgets.output import MUTED, escape
 from labhelpers.lab.clients.postgres import answer_within
 
@@ -146,7 +146,7 @@ def ask_over_tcp(lab: Any, node: str, sql: str, *, user: str, database: str, tim
         ):
             cursor.execute(sql)
             return NodeRows(node, last_result(cursor))
-    except PostgresUnreachable as error:
+    except PostgresUnreachableError as error:
         return NodeRows(node, None, error.reason)
     except (psycopg.Error, LabError) as error:
         return NodeRows(node, None, first_sentence(error))
@@ -159,7 +159,7 @@ def ask_all_over_tcp(
     """The same on several nodes side by side, ``timeout`` in seconds for each: one that does not answer does not delay
     the others.
 
-    Raises :class:`Interrupted` where Ctrl-C ends it.
+    Raises :class:`CellInterruptedError` where Ctrl-C ends it.
     """
     pool = ThreadPoolExecutor(len(nodes))
     try:
@@ -167,7 +167,7 @@ def ask_all_over_tcp(
             pool.map(lambda node: ask_over_tcp(lab, node, sql, user=user, database=database, timeout=timeout), nodes)
         )
     except KeyboardInterrupt:
-        raise Interrupted(nodes) from None
+        raise CellInterruptedError(nodes) from None
     finally:
         pool.shutdown(wait=False)
 

@@ -9,7 +9,7 @@ from IPython.core.magic import cell_magic, magics_class, no_var_expand
 from IPython.display import display
 
 from labhelpers.common.command_output import shortened
-from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceeded, LabError
+from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceededError, LabError
 from labhelpers.common.i18n import tr
 from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
@@ -53,7 +53,7 @@ class SqlMagics(WorkshopMagics):
         if args.into:
             self.names[args.into] = frame
         if args.expect_failure and len(reasons) < len(answers):
-            raise CommandSucceeded([answer.node for answer in answers if answer.reason is None])
+            raise CommandSucceededError([answer.node for answer in answers if answer.reason is None])
         if reasons and not args.expect_failure:
             if len(reasons) < len(answers):
                 display(frame)

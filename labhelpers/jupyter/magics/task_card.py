@@ -76,7 +76,7 @@ class TaskCard:
     def _give_hint(self) -> None:
         self._hints += 1
         self._hint.disabled = self._hints == 3
-        self._write_down(progress_log.Hint(self._name, self._hints))
+        self._write_down(progress_log.HintEntry(self._name, self._hints))
         self._draw()
 
     def _draw(self) -> None:

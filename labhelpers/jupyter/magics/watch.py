@@ -9,16 +9,16 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import line_magic, magics_class, no_var_expand
 
-from labhelpers.common.errors import WaitTimeout
+from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.interactive import in_batch
-from labhelpers.common.waiting import physical_wait, slowness
+from labhelpers.common.waiting import physical_wait, timeout_factor
 from labhelpers.jupyter.magics.arguments import HOST, duration, interpolate, nodes_of, parse, split_command
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.blocks import Block, note
 from labhelpers.jupyter.magics.commands import host_name
 from labhelpers.jupyter.magics.conditions import condition, describe, look
-from labhelpers.jupyter.magics.errors import Interrupted
+from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.widgets.output import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
@@ -35,7 +35,7 @@ def watch(
     *,
     user: str | None = None,
     until: str | None = None,
-    within: float = 60.0,
+    timeout: float = 60.0,
     every: float = 1.0,
 ) -> float:
     """Show ``command`` of ``node`` each ``every`` seconds until the condition holds; return the seconds it took.
@@ -44,11 +44,11 @@ def watch(
 
     In a batch nobody sees what the last output replaces, so the command runs only for that one.
 
-    Without a condition it ends after ``within`` seconds. Raises :class:`WaitTimeout` with the last thing seen,
-    :class:`Interrupted` at Ctrl-C, and :class:`UsageProblem` if ``until`` is not a condition.
+    Without a condition it ends after ``timeout`` seconds. Raises :class:`WaitTimeoutError` with the last thing seen,
+    :class:`CellInterruptedError` at Ctrl-C, and :class:`UsageError` if ``until`` is not a condition.
     """
     holds = condition(until, lab.topology.postgres) if until else None
-    bound = within * slowness() if until else within
+    bound = timeout * timeout_factor() if until else timeout
     unseen = "failed" not in str(until) and in_batch()
     began = time.monotonic()
     block = Block(node, colour_of(node, lab.topology))
@@ -85,7 +85,7 @@ def watch(
                     tr("✗ not {until} within {bound}", until=until, bound=in_seconds(bound, 0)),
                     WARN,
                 )
-                raise WaitTimeout(until, bound, describe(seen))
+                raise WaitTimeoutError(until, bound, describe(seen))
             looked_for = time.monotonic() - frame_began
             # The watch's own pace, not a wait. A slow command pauses as long as it ran, so that watching causes little
             # load.
@@ -93,7 +93,7 @@ def watch(
     except KeyboardInterrupt:
         block.state = "interrupted"
         _draw(canvas, block, tr("stopped by you"), WARN)
-        raise Interrupted([node]) from None
+        raise CellInterruptedError([node]) from None
 
 
 def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
@@ -149,7 +149,7 @@ class WatchMagics(WorkshopMagics):
             node = host_name()
         else:
             (node,) = nodes_of(lab, interpolate([args.node], self.names))[:1]
-        within = args.within if args.within is not None else (60.0 if args.until else 10.0)
+        timeout = args.within if args.within is not None else (60.0 if args.until else 10.0)
         watch(
             lab,
             node,
@@ -157,6 +157,6 @@ class WatchMagics(WorkshopMagics):
             NotebookCanvas(),
             user=args.user,
             until=args.until,
-            within=within,
+            timeout=timeout,
             every=args.every,
         )

@@ -22,14 +22,14 @@ from html import unescape
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
-from labhelpers.common.errors import LabError, WaitTimeout
+from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.interactive import in_batch
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents import HealReport, Incident
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.prediction import Foresight
+from labhelpers.incidents.prediction import BackgroundPredictor
 from labhelpers.jupyter.widgets.output import NotebookCanvas, draw_widget, escape
 from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 LOOK_EVERY_SECONDS = 1.0
 LOOK_EVERY_SECONDS_IN_BATCH = 5.0
 """Nobody watches a batch. After each press the panel looks at the lab anyway."""
-FORESEE_EVERY_SECONDS = 10
+PREDICT_EVERY_SECONDS = 10
 """While an incident is young, a further one has another effect with every second."""
 LOG_LINES = 5
 MORE_MINUTES = 5.0
@@ -70,7 +70,7 @@ class Panel:
         self._worker = ThreadPoolExecutor(max_workers=2, thread_name_prefix="panel-worker")
         self._closed = threading.Event()
         self._nudged = threading.Event()
-        self._foresight = Foresight()
+        self._predictor = BackgroundPredictor()
         self._canvas = NotebookCanvas()
         self._sidecar: Any = None
         self._state: PanelState | None = None
@@ -173,14 +173,14 @@ class Panel:
     def _wait_for(self, work: Future[Any] | None, key: str) -> Any:
         if work is None:
             raise LabError(tr("{key}: already in progress.", key=key))
-        bound = PRESS_WITHIN_SECONDS * slowness()
+        bound = PRESS_WITHIN_SECONDS * timeout_factor()
         try:
             return work.result(timeout=bound)
         except TimeoutError:
             if work.done():
                 raise  # raised by this panel itself
             what = tr("{key} to be done", key=key)
-            raise WaitTimeout(what, bound, unescape(self._message.replace("<br>", " "))) from None
+            raise WaitTimeoutError(what, bound, unescape(self._message.replace("<br>", " "))) from None
 
     # One look a second.
 
@@ -190,16 +190,16 @@ class Panel:
             self._look()
 
     def _look(self) -> None:
-        situation = self._engine.situation()
+        situation = self._engine.lab_state()
         now = time.monotonic()
         if situation.leader and (not self._leaders or self._leaders[-1][1] != situation.leader):
             self._leaders = [*self._leaders[-20:], (now, situation.leader)]
         busy = tr("Healing goes on.") if self._healing else ""
         before = {card.key: card.incident_id for card in self._state.cards} if self._state else {}
-        roughly = replace(situation, exact_to_seconds=FORESEE_EVERY_SECONDS)
-        self._state = panel_state(roughly, busy=busy, answer=self._foresight.so_far)
+        roughly = replace(situation, exact_to_seconds=PREDICT_EVERY_SECONDS)
+        self._state = panel_state(roughly, busy=busy, answer=self._predictor.so_far)
         if not in_batch():
-            self._foresight.want(card.question for card in sorted(self._state.cards, key=lambda card: not card.runs))
+            self._predictor.want(card.question for card in sorted(self._state.cards, key=lambda card: not card.runs))
         for card in self._state.cards:
             if before.get(card.key) != card.incident_id:
                 self._turned[card.key] = now
@@ -260,7 +260,7 @@ class Panel:
         if self._closed.is_set():
             return
         self._closed.set()
-        self._foresight.want(())
+        self._predictor.want(())
         chart_place.withdraw_chart_place(self.lab.name, self.view.show_figure)
         self._nudged.set()
         self._worker.shutdown(wait=False)

@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.incidents.catalogue import CATALOGUE, Kind, title_of
-from labhelpers.incidents.errors import IncidentNotPossible
+from labhelpers.incidents.catalogue import CATALOGUE, IncidentSpec, title_of
+from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Incident, named
-from labhelpers.incidents.lab_state import Situation
-from labhelpers.incidents.prediction import Prediction, Question, known
+from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.prediction import Prediction, SimQuery, cached_prediction
 from labhelpers.incidents.targets import choose
 from labhelpers.jupyter.widgets.output import escape
 from labhelpers.recording.outage import Outage
@@ -19,7 +19,7 @@ from labhelpers.recording.outage import Outage
 FIRST_CARDS = 8
 """So many cards are always visible; the others are folded below."""
 
-Answer = Callable[[Question | None], Prediction | None]
+Answer = Callable[[SimQuery | None], Prediction | None]
 Shape = Literal["running", "leader", "frozen", "stopped", "unknown"]
 
 
@@ -46,7 +46,7 @@ class Card:
     incident_id: str | None = None  # set while it is running: the button then undoes it
     source: str = ""  # the address of the line of Patroni that decides
     is_further: bool = False  # it has no card in the catalogue
-    question: Question | None = None
+    question: SimQuery | None = None
 
     @property
     def runs(self) -> bool:
@@ -87,7 +87,7 @@ class PanelState:
     anything_to_heal: bool
 
 
-def panel_state(situation: Situation, *, busy: str = "", answer: Answer = known) -> PanelState:
+def panel_state(situation: LabState, *, busy: str = "", answer: Answer = cached_prediction) -> PanelState:
     """``busy``: a sentence on the work in progress, during which no button can be pressed. ``answer`` gives the
     predictions that are there already."""
     return PanelState(
@@ -98,7 +98,7 @@ def panel_state(situation: Situation, *, busy: str = "", answer: Answer = known)
     )
 
 
-def _tile(node: str, situation: Situation) -> Tile:
+def _tile(node: str, situation: LabState) -> Tile:
     state = situation.states.get(node, "absent")
     if state == "frozen":
         entry = situation.entry_on(node)
@@ -116,7 +116,7 @@ def _tile(node: str, situation: Situation) -> Tile:
     return Tile(node, tr("ready"), "running")
 
 
-def _member_tile(node: str, situation: Situation) -> Tile:
+def _member_tile(node: str, situation: LabState) -> Tile:
     member = situation.cluster.on(node) if situation.cluster else None
     if member is None:
         word = tr("role unknown") if situation.cluster is None else tr("not a member")
@@ -130,23 +130,23 @@ def _member_tile(node: str, situation: Situation) -> Tile:
     return Tile(node, f"{member.state}{timeline}", "unknown")
 
 
-def _card(kind: Kind, situation: Situation, busy: str, answer: Answer) -> Card:
+def _card(kind: IncidentSpec, situation: LabState, busy: str, answer: Answer) -> Card:
     running = [entry for entry in situation.active if entry.kind == kind.id]
     if running:
         return _running_card(running[0], busy)
     try:
-        groups = choose(kind.id, kind.aim, situation)
-    except IncidentNotPossible as problem:
+        groups = choose(kind.id, kind.target, situation)
+    except IncidentNotPossibleError as problem:
         reason = tr("Not now: {why}.", why=problem.why)
-        button = kind.button.told(nodes=tr("it"))
+        button = kind.button.translate(nodes=tr("it"))
         return Card(kind.id, str(kind.title), reason, "", button, reason, enabled=False)
     where = named(*groups)
-    text = kind.explanation.told(nodes=where)
+    text = kind.explanation.translate(nodes=where)
     question = kind.question(situation, *groups)
     prediction = answer(question)
     words = predicted(prediction) or tr("Simulating …")
     return Card(
-        kind.id, str(kind.title), text, words, kind.button.told(nodes=where), busy or f"{text} {words}",
+        kind.id, str(kind.title), text, words, kind.button.translate(nodes=where), busy or f"{text} {words}",
         enabled=not busy, source=prediction.url if prediction else "", question=question,
     )  # fmt: skip
 
@@ -158,13 +158,13 @@ def _running_card(entry: Incident, busy: str, *, is_further: bool = False) -> Ca
         entry.id if is_further else entry.kind,
         str(kind.title) if kind else title_of(entry.kind).capitalize(),
         _since(entry), _until(entry),
-        kind.undo_button.told(nodes=nodes) if kind else tr("Thaw ") + nodes,
+        kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw ") + nodes,
         busy or tr("Undo this one"), enabled=not busy, incident_id=entry.id, is_further=is_further,
         question=entry.question,
     )  # fmt: skip
 
 
-def _further(situation: Situation) -> list[Incident]:
+def _further(situation: LabState) -> list[Incident]:
     """Running incidents without a card in the catalogue: those made by hand, and a second one of the same kind."""
     seen: set[str] = set()
     further: list[Incident] = []
@@ -195,7 +195,7 @@ def _duration(seconds: float) -> str:
     return f"{minutes} min {rest:02d} s" if minutes else f"{rest} s"
 
 
-def clock(situation: Situation, leaders: Sequence[tuple[float, str]], outage: Outage | None = None) -> Clock | None:
+def clock(situation: LabState, leaders: Sequence[tuple[float, str]], outage: Outage | None = None) -> Clock | None:
     """The clock of the latest running incident. ``leaders``: the observed leaders, and since when (monotonic seconds);
     ``outage``: its outage, if there is a recording.
     """
@@ -205,14 +205,14 @@ def clock(situation: Situation, leaders: Sequence[tuple[float, str]], outage: Ou
     old = [name for at, name in leaders if at <= entry.since_monotonic][-1:] or entry.nodes
     new = next(((at, name) for at, name in leaders if at > entry.since_monotonic and name not in old), None)
     running = Clock(
-        entry.id, title_of(entry.kind), entry.age_seconds, known(entry.question),
+        entry.id, title_of(entry.kind), entry.age_seconds, cached_prediction(entry.question),
         new_leader=new[1] if new else None,
         new_leader_after_seconds=new[0] - entry.since_monotonic if new else None,
     )  # fmt: skip
     return told(running, outage)
 
 
-def latest(situation: Situation) -> Incident | None:
+def latest(situation: LabState) -> Incident | None:
     """The running incident of the catalogue that was injected last."""
     return next((entry for entry in reversed(situation.active) if entry.kind in CATALOGUE), None)
 

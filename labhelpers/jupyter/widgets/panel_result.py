@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.incidents.eventlog import say
-from labhelpers.incidents.lab_state import Situation
+from labhelpers.incidents.lab_state import LabState
 from labhelpers.jupyter.widgets.panel_model import Clock, clock, ended, latest
 from labhelpers.recording.outage import AFTERMATH_SECONDS, Outage, measure_outage
 from labhelpers.recording.session import latest_session
@@ -27,7 +27,7 @@ class LatestOutage:
         self._final = False
         self._told: str | None = None
 
-    def update(self, situation: Situation, leaders: Sequence[tuple[float, str]]) -> Clock | None:
+    def update(self, situation: LabState, leaders: Sequence[tuple[float, str]]) -> Clock | None:
         """The clock now; ``leaders`` as for :func:`labhelpers.jupyter.widgets.panel_model.clock`."""
         running = latest(situation)
         if running is not None:

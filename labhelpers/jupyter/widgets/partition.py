@@ -19,13 +19,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from labhelpers import incidents
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import plural, tr
-from labhelpers.common.waiting import slowness, wait_until
+from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents.journal import Group
-from labhelpers.incidents.lab_state import Situation
-from labhelpers.incidents.prediction import Prediction, Timing, foresee
+from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.prediction import Prediction, Timing, predict
 from labhelpers.jupyter.widgets.nodemap import group_titles
 from labhelpers.jupyter.widgets.output import (
     BAD,
@@ -64,7 +64,7 @@ Leadership: TypeAlias = Literal["same", "another", "nobody"]
 
 
 @dataclass(frozen=True, slots=True)
-class Effect:
+class PartitionOutcome:
     """The state that a cut leads to: who is leader, and whether clients can write."""
 
     leadership: Leadership
@@ -77,7 +77,7 @@ class Effect:
         )
 
     @classmethod
-    def predicted(cls, prediction: Prediction, leader: str) -> Effect | None:
+    def predicted(cls, prediction: Prediction, leader: str) -> PartitionOutcome | None:
         """The predicted effect on a cluster with that leader; None if it can't be predicted."""
         if prediction.mechanism == "unknown":
             return None
@@ -86,7 +86,7 @@ class Effect:
         return cls(leadership, prediction.mechanism not in ("read-only", "until-healed"))
 
     @classmethod
-    def seen(cls, outage: Outage, recording: Recording) -> Effect:
+    def seen(cls, outage: Outage, recording: Recording) -> PartitionOutcome:
         """The effect at the recording's present end. Who accepts writes is what the clients and the databases say, not
         the key."""
         latest = {sample.member: sample for sample in recording.samples}
@@ -101,8 +101,8 @@ class Cut:
 
     where: str
     setting: str
-    predicted: Effect | None
-    seen: Effect
+    predicted: PartitionOutcome | None
+    seen: PartitionOutcome
     session: Session
 
     @property
@@ -137,7 +137,7 @@ def sides_of(topology: Topology, cluster: Cluster, *sides: str) -> tuple[Group, 
     """The nodes on each side. Besides nodes and groups, a side may have roles.
 
     ``leader``; ``replicas``; ``replica``, the synchronous standby if there is one; ``rest``, all other nodes.
-    Raises :class:`UnknownNode`, and :class:`LabError` without a leader.
+    Raises :class:`UnknownNodeError`, and :class:`LabError` without a leader.
     """
     if cluster.leader is None or not cluster.replicas:
         raise LabError(tr("The cluster has no leader with a replica now: {cluster}. Wait, or heal.", cluster=cluster))
@@ -179,7 +179,7 @@ def watch_seconds(prediction: Prediction, timing: Timing) -> float:
     until the lease has ended.
     """
     stays = prediction.leaders == (prediction.old_leader,)
-    latest = max(each.high_seconds for each in (prediction, *prediction.otherwise)) + PAUSE_SECONDS * slowness()
+    latest = max(each.high_seconds for each in (prediction, *prediction.otherwise)) + PAUSE_SECONDS * timeout_factor()
     return max(timing.given_up_seconds if stays else timing.taken_over_seconds, latest)
 
 
@@ -197,12 +197,12 @@ class Explorer:
         """The present leader, or None."""
         return self.lab.patroni.known_leader()
 
-    def foresee(self, *sides: str, one_way: bool = False) -> Prediction:
+    def predict(self, *sides: str, one_way: bool = False) -> Prediction:
         """What a cut would do now, without making it. Raises what :func:`sides_of` raises."""
-        situation = self._engine.situation()
+        situation = self._engine.lab_state()
         kind, groups = _incident(situation, sides, one_way=one_way)
         targets = self._engine.targets(incidents.kind_of(kind), groups, situation)
-        return foresee(incidents.kind_of(kind).question(situation, *targets))
+        return predict(incidents.kind_of(kind).question(situation, *targets))
 
     def run(self, *sides: str, one_way: bool = False) -> Cut:
         """Record a client, cut the network, wait for the effect, heal, and compare it with the prediction.
@@ -220,7 +220,7 @@ class Explorer:
             self._running.release()
 
     def _run(self, sides: Sequence[str], one_way: bool) -> Cut:
-        before = self._engine.situation()
+        before = self._engine.lab_state()
         kind, groups = _incident(before, sides, one_way=one_way)
         where = in_roles(before.topology, before.leader, groups, one_way=one_way)
         where = where or f"{tr('clients')} | {tr('leader')}"
@@ -228,40 +228,40 @@ class Explorer:
         with experiment.start(self.lab, f"cut-{len(self.cuts) + 1}") as session:
             with incidents.incident(self.lab, kind, *groups) as running:
                 canvas.draw(*_picture(before, groups, running.prediction))
-                seen = Effect.seen(_wait_for_effect(session, running.prediction), session.recording)
+                seen = PartitionOutcome.seen(_wait_for_effect(session, running.prediction), session.recording)
             report = incidents.heal(self.lab)
             if not report.ok:
                 raise LabError(str(report))
             experiment.wait_for_writes(session)
-        predicted = Effect.predicted(running.prediction, before.leader or "")
+        predicted = PartitionOutcome.predicted(running.prediction, before.leader or "")
         cut = Cut(where, _replication(before), predicted, seen, session)
         self.cuts.append(cut)
         canvas.draw(*_picture(before, groups, running.prediction, cut))
         return cut
 
     def table(self) -> Comparison:
-        """The truth table: one row for each cut. Raises :class:`UsageProblem` if there was none."""
+        """The truth table: one row for each cut. Raises :class:`UsageError` if there was none."""
         if not self.cuts:
-            raise UsageProblem(tr("There was no cut yet: run one first."))
+            raise UsageError(tr("There was no cut yet: run one first."))
         return Comparison([cut.row() for cut in self.cuts])
 
     def show(self) -> None:
         """Show the map with its buttons; without a kernel, the nodes and their roles."""
-        situation = self._engine.situation()
+        situation = self._engine.lab_state()
         draw_widget(NotebookCanvas(), _Map(self, situation.topology).widget, *_picture(situation, ()))
 
 
-def _incident(situation: Situation, sides: Sequence[str], *, one_way: bool) -> tuple[str, tuple[Group, ...]]:
+def _incident(situation: LabState, sides: Sequence[str], *, one_way: bool) -> tuple[str, tuple[Group, ...]]:
     """The catalogue's incident for these sides, and its groups; none if it finds the leader itself."""
     if CLIENTS in sides:
         if set(sides) != {CLIENTS, "leader"} or one_way:
-            raise UsageProblem(tr('Clients can only be cut off from the leader: run("leader", "clients").'))
+            raise UsageError(tr('Clients can only be cut off from the leader: run("leader", "clients").'))
         return "primary-cut-from-client", ()
     cluster = situation.cluster or Cluster(situation.topology.scope)
     return "one-way-partition" if one_way else "partition", sides_of(situation.topology, cluster, *sides)
 
 
-def _replication(situation: Situation) -> str:
+def _replication(situation: LabState) -> str:
     return tr("asynchronous") if situation.settings.synchronous == "off" else tr("synchronous")
 
 
@@ -276,7 +276,7 @@ def is_certain(outage: Outage, lasts: float) -> bool:
 
 
 def _wait_for_effect(session: Session, prediction: Prediction) -> Outage:
-    """Wait until clients write to another leader, or until that can no longer happen. Raises ``WaitTimeout``."""
+    """Wait until clients write to another leader, or until that can no longer happen. Raises ``WaitTimeoutError``."""
     lasts = watch_seconds(prediction, session.settings.timing)
 
     def effect() -> Outage | None:
@@ -284,14 +284,14 @@ def _wait_for_effect(session: Session, prediction: Prediction) -> Outage:
         outage = measure_outage(session.recording, prediction=prediction)
         return outage if outage is not None and is_certain(outage, lasts) else None
 
-    return wait_until(effect, what=tr("the effect of the cut"), within=lasts + SLACK_SECONDS, every=0.5)
+    return wait_until(effect, what=tr("the effect of the cut"), timeout=lasts + SLACK_SECONDS, every=0.5)
 
 
 # What it looks like
 
 
 def _picture(
-    situation: Situation, groups: Sequence[Group], prediction: Prediction | None = None, cut: Cut | None = None
+    situation: LabState, groups: Sequence[Group], prediction: Prediction | None = None, cut: Cut | None = None
 ) -> tuple[str, str]:
     """The map with the sides, the prediction, and the outcome once it is known: as HTML and as text."""
     topology, leader = situation.topology, situation.leader
@@ -355,7 +355,7 @@ class _Map:
         self.widget = w.VBox([*rows, w.HBox([self._cut, self._one_way]), self._said])
         for node, button in self._buttons.items():
             button.on_click(lambda _, node=node: self._move(node))
-        self._one_way.observe(lambda _: self._foresee(), names="value")
+        self._one_way.observe(lambda _: self._start_prediction(), names="value")
         self._cut.on_click(lambda _: self._start())
         self._label()
         self._name_leader()
@@ -370,7 +370,7 @@ class _Map:
     def _move(self, node: str) -> None:
         self._side[node] = (self._side[node] + 1) % (len(SIDES) + 1)
         self._label()
-        self._foresee()
+        self._start_prediction()
 
     def _label(self) -> None:
         for node, button in self._buttons.items():
@@ -383,7 +383,7 @@ class _Map:
         leader = self._explorer.leader or tr("nobody")
         self._leader.value = f'<span style="margin-left:1em">{escape(tr("Leader: {leader}", leader=leader))}</span>'
 
-    def _foresee(self) -> None:
+    def _start_prediction(self) -> None:
         self._cut.disabled = len(self.sides) < 2
         if self._cut.disabled:
             self._tell(tr("A cut needs two sides."))
@@ -395,7 +395,7 @@ class _Map:
     def _predict(self, sides: Sequence[str], one_way: bool) -> None:
         """In a thread, so that the next click need not wait."""
         try:
-            said = f"{tr('predicted')}: {self._explorer.foresee(*sides, one_way=one_way).sentence()}"
+            said = f"{tr('predicted')}: {self._explorer.predict(*sides, one_way=one_way).sentence()}"
         except LabError as problem:
             said = str(problem)
         if (sides, one_way) == (self.sides, self._one_way.value):

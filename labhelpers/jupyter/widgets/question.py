@@ -15,7 +15,7 @@ from typing import Any
 
 import yaml
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.jupyter.widgets.output import BAD, GOOD, LINE, MUTED, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import progress_log
@@ -69,7 +69,7 @@ def _limits(condition: str) -> list[float]:
 
 
 @dataclass(slots=True)
-class Question:
+class Quiz:
     """A question, its answers, and the one that is chosen."""
 
     key: str
@@ -98,11 +98,11 @@ def _as_text(value: Any) -> str:
     return decimal(value) if isinstance(value, float) else str(value)
 
 
-def parse_question(key: str, body: str) -> Question:
+def parse_question(key: str, body: str) -> Quiz:
     """Read the YAML of a ``%%predict`` cell.
 
     ``answers`` is a list of strings, or of ``text: condition`` where the condition is a value or an expression over
-    ``value`` (``value < 3``). ``default`` is one of the texts, or its number, from 1. Raises :class:`UsageProblem`.
+    ``value`` (``value < 3``). ``default`` is one of the texts, or its number, from 1. Raises :class:`UsageError`.
     """
     where = f"%%predict {key}"
     try:
@@ -125,7 +125,7 @@ def parse_question(key: str, body: str) -> Question:
         chosen = int(default) - 1
     else:
         raise _wrong(where, tr("default: {default} is not one of the answers", default=default))
-    return Question(key, question.strip(), answers, chosen)
+    return Quiz(key, question.strip(), answers, chosen)
 
 
 def _answer(where: str, item: Any) -> Choice:
@@ -139,7 +139,7 @@ def _answer(where: str, item: Any) -> Choice:
 
 def condition_of(where: str, holds: str, label: str = "") -> Choice:
     """The condition for a measured value: equal to ``holds``, or fitting it: ``value < 3``. Raises
-    :class:`UsageProblem`."""
+    :class:`UsageError`."""
     is_expression = "value" in holds
     if is_expression:
         _check_expression(where, holds)
@@ -184,8 +184,8 @@ def _check_expression(where: str, text: str) -> None:
             )
 
 
-def _wrong(where: str, why: str) -> UsageProblem:
-    return UsageProblem(tr("{where}: {why}.", where=where, why=why))
+def _wrong(where: str, why: str) -> UsageError:
+    return UsageError(tr("{where}: {why}.", where=where, why=why))
 
 
 def _problem(error: yaml.YAMLError) -> str:
@@ -194,7 +194,7 @@ def _problem(error: yaml.YAMLError) -> str:
     return f"{getattr(error, 'problem', None) or 'YAML'}{line}"
 
 
-def question_html(asked: Question) -> str:
+def question_html(asked: Quiz) -> str:
     """The question as HTML, for readers without a kernel: the answers, and the chosen one."""
     rows = []
     for place, answer in enumerate(asked.answers):
@@ -210,12 +210,12 @@ def question_html(asked: Question) -> str:
     return card(title + "".join(rows), LINE)
 
 
-def question_text(asked: Question) -> str:
+def question_text(asked: Quiz) -> str:
     rows = [f"({'x' if place == asked.chosen else ' '}) {answer.label}" for place, answer in enumerate(asked.answers)]
     return "\n".join([asked.text, *rows])
 
 
-def outcome_html(asked: Question | None, key: str, measured: Any, unit: str = "", *, known: bool = False) -> str:
+def outcome_html(asked: Quiz | None, key: str, measured: Any, unit: str = "", *, known: bool = False) -> str:
     """The prediction beside the measurement, or beside the answer if that is ``known`` without measuring."""
     said = escape(asked.label) if asked else tr("no prediction was made")
     if asked and not asked.touched:
@@ -249,7 +249,7 @@ def measured_text(measured: Any, unit: str = "") -> str:
     return _as_text(measured) + (f" {unit}" if unit else "")
 
 
-def verdict_of(asked: Question | None, measured: Any) -> tuple[str, str]:
+def verdict_of(asked: Quiz | None, measured: Any) -> tuple[str, str]:
     """The verdict in words, and its colour."""
     if asked is None or (verdict := asked.verdict(measured)) is None:
         return "", "inherit"
@@ -261,7 +261,7 @@ def verdict_of(asked: Question | None, measured: Any) -> tuple[str, str]:
     return tr("✗ not as predicted: {right}", right=right), BAD
 
 
-def outcome_text(asked: Question | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
+def outcome_text(asked: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
     said = asked.label if asked else "—"
     verdict, _ = verdict_of(asked, measured)
     return f"{tr('predicted')}: {said} | {_found(known)}: {measured_text(measured, unit)}" + (
@@ -269,16 +269,16 @@ def outcome_text(asked: Question | None, measured: Any, unit: str = "", *, known
     )
 
 
-def to_ledger(asked: Question, measured: Any, unit: str = "") -> progress_log.Answer | None:
+def to_ledger(asked: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
     """The entry for the trainee's ledger; None if nobody chose, or no answer fits."""
     right = asked.verdict(measured)
     if right is None or not asked.touched:
         return None
     off = asked.answers[asked.chosen].distance(measured) if unit else None
-    return progress_log.Answer(asked.key, asked.label, measured_text(measured, unit), right, off, unit)
+    return progress_log.AnswerEntry(asked.key, asked.label, measured_text(measured, unit), right, off, unit)
 
 
-def ask(asked: Question) -> None:
+def ask(asked: Quiz) -> None:
     """Show the question with its radio buttons."""
     import ipywidgets as w
 
@@ -304,7 +304,7 @@ def ask(asked: Question) -> None:
     draw_widget(asked.canvas, box, question_html(asked), question_text(asked))
 
 
-def close(asked: Question) -> None:
+def close(asked: Quiz) -> None:
     """Close the question because the outcome is known: it then shows the chosen answer and can't be changed."""
     asked.closed = True
     if asked.canvas is not None:

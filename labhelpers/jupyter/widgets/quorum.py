@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.jupyter.widgets.output import (
     BAD,
@@ -161,10 +161,10 @@ def table_text() -> str:
 def explorer(members: int = 3, failed: int = 0) -> None:
     """Show the explorer: two sliders and what they mean; without a kernel, the table of all sizes.
 
-    More failed members than the group has count as all of them. Raises :class:`UsageProblem` for an impossible group.
+    More failed members than the group has count as all of them. Raises :class:`UsageError` for an impossible group.
     """
     if not isinstance(members, int) or members not in SIZES:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "A group of {members!r} members can't be shown: {lowest} to {highest}.",
                 members=members,
@@ -173,7 +173,7 @@ def explorer(members: int = 3, failed: int = 0) -> None:
             )
         )
     if not isinstance(failed, int) or failed < 0:
-        raise UsageProblem(tr("{failed!r} is not a number of failed members: 0 or more.", failed=failed))
+        raise UsageError(tr("{failed!r} is not a number of failed members: 0 or more.", failed=failed))
     canvas = NotebookCanvas()
     start = Quorum(members, min(failed, members))
     import ipywidgets as w

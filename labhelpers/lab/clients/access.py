@@ -176,7 +176,7 @@ class Service:
 
 @cache
 def patroni_service(topology: Topology, node: str, scope: str) -> Service:
-    """The REST API of the Patroni that runs the cluster ``scope`` on the node. Raises :class:`UnknownNode`."""
+    """The REST API of the Patroni that runs the cluster ``scope`` on the node. Raises :class:`UnknownNodeError`."""
     address = topology.node(node).address
     port = PATRONI_PORT + topology.port - POSTGRES_PORT  # as pg_createconfig_patroni counts
 
@@ -192,7 +192,7 @@ def patroni_service(topology: Topology, node: str, scope: str) -> Service:
 
 @cache
 def etcd_service(topology: Topology, node: str) -> Service:
-    """The node's etcd. Its user and password are Patroni's. Raises :class:`UnknownNode`."""
+    """The node's etcd. Its user and password are Patroni's. Raises :class:`UnknownNodeError`."""
     address = topology.node(node).address
 
     def read() -> Endpoint | None:

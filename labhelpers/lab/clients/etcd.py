@@ -15,7 +15,7 @@ from typing import Any
 
 import httpx
 
-from labhelpers.common.errors import EtcdRefused, EtcdUnreachable, LabError
+from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.lab.clients.access import etcd_service, is_of_tls
 from labhelpers.lab.nodes.host import bridge_is_up
@@ -108,7 +108,7 @@ class Etcd:
     def members(self, via: str | None = None) -> tuple[EtcdMember, ...]:
         """The members of the cluster, as ``via`` (or the first node that answers) lists them.
 
-        Raises :class:`EtcdUnreachable`.
+        Raises :class:`EtcdUnreachableError`.
         """
         answer = self._ask_any("cluster/member/list", {}, via)
         return tuple(
@@ -117,7 +117,7 @@ class Etcd:
         )
 
     def status(self, node: str) -> EtcdStatus:
-        """The status of the node's etcd. Raises :class:`EtcdUnreachable`."""
+        """The status of the node's etcd. Raises :class:`EtcdUnreachableError`."""
         answer = self._ask(node, "maintenance/status", {})
         header = answer["header"]
         leader = answer.get("leader", "0")
@@ -138,17 +138,18 @@ class Etcd:
         """Whether a majority answers, agrees and can serve a read. etcd asks its members before it asks who reads."""
         try:
             self.get(self.leader_key_path)
-        except EtcdUnreachable as error:
+        except EtcdUnreachableError as error:
             return _NOBODY in error.reason
         return True
 
     def get(self, key: str, via: str | None = None) -> str | None:
-        """The key's value, ``None`` if there is no such key. Raises :class:`EtcdUnreachable`."""
+        """The key's value, ``None`` if there is no such key. Raises :class:`EtcdUnreachableError`."""
         found = self._ask_any("kv/range", {"key": encode(key)}, via).get("kvs", ())
         return decode(found[0].get("value", "")) if found else None
 
     def contents(self, node: str) -> dict[str, str]:
-        """All keys of any name with their values in base64, as this node has them. Raises :class:`EtcdUnreachable`.
+        """All keys of any name with their values in base64, as this node has them. Raises
+        :class:`EtcdUnreachableError`.
 
         The range begins at a key of one zero byte (https://etcd.io/docs/v3.5/learning/api/).
         """
@@ -156,14 +157,14 @@ class Etcd:
         return {base64.b64decode(pair["key"]).decode(errors="replace"): pair.get("value", "") for pair in found}
 
     def leader_key(self, via: str | None = None) -> LeaderKey | None:
-        """Patroni's leader key, ``None`` if nobody holds it. Raises :class:`EtcdUnreachable`."""
+        """Patroni's leader key, ``None`` if nobody holds it. Raises :class:`EtcdUnreachableError`."""
         found = self._ask_any("kv/range", {"key": encode(self.leader_key_path)}, via).get("kvs", ())
         if not found:
             return None
         return LeaderKey(holder=decode(found[0].get("value", "")), lease_id=_hex(found[0].get("lease", "0")))
 
     def scopes(self, node: str) -> list[str]:
-        """The Patroni clusters that have a member, as that arbiter knows them. Raises :class:`EtcdUnreachable`."""
+        """The Patroni clusters that have a member, as that arbiter knows them. Raises :class:`EtcdUnreachableError`."""
         below = {"key": encode("/"), "range_end": encode("0"), "keys_only": True}  # "0" follows "/"
         keys = (
             base64.b64decode(pair["key"]).decode(errors="replace")
@@ -173,10 +174,10 @@ class Etcd:
         return sorted({path.rpartition("/")[2] for path in members})
 
     def wants_password(self, node: str) -> bool:
-        """Whether this etcd requires a user and a password. Raises :class:`EtcdUnreachable`."""
+        """Whether this etcd requires a user and a password. Raises :class:`EtcdUnreachableError`."""
         try:
             self.get(self.leader_key_path, via=node)
-        except EtcdUnreachable as error:
+        except EtcdUnreachableError as error:
             if _NOBODY in error.reason:
                 return True
             raise
@@ -185,7 +186,7 @@ class Etcd:
     def release_leader_key(self, via: Iterable[str]) -> None:
         """Delete the leader key through the first of these nodes that does so within a second, if any does."""
         for node in via:
-            with suppress(EtcdUnreachable):
+            with suppress(EtcdUnreachableError):
                 self._ask(node, "kv/deleterange", {"key": encode(self.leader_key_path)}, timeout=1)
                 return
 
@@ -193,13 +194,13 @@ class Etcd:
         """End the alarm NOSPACE: remove the old revisions of all keys, free their space, and accept writes again.
 
         Every key keeps its value (https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota). Raises
-        :class:`EtcdUnreachable`, and :class:`LabError` if that was not enough.
+        :class:`EtcdUnreachableError`, and :class:`LabError` if that was not enough.
         """
         node, *_ = answering = [status.node for status in self._statuses()] or [self._topology.etcd[0]]
         revision = self._ask(node, "maintenance/status", {})["header"]["revision"]
         try:
             self._ask(node, "kv/compaction", {"revision": revision, "physical": True}, MAINTENANCE_TIMEOUT)
-        except EtcdUnreachable as error:
+        except EtcdUnreachableError as error:
             if "has been compacted" not in error.reason:
                 raise
         for each in answering:
@@ -209,7 +210,7 @@ class Etcd:
                 self._ask(node, "maintenance/alarm", {"action": "DEACTIVATE", **alarm})
         try:
             self._ask(node, "kv/put", {"key": encode(_TRIED), "value": encode("x")})
-        except EtcdUnreachable as error:
+        except EtcdUnreachableError as error:
             if "space exceeded" in error.reason:
                 raise LabError(
                     tr(
@@ -224,32 +225,34 @@ class Etcd:
         for node in self._topology.etcd:
             try:
                 yield self.status(node)
-            except EtcdUnreachable:
+            except EtcdUnreachableError:
                 continue
 
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = TIMEOUT) -> dict[str, Any]:
         lab = self._topology.lab
         if not bridge_is_up(self._topology):
-            raise EtcdUnreachable(node, tr("the lab's network is down"), lab)
+            raise EtcdUnreachableError(node, tr("the lab's network is down"), lab)
         try:
             answer = etcd_service(self._topology, node).ask("POST", f"v3/{call}", json=body, timeout=timeout)
         except httpx.TimeoutException as error:
-            raise EtcdUnreachable(node, tr("no answer within {timeout}", timeout=in_seconds(timeout)), lab) from error
+            raise EtcdUnreachableError(
+                node, tr("no answer within {timeout}", timeout=in_seconds(timeout)), lab
+            ) from error
         except httpx.HTTPError as error:
-            raise (EtcdRefused if is_of_tls(error) else EtcdUnreachable)(node, str(error), lab) from error
+            raise (EtcdRefusedError if is_of_tls(error) else EtcdUnreachableError)(node, str(error), lab) from error
         if answer.status_code != httpx.codes.OK:
-            problem = EtcdUnreachable if answer.status_code in NOT_READY else EtcdRefused
+            problem = EtcdUnreachableError if answer.status_code in NOT_READY else EtcdRefusedError
             raise problem(node, answer.text.strip()[:200], lab)
         document: dict[str, Any] = answer.json()
         return document
 
     def _ask_any(self, call: str, body: dict[str, Any], via: str | None) -> dict[str, Any]:
         nodes = (via,) if via else self._topology.etcd
-        failure: EtcdUnreachable | None = None
+        failure: EtcdUnreachableError | None = None
         for node in nodes:
             try:
                 return self._ask(node, call, body)
-            except EtcdUnreachable as error:
+            except EtcdUnreachableError as error:
                 failure = error
         assert failure is not None
         raise failure

@@ -12,12 +12,12 @@ from typing import Any, TypeVar
 
 import httpx
 
-from labhelpers.common.errors import LabError, PatroniRefused, PatroniUnreachable
+from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.access import Service, is_of_tls, patroni_service
 from labhelpers.lab.clients.patroni_answers import (
-    BadAnswer,
+    BadAnswerError,
     HistoryLine,
     read_cluster,
     read_config,
@@ -58,7 +58,7 @@ class Patroni:
         """The cluster as one node reads it in the DCS: any of ``via`` (by default, of all) that answers and is not cut
         off from the others.
 
-        Raises :class:`PatroniUnreachable`.
+        Raises :class:`PatroniUnreachableError`.
         """
         return self._up_to_date(via)[1]
 
@@ -126,7 +126,7 @@ class Patroni:
         return None if leader.node in self._topology.names and self._leads(leader.node) is False else leader.node
 
     def leader(self) -> str | None:
-        """The leader according to the DCS, or ``None``. Raises :class:`PatroniUnreachable`."""
+        """The leader according to the DCS, or ``None``. Raises :class:`PatroniUnreachableError`."""
         leader = self.cluster().leader
         return leader.node if leader else None
 
@@ -139,11 +139,11 @@ class Patroni:
 
     def history(self, *via: str) -> list[HistoryLine]:
         """The finished timelines, the oldest first; ``via`` as in :meth:`cluster`. Raises
-        :class:`PatroniUnreachable`."""
+        :class:`PatroniUnreachableError`."""
         return self._get_any("history", via, read_history)
 
     def config(self, *via: str) -> dict[str, Any]:
-        """The dynamic configuration; ``via`` as in :meth:`cluster`. Raises :class:`PatroniUnreachable`."""
+        """The dynamic configuration; ``via`` as in :meth:`cluster`. Raises :class:`PatroniUnreachableError`."""
         return self._get_any("config", via, read_config)
 
     def refusal(self, node: str, sender: str | None = None) -> str | None:
@@ -166,17 +166,17 @@ class Patroni:
     def patch_config(self, changes: dict[str, Any]) -> dict[str, Any]:
         """Change the dynamic configuration as ``edit-config`` does (``None`` removes a key); returns the new one.
 
-        Raises :class:`PatroniUnreachable`, also where Patroni refuses the changes.
+        Raises :class:`PatroniUnreachableError`, also where Patroni refuses the changes.
         """
         return self._write("PATCH", "config", changes)
 
-    def switchover(self, candidate: str, within: float = 60) -> None:
+    def switchover(self, candidate: str, timeout: float = 60) -> None:
         """Switch over to ``candidate`` and wait until it is the leader. Nothing happens if it already is.
 
-        ``within`` is the time limit in seconds for Patroni to accept, and again for the new leader.
+        ``timeout`` is the time limit in seconds for Patroni to accept, and again for the new leader.
 
         The request is repeated if Patroni can't serve it yet (503): after the loss of an etcd node, the leader first
-        has to find another one. Raises :class:`PatroniUnreachable` and :class:`WaitTimeout`.
+        has to find another one. Raises :class:`PatroniUnreachableError` and :class:`WaitTimeoutError`.
         """
         self._topology.node(candidate)
         refused = ""
@@ -190,8 +190,8 @@ class Patroni:
                 return True
             try:
                 body = {"leader": leader, "candidate": names.get(candidate, candidate)}
-                self._write("POST", "switchover", body, timeout=within)
-            except PatroniUnreachable as error:
+                self._write("POST", "switchover", body, timeout=timeout)
+            except PatroniUnreachableError as error:
                 refused = error.reason
                 if error.status != httpx.codes.SERVICE_UNAVAILABLE:
                     raise
@@ -199,22 +199,22 @@ class Patroni:
             return True
 
         what = tr("Patroni to accept a switchover to {candidate}", candidate=candidate)
-        wait_until(accepted, what=what, within=within, every=1.0, seen=lambda: refused)
-        self.wait_for_leader(candidate, within=within)
+        wait_until(accepted, what=what, timeout=timeout, every=1.0, seen=lambda: refused)
+        self.wait_for_leader(candidate, timeout=timeout)
 
     def reinitialize(self, node: str) -> None:
         """Rebuild the member from the leader; its data directory is removed. Patroni does this after its answer.
 
         https://patroni.readthedocs.io/en/latest/rest_api.html#reinitialize-endpoint
 
-        Raises :class:`PatroniUnreachable`, also where the member refuses (it is the leader, or there is none).
+        Raises :class:`PatroniUnreachableError`, also where the member refuses (it is the leader, or there is none).
         """
         self._request("POST", node, "reinitialize", {"force": True}, REINITIALIZE_SECONDS)
 
-    def wait_for_leader(self, *names: str, within: float = 60) -> str:
+    def wait_for_leader(self, *names: str, timeout: float = 60) -> str:
         """Wait until one of ``names`` (by default any member) is the running leader, and return its name.
 
-        Raises :class:`WaitTimeout` after ``within`` seconds.
+        Raises :class:`WaitTimeoutError` after ``timeout`` seconds.
         """
 
         def leads(cluster: Cluster) -> str | None:
@@ -222,13 +222,13 @@ class Patroni:
             return leader if not names or leader in names else None
 
         what = tr("{names} to become leader", names=tr(" or ").join(names)) if names else tr("a leader")
-        return self._wait_for(leads, what, within)
+        return self._wait_for(leads, what, timeout)
 
-    def wait_for_healthy(self, *expected: str, within: float = 60, replicas: int | None = None) -> Cluster:
+    def wait_for_healthy(self, *expected: str, timeout: float = 60, replicas: int | None = None) -> Cluster:
         """Wait until the ``expected`` nodes are leader or stream, by default all whose Patroni runs this cluster.
 
         With ``replicas``: wait for so many of them, and for each listed one. Both the DCS and the members must confirm
-        it. Raises :class:`WaitTimeout` after ``within`` seconds.
+        it. Raises :class:`WaitTimeoutError` after ``timeout`` seconds.
         """
 
         def healthy(cluster: Cluster) -> Cluster | None:
@@ -240,9 +240,9 @@ class Patroni:
             what = tr("the cluster {scope} to be healthy", scope=self.scope)
         else:
             what = tr("a leader with {wanted} streaming replicas", wanted=replicas)
-        return self._wait_for(healthy, what, within)
+        return self._wait_for(healthy, what, timeout)
 
-    def _wait_for(self, holds: Callable[[Cluster], T | None], what: str, within: float) -> T:
+    def _wait_for(self, holds: Callable[[Cluster], T | None], what: str, timeout: float) -> T:
         """Wait until ``holds`` is true for the cluster; an error has the cluster's last state, or who did not
         answer."""
         last = ""
@@ -251,13 +251,13 @@ class Patroni:
             nonlocal last
             try:
                 cluster = self.cluster()
-            except PatroniUnreachable as error:
+            except PatroniUnreachableError as error:
                 last = str(error)
                 return None
             last = str(cluster)
             return holds(cluster)
 
-        return wait_until(look, what=what, within=within, seen=lambda: last)
+        return wait_until(look, what=what, timeout=timeout, seen=lambda: last)
 
     def _get_any(self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
         """The answer of a node that is up to date.
@@ -276,12 +276,12 @@ class Patroni:
         """
         asked = sorted(via or self._topology.postgres, key=lambda node: node != self._answered)
         outdated: tuple[str, Cluster] | None = None
-        failure: PatroniUnreachable | None = None
+        failure: PatroniUnreachableError | None = None
         for node in asked:
             try:
                 seen = self._cluster_on(node)
-            except PatroniUnreachable as error:
-                failure = failure if isinstance(failure, PatroniRefused) else error
+            except PatroniUnreachableError as error:
+                failure = failure if isinstance(failure, PatroniRefusedError) else error
                 continue
             leader = seen.leader.node if seen.leader else None
             if len(asked) == 1 or leader not in asked or self._leads(leader) is not False:
@@ -298,17 +298,17 @@ class Patroni:
         seen = self._get(node, "cluster", lambda document: read_cluster(document, self.scope, names))
         if seen.scope != self.scope:
             reason = tr("it runs the cluster {scope}, not {own_scope}", scope=seen.scope, own_scope=self.scope)
-            raise PatroniUnreachable(node, reason, self._topology.lab)
+            raise PatroniUnreachableError(node, reason, self._topology.lab)
         return seen
 
     def _get(self, node: str, path: str, read: Callable[[Any], T]) -> T:
         lab = self._topology.lab
         try:
             return read(self._request("GET", node, path, None, TIMEOUT).json())
-        except BadAnswer as error:
-            raise PatroniUnreachable(node, str(error), lab) from error
+        except BadAnswerError as error:
+            raise PatroniUnreachableError(node, str(error), lab) from error
         except ValueError as error:
-            raise PatroniUnreachable(node, tr("its answer is not JSON"), lab) from error
+            raise PatroniUnreachableError(node, tr("its answer is not JSON"), lab) from error
 
     def _write(self, method: str, path: str, body: dict[str, Any], timeout: float = 10) -> dict[str, Any]:
         seen = self.cluster()
@@ -326,17 +326,17 @@ class Patroni:
     ) -> httpx.Response:
         lab = self._topology.lab
         if not bridge_is_up(self._topology):
-            raise PatroniUnreachable(node, tr("the lab's network is down"), lab)
+            raise PatroniUnreachableError(node, tr("the lab's network is down"), lab)
         try:
             answer = self._service(node).ask(method, path, json=body, timeout=timeout)
         except httpx.TimeoutException as error:
-            raise PatroniUnreachable(node, tr("no answer within {timeout:g} s", timeout=timeout), lab) from error
+            raise PatroniUnreachableError(node, tr("no answer within {timeout:g} s", timeout=timeout), lab) from error
         except httpx.HTTPError as error:
-            raise PatroniUnreachable(node, str(error), lab) from error
+            raise PatroniUnreachableError(node, str(error), lab) from error
         if answer.status_code in REFUSED:
-            raise PatroniRefused(node, _said(answer), lab)
+            raise PatroniRefusedError(node, _said(answer), lab)
         if answer.is_error:
-            raise PatroniUnreachable(node, _said(answer), lab, answer.status_code)
+            raise PatroniUnreachableError(node, _said(answer), lab, answer.status_code)
         return answer
 
 

@@ -1,6 +1,6 @@
 """Converts the answers of Patroni's REST API to types, tolerating other versions and proxies.
 
-A field of the wrong type counts as missing; only a document of the wrong kind is a :class:`BadAnswer`.
+A field of the wrong type counts as missing; only a document of the wrong kind is a :class:`BadAnswerError`.
 
 Fields: https://patroni.readthedocs.io/en/latest/rest_api.html
 """
@@ -16,7 +16,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.lab.cluster_state import Cluster, Member
 
 
-class BadAnswer(ValueError):
+class BadAnswerError(ValueError):
     """The document is not an answer of Patroni to this request."""
 
 
@@ -35,7 +35,7 @@ class HistoryLine:
 def read_cluster(document: object, scope: str, nodes: Mapping[str, str] = MappingProxyType({})) -> Cluster:
     """The answer to ``GET /cluster``; ``scope`` is used if it names none. ``nodes``: their names by address.
 
-    Raises :class:`BadAnswer`.
+    Raises :class:`BadAnswerError`.
     """
     if not isinstance(document, Mapping):
         raise _not("/cluster", document)
@@ -46,7 +46,7 @@ def read_cluster(document: object, scope: str, nodes: Mapping[str, str] = Mappin
 
 
 def read_history(document: object) -> list[HistoryLine]:
-    """The answer to ``GET /history``: its readable lines, the oldest first. Raises :class:`BadAnswer`."""
+    """The answer to ``GET /history``: its readable lines, the oldest first. Raises :class:`BadAnswerError`."""
     if not isinstance(document, list):
         raise _not("/history", document)
     lines = []
@@ -61,7 +61,7 @@ def read_history(document: object) -> list[HistoryLine]:
 
 
 def read_config(document: object) -> dict[str, Any]:
-    """The answer to ``GET /config``. Raises :class:`BadAnswer`."""
+    """The answer to ``GET /config``. Raises :class:`BadAnswerError`."""
     if not isinstance(document, dict):
         raise _not("/config", document)
     return document
@@ -128,6 +128,6 @@ def _text(value: object) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def _not(path: str, document: object) -> BadAnswer:
+def _not(path: str, document: object) -> BadAnswerError:
     kind = type(document).__name__
-    return BadAnswer(tr("its answer to GET {path} is not Patroni's: a {kind}", path=path, kind=kind))
+    return BadAnswerError(tr("its answer to GET {path} is not Patroni's: a {kind}", path=path, kind=kind))

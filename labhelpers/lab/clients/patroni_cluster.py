@@ -22,16 +22,16 @@ class PatroniCluster:
         self.etcd = Etcd(topology, scope)
 
     def now(self) -> Cluster:
-        """The cluster's present state. Raises :class:`PatroniUnreachable`, also if no node runs this cluster."""
+        """The cluster's present state. Raises :class:`PatroniUnreachableError`, also if no node runs this cluster."""
         return self.patroni.cluster()
 
     def leader_key(self) -> LeaderKey | None:
-        """The leader key in etcd; None if nobody holds it. Raises :class:`EtcdUnreachable`."""
+        """The leader key in etcd; None if nobody holds it. Raises :class:`EtcdUnreachableError`."""
         return self.etcd.leader_key()
 
     def health(self, *expected: str) -> Health:
         """The health of the ``expected`` nodes, by default of all whose Patroni runs this cluster.
 
-        Raises :class:`PatroniUnreachable`.
+        Raises :class:`PatroniUnreachableError`.
         """
         return self.patroni.health(self.now(), expected)

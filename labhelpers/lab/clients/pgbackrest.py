@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
-from labhelpers.common.errors import CommandFailed, LabError
+from labhelpers.common.errors import CommandFailedError, LabError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology
@@ -25,7 +25,7 @@ OK = 0
 """The status code of a stanza whose archive and backups are usable."""
 
 
-class BackupInfoUnreadable(LabError):
+class BackupInfoUnreadableError(LabError):
     """pgBackRest did not list the repository's contents."""
 
     def __init__(self, node: str, why: str) -> None:
@@ -86,29 +86,31 @@ class PgBackRest:
         self._nodes = nodes
 
     def info(self) -> tuple[Stanza, ...]:
-        """Every stanza in the repository. Raises :class:`BackupInfoUnreadable`."""
+        """Every stanza in the repository. Raises :class:`BackupInfoUnreadableError`."""
         node = self._topology.backup[0]
         try:
             said = self._nodes[node].run(
                 "pgbackrest info --output=json --log-level-console=off", user=USER, timeout=TIMEOUT
             )
-        except CommandFailed as error:
+        except CommandFailedError as error:
             (result,) = error.results
             words = (result.stderr or result.stdout).strip().splitlines()
-            raise BackupInfoUnreadable(node, result.error or (words[-1] if words else str(result.exited))) from error
+            raise BackupInfoUnreadableError(
+                node, result.error or (words[-1] if words else str(result.exited))
+            ) from error
         return parse_info(said.stdout, node)
 
     def stanza(self, name: str = STANZA) -> Stanza | None:
-        """The stanza of that name, ``None`` if the repository has none. Raises :class:`BackupInfoUnreadable`."""
+        """The stanza of that name, ``None`` if the repository has none. Raises :class:`BackupInfoUnreadableError`."""
         return next((stanza for stanza in self.info() if stanza.name == name and stanza.status_code != 1), None)
 
 
 def parse_info(text: str, node: str = "backup") -> tuple[Stanza, ...]:
-    """The stanzas in the output of ``info --output=json``. Raises :class:`BackupInfoUnreadable`."""
+    """The stanzas in the output of ``info --output=json``. Raises :class:`BackupInfoUnreadableError`."""
     try:
         return tuple(_stanza(written) for written in json.loads(text))
     except (ValueError, KeyError, TypeError) as error:
-        raise BackupInfoUnreadable(node, f"{type(error).__name__}: {error}") from error
+        raise BackupInfoUnreadableError(node, f"{type(error).__name__}: {error}") from error
 
 
 def _stanza(written: dict[str, Any]) -> Stanza:

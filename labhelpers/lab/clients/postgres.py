@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Literal
 
 from labhelpers.common.child_environment import LIBPQ, forget_libpq
-from labhelpers.common.errors import LabError, PostgresUnreachable
+from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
@@ -56,7 +56,7 @@ class Postgres:
     ) -> str:  # fmt: skip
         """The connection string for one of ``nodes`` (by default all database nodes). It contains a password.
 
-        Each node in turn gets :data:`CONNECT_TIMEOUT`. Raises :class:`UnknownNode`.
+        Each node in turn gets :data:`CONNECT_TIMEOUT`. Raises :class:`UnknownNodeError`.
         """
         from psycopg.conninfo import make_conninfo
 
@@ -72,25 +72,25 @@ class Postgres:
         self, *nodes: str, attributes: SessionAttributes = "any", user: str = CLIENT_ROLE,
         dbname: str = CLIENT_DATABASE,
     ) -> psycopg.Connection[Any]:  # fmt: skip
-        """A connection to one of ``nodes``, in autocommit mode. Raises :class:`PostgresUnreachable`."""
+        """A connection to one of ``nodes``, in autocommit mode. Raises :class:`PostgresUnreachableError`."""
         import psycopg
 
         asked, lab = ", ".join(nodes or self._topology.postgres), self._topology.lab
         if not bridge_is_up(self._topology):
-            raise PostgresUnreachable(asked, tr("the lab's network is down"), lab)
+            raise PostgresUnreachableError(asked, tr("the lab's network is down"), lab)
         try:
             return psycopg.connect(
                 self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname), autocommit=True
             )
         except psycopg.OperationalError as error:
-            raise PostgresUnreachable(asked, " ".join(str(error).split()), lab) from error
+            raise PostgresUnreachableError(asked, " ".join(str(error).split()), lab) from error
 
     def query(
         self, node: str, sql: str, *, user: str = CLIENT_ROLE, dbname: str = CLIENT_DATABASE, timeout: float = 20
     ) -> tuple[list[str], list[tuple[Any, ...]]]:
         """Run statements on one node: returns the columns and rows of the last one that has any.
 
-        They may take ``timeout`` seconds. Raises :class:`PostgresUnreachable` and :class:`SqlError`.
+        They may take ``timeout`` seconds. Raises :class:`PostgresUnreachableError` and :class:`SqlError`.
         """
         import psycopg
 
@@ -107,14 +107,15 @@ class Postgres:
         return columns, rows
 
     def is_in_recovery(self, node: str) -> bool:
-        """Whether the node's instance is read-only. Raises :class:`PostgresUnreachable`."""
+        """Whether the node's instance is read-only. Raises :class:`PostgresUnreachableError`."""
         _, rows = self.query(node, "select pg_is_in_recovery()")
         return bool(rows[0][0])
 
 
 @contextmanager
 def answer_within(connection: psycopg.Connection[Any], node: str, timeout: float) -> Iterator[None]:
-    """Limit the wait for answers in this block to ``timeout`` seconds; then :class:`PostgresUnreachable` is raised.
+    """Limit the wait for answers in this block to ``timeout`` seconds; then :class:`PostgresUnreachableError` is
+    raised.
 
     The server has the same limit, but a node that freezes can't end its statement, and its kernel still acknowledges
     TCP packets. So the socket is shut down from here, which libpq reports as a lost connection.
@@ -140,7 +141,7 @@ def answer_within(connection: psycopg.Connection[Any], node: str, timeout: float
             raise
         connection.close()
         seconds = f"{timeout + GRACE_SECONDS:g}"
-        raise PostgresUnreachable(node, tr("no answer within {seconds} s", seconds=seconds)) from error
+        raise PostgresUnreachableError(node, tr("no answer within {seconds} s", seconds=seconds)) from error
     finally:
         timer.cancel()
         timer.join()

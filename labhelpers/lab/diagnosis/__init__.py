@@ -1,6 +1,6 @@
 """Finds out why a member does not follow the leader, and why there is no leader.
 
-**Invariant.** Nothing here changes the lab, and nothing is guessed: each :class:`Trouble` is proved by Patroni's list,
+**Invariant.** Nothing here changes the lab, and nothing is guessed: each :class:`Problem` is proved by Patroni's list,
 by a line of a log, or by positions and timelines. ``diverged`` is set only by PostgreSQL's or Patroni's own messages,
 by a position beyond the end of its timeline in the leader's history, or by the leader's WAL, if it has other records
 there. Healing deletes data for no other reason.
@@ -24,11 +24,11 @@ from labhelpers.lab.diagnosis.members import why_not_following
 from labhelpers.lab.diagnosis.new_connections import without_answer
 from labhelpers.lab.diagnosis.no_leader import why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import NodeReport
-from labhelpers.lab.diagnosis.problem import Trouble, listed
+from labhelpers.lab.diagnosis.problem import Problem, listed
 
 __all__ = [
     "NodeReport",
-    "Trouble",
+    "Problem",
     "diagnose",
     "listed",
     "rejoin",

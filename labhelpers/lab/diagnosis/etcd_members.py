@@ -14,12 +14,12 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import EtcdRefused, EtcdUnreachable
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.clients.etcd import Etcd, EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis.node_reports import Runs
-from labhelpers.lab.diagnosis.problem import Trouble, joined
+from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.nodes.topology import Topology
 
 DATA = "/var/lib/etcd/default/member"
@@ -60,7 +60,7 @@ class ServiceReport:
         return bool(OUTSIDE.search(self.line))
 
 
-def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Trouble]:
+def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
     """The problems of etcd, as a whole or on one node.
 
     A node that does not run is left out: its state says enough. An etcd that is not set up and belongs to no cluster is
@@ -68,7 +68,7 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     """
     running = [node for node in topology.etcd if states.get(node) == "running"]
     statuses, errors = statuses_of(etcd, running)
-    refusals = {node: error.reason for node, error in errors.items() if isinstance(error, EtcdRefused)}
+    refusals = {node: error.reason for node, error in errors.items() if isinstance(error, EtcdRefusedError)}
     leading = [status for status in statuses.values() if status.leader_id]
     members = _members(etcd, leading)
     found = [*_as_a_whole(etcd, leading, topology)]
@@ -83,8 +83,8 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     elif 2 * len(statuses | refusals) <= len(topology.etcd):
         found.insert(0, _no_majority(list(statuses), topology))
     elif not refusals:
-        who, doctor = joined(list(statuses)), command("doctor", topology.lab)
-        found.append(Trouble(
+        who, doctor = joined(list(statuses)), command_hint("doctor", topology.lab)
+        found.append(Problem(
             "etcd-no-leader", None,
             tr("etcd answers on {who} but has no leader: an election is going on, or they do not reach each other",
                who=who),
@@ -94,29 +94,29 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
     return found
 
 
-def _no_majority(answering: Sequence[str], topology: Topology) -> Trouble:
+def _no_majority(answering: Sequence[str], topology: Topology) -> Problem:
     total = len(topology.etcd)
-    return Trouble(
+    return Problem(
         "etcd-no-majority", None,
         tr("etcd has no majority: {answering} of {total} arbiters answer. Patroni's leader gives up when its lease "
            "ends, and nobody can write until a majority is back", answering=len(answering), total=total),
-        remedy=command("heal", topology.lab), endangers=True,
+        remedy=command_hint("heal", topology.lab), endangers=True,
     )  # fmt: skip
 
 
-def statuses_of(etcd: Etcd, nodes: Iterable[str]) -> tuple[dict[str, EtcdStatus], dict[str, EtcdUnreachable]]:
+def statuses_of(etcd: Etcd, nodes: Iterable[str]) -> tuple[dict[str, EtcdStatus], dict[str, EtcdUnreachableError]]:
     """What the nodes answer, and the errors of those that are silent or refuse."""
     found, errors = {}, {}
     for node in nodes:
         try:
             found[node] = etcd.status(node)
-        except EtcdUnreachable as error:
+        except EtcdUnreachableError as error:
             errors[node] = error
     return found, errors
 
 
-def _refuses(node: str | None, reason: str, topology: Topology) -> Trouble:
-    return Trouble(
+def _refuses(node: str | None, reason: str, topology: Topology) -> Problem:
+    return Problem(
         "etcd-refuses", node,
         tr("etcd runs, but refuses its clients"),
         "etcd", reason,
@@ -139,7 +139,7 @@ def _members(etcd: Etcd, leading: Sequence[EtcdStatus]) -> tuple[EtcdMember, ...
     via = next(status.node for status in leading if status.cluster_id == _common(leading))
     try:
         return etcd.members(via=via)
-    except EtcdUnreachable:
+    except EtcdUnreachableError:
         return ()
 
 
@@ -155,28 +155,28 @@ def peer_url(node: str, topology: Topology, members: Sequence[EtcdMember] = ()) 
     return f"{'https' if encrypted else 'http'}://{topology.node(node).address}:2380"
 
 
-def _as_a_whole(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topology) -> list[Trouble]:
+def _as_a_whole(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topology) -> list[Problem]:
     if not leading:
         return []
     found = []
     alarms = {alarm for status in leading for alarm in status.alarms}
     if "NOSPACE" in alarms:
-        found.append(Trouble(
+        found.append(Problem(
             "etcd-full", None,
             tr(
                 "etcd has no room left and accepts no writes (alarm NOSPACE). Patroni's leader can stay, but no "
                 "other member can take its place"
             ),
-            remedy=command("heal", topology.lab), endangers=True, lasts=True,
+            remedy=command_hint("heal", topology.lab), endangers=True, lasts=True,
         ))  # fmt: skip
     if "CORRUPT" in alarms:
-        found.append(Trouble(
+        found.append(Problem(
             "etcd-corrupt", None,
             tr("etcd's members hold different data (alarm CORRUPT), and it accepts no writes"),
             remedy="etcdctl alarm list; etcdctl endpoint hashkv --cluster -w table", endangers=True, lasts=True,
         ))  # fmt: skip
     if _is_locked(etcd, leading[0].node):
-        found.append(Trouble(
+        found.append(Problem(
             "etcd-auth", None,
             tr("etcd asks for a user and a password (somebody typed etcdctl auth enable). Without them Patroni's "
                "leader can stay, but no other member can take its place"),
@@ -191,17 +191,17 @@ def _is_locked(etcd: Etcd, node: str) -> bool:
     """Whether etcd requires a password. False during an election, when etcd does not answer requests for keys."""
     try:
         return etcd.wants_password(node)
-    except EtcdUnreachable:
+    except EtcdUnreachableError:
         return False
 
 
-def _silent(node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology) -> Trouble:
+def _silent(node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology) -> Problem:
     log = "journalctl -u etcd" if report.line else ""
     if members and (report.is_outside or not member_of(node, members, topology)):
-        return Trouble(
+        return Problem(
             "etcd-removed", node,
             tr("etcd does not belong to the others' cluster and stops after every start"),
-            log, report.line, command("heal", topology.lab), endangers=True, lasts=True,
+            log, report.line, command_hint("heal", topology.lab), endangers=True, lasts=True,
         )  # fmt: skip
     if report.active in ("active", "reloading"):
         text = tr("etcd runs but does not answer")
@@ -209,15 +209,15 @@ def _silent(node: str, report: ServiceReport, members: Sequence[EtcdMember], top
         text = tr("etcd starts again and again, or waits for the other arbiters")
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
-    return Trouble("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers=True)
+    return Problem("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers=True)
 
 
-def _apart(node: str, topology: Topology) -> Trouble:
-    return Trouble(
+def _apart(node: str, topology: Topology) -> Problem:
+    return Problem(
         "etcd-removed",
         node,
         tr("etcd is a cluster of its own, apart from the others"),
-        remedy=command("heal", topology.lab),
+        remedy=command_hint("heal", topology.lab),
         endangers=True,
         lasts=True,
     )

@@ -19,7 +19,7 @@ from labhelpers.lab.diagnosis.members import why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.new_connections import without_answer
 from labhelpers.lab.diagnosis.no_leader import paused, why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import Runs, reports
-from labhelpers.lab.diagnosis.problem import Trouble
+from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.diagnosis.replayed_wal import is_in_doubt, present_end, strayed
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_times
@@ -27,7 +27,7 @@ from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_t
 
 def diagnose(
     cluster: Cluster | None, patroni: Patroni, etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology
-) -> list[Trouble]:
+) -> list[Problem]:
     """The problems of this cluster, causes first; empty if none is found.
 
     ``cluster`` is None if no Patroni lists it. ``states`` are LXC's states of the nodes; those that do not run are not
@@ -63,7 +63,7 @@ def diagnose(
 def _why_not_all_follow(
     cluster: Cluster, leader: Member, by_node: Mapping[str, Member], running: list[str], patroni: Patroni, nodes: Runs,
     topology: Topology,
-) -> list[Trouble]:  # fmt: skip
+) -> list[Problem]:  # fmt: skip
     """The problems of the replicas, and of the nodes that could be one. ``by_node``: the members by their nodes."""
     before = _status(patroni, leader, topology)
     own = {node: patroni.node_status(node) or {} for node in running if node in by_node and node != leader.node}
@@ -103,7 +103,7 @@ def _why_not_all_follow(
         if node in told
     )
 
-    def counts(reason: Trouble) -> bool:
+    def counts(reason: Problem) -> bool:
         lacks_wal = reason.node in unfed and reason.kind == "wal-removed"
         return reason.node in ill or (reason.node in doubted and reason.diverged) or lacks_wal
 
@@ -115,7 +115,7 @@ def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, A
     return (patroni.node_status(leader.node) if leader.node in topology.names else None) or {}
 
 
-def _why_silent(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Trouble]:
+def _why_silent(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
     """Why no Patroni lists the cluster: etcd as a whole, else what the members' logs say. Nothing before the course has
     set Patroni up."""
     told = reports(nodes, [node for node in topology.postgres if states.get(node) == "running"], topology)
@@ -128,10 +128,10 @@ def _why_silent(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: To
     return [*found, *(trouble for trouble in failing if trouble)]
 
 
-def _names(cluster: Cluster, topology: Topology) -> list[Trouble]:
+def _names(cluster: Cluster, topology: Topology) -> list[Problem]:
     """Members whose name differs from their node's: chapters and incidents use the nodes' names."""
     return [
-        Trouble(
+        Problem(
             "member-name",
             member.node,
             tr("its Patroni calls itself {member!r}", member=member.name),
@@ -147,20 +147,20 @@ def _names(cluster: Cluster, topology: Topology) -> list[Trouble]:
     ]
 
 
-def _protected(patroni: Patroni, running: list[str]) -> list[Trouble]:
+def _protected(patroni: Patroni, running: list[str]) -> list[Problem]:
     """The members that refuse another member. Each is asked as one of them: who is let in by the next, all around, has
     what all of them want."""
     senders = running[1:] + running[:1]
     refusals = ((node, patroni.refusal(node, sender)) for node, sender in zip(running, senders, strict=True))
     return [
-        Trouble("rest-protected", node,
+        Problem("rest-protected", node,
                 tr("the REST API refuses what the other nodes send ({why})", why=why),
                 remedy=letting_in(), lasts=True)
         for node, why in refusals if why
     ]  # fmt: skip
 
 
-def _unreadable(patroni: Patroni, running: list[str], scope: str) -> list[Trouble]:
+def _unreadable(patroni: Patroni, running: list[str], scope: str) -> list[Problem]:
     """A value in the dynamic configuration for which Patroni refuses all of it."""
     try:
         wrong = unreadable_times(patroni.config(*running))
@@ -168,7 +168,7 @@ def _unreadable(patroni: Patroni, running: list[str], scope: str) -> list[Troubl
         return []
     defaults = " ".join(f"-s {name}={TIMES[name]}" for name in wrong)
     return [
-        Trouble("config-refused", None,
+        Problem("config-refused", None,
                 tr("Patroni can't read {setting} in the DCS. Until it can, it applies no change of PostgreSQL's "
                    "parameters",
                    setting=", ".join(f"{name}: {value}" for name, value in wrong.items())),

@@ -13,10 +13,10 @@ import math
 import re
 from dataclasses import dataclass, replace
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.lab.diagnosis.members import SAID_WITHIN_SECONDS, patroni_stopped
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
-from labhelpers.lab.diagnosis.problem import Trouble
+from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.topology import Topology
 
 
@@ -26,94 +26,96 @@ class Known:
 
     kind: str
     words: re.Pattern[str]
-    text: Message
-    remedy: Message
+    text: LazyText
+    remedy: LazyText
 
 
 KNOWN = (
     Known(
         "disk-full", re.compile("No space left on device"),
-        Message("its disk is full"),
-        Message("free some room (df -h), then: systemctl restart {unit}"),
+        LazyText("its disk is full"),
+        LazyText("free some room (df -h), then: systemctl restart {unit}"),
     ),
     Known(
         "not-yaml", re.compile(r'^ *in "/.*", line \d+'),
-        Message("Patroni can't read its file, because this place is not valid YAML"),
-        Message("correct {file}, then: systemctl restart {unit}"),
+        LazyText("Patroni can't read its file, because this place is not valid YAML"),
+        LazyText("correct {file}, then: systemctl restart {unit}"),
     ),
     Known(
         "file-closed", re.compile("PermissionError: .*Permission denied: '"),
-        Message("Patroni runs as postgres and may not read a file"),
-        Message("give the file back (chown postgres), then: systemctl restart {unit}"),
+        LazyText("Patroni runs as postgres and may not read a file"),
+        LazyText("give the file back (chown postgres), then: systemctl restart {unit}"),
     ),
     Known(
         "no-dcs", re.compile("Can not find suitable configuration of distributed configuration store"),
-        Message("Patroni's file names no DCS that it knows"),
-        Message("write etcd3: with its hosts into {file}, then: systemctl restart {unit}"),
+        LazyText("Patroni's file names no DCS that it knows"),
+        LazyText("write etcd3: with its hosts into {file}, then: systemctl restart {unit}"),
     ),
     Known(
         "name-taken", re.compile("there is already a node named"),
-        Message("another Patroni has its name, or another program its port"),
-        Message("compare name: in {file}, and what ss -ltnp shows, then: systemctl restart {unit}"),
+        LazyText("another Patroni has its name, or another program its port"),
+        LazyText("compare name: in {file}, and what ss -ltnp shows, then: systemctl restart {unit}"),
     ),
     Known(
         "port-taken", re.compile("Address already in use|Port .* already in use|another postmaster .* running"),
-        Message("another program has its port"),
-        Message("ss -ltnp shows which one; end that, or choose another port in {file}, then: systemctl restart {unit}"),
+        LazyText("another program has its port"),
+        LazyText("ss -ltnp shows which one; end that, or choose another port in {file}, then: "
+                 "systemctl restart {unit}"),
     ),
     Known(
         "no-address", re.compile("Cannot assign requested address"),
-        Message("it is to listen on an address that this node does not have"),
-        Message("compare listen: in {file} with ip address, then: systemctl restart {unit}"),
+        LazyText("it is to listen on an address that this node does not have"),
+        LazyText("compare listen: in {file} with ip address, then: systemctl restart {unit}"),
     ),
     Known(
         "certificate", re.compile("certificate verify failed|certificate has expired|tls: (bad|unknown) certificate"),
-        Message("a certificate is refused"),
-        Message(
+        LazyText("a certificate is refused"),
+        LazyText(
             "read its dates and names (openssl x509 -noout -dates -ext subjectAltName -in FILE), renew it or correct "
             "{file}, then: systemctl restart {unit}"
         ),
     ),
     Known(
         "etcd-login", re.compile("Etcd3 authentication failed|Username or password not set|user name is empty"),
-        Message("etcd refuses Patroni's user or password"),
-        Message("correct username and password below etcd3 in {file}, then: systemctl restart {unit}"),
+        LazyText("etcd refuses Patroni's user or password"),
+        LazyText("correct username and password below etcd3 in {file}, then: "
+                 "systemctl restart {unit}"),
     ),
     Known(
         "etcd-unreached", re.compile("Failed to get list of machines from"),
-        Message("Patroni does not reach etcd"),
-        Message("compare hosts and protocol below etcd3 in {file} with ETCD_ADVERTISE_CLIENT_URLS on the arbiters"),
+        LazyText("Patroni does not reach etcd"),
+        LazyText("compare hosts and protocol below etcd3 in {file} with ETCD_ADVERTISE_CLIENT_URLS on the arbiters"),
     ),
     Known(
         "own-login",
         re.compile(
             r'no pg_hba\.conf entry for (host "\[local\]", user "postgres"|replication connection from host "127\.)'
         ),
-        Message("PostgreSQL lets its own Patroni in no more, because a line is missing in pg_hba"),
-        Message(
+        LazyText("PostgreSQL lets its own Patroni in no more, because a line is missing in pg_hba"),
+        LazyText(
             "put the lines for local and for replication back below postgresql.pg_hba (patronictl edit-config "
             "{scope}), then on each node: systemctl restart {unit}"
         ),
     ),
     Known(
         "password", re.compile("password authentication failed for user|no password supplied"),
-        Message("PostgreSQL refuses a password of Patroni's"),
-        Message("compare postgresql.authentication in {file} with the roles, then: systemctl restart {unit}"),
+        LazyText("PostgreSQL refuses a password of Patroni's"),
+        LazyText("compare postgresql.authentication in {file} with the roles, then: systemctl restart {unit}"),
     ),
     Known(
         "other-system", re.compile("system ID mismatch"),
-        Message("its data belongs to another PostgreSQL instance, and Patroni never overwrites it"),
-        Message("move its data directory away, then start its Patroni: it copies the leader"),
+        LazyText("its data belongs to another PostgreSQL instance, and Patroni never overwrites it"),
+        LazyText("move its data directory away, then start its Patroni: it copies the leader"),
     ),
     Known(
         "no-valid-data", re.compile("data dir for the cluster is not empty|exists but is not empty"),
-        Message("its data directory is not empty, but holds no valid data"),
-        Message("move its data directory away; Patroni then copies the leader"),
+        LazyText("its data directory is not empty, but holds no valid data"),
+        LazyText("move its data directory away; Patroni then copies the leader"),
     ),
     Known(
         "waits-for-bootstrap", re.compile("waiting for (standby_)?leader to bootstrap"),
-        Message("it has no data, and waits for a leader that it can copy"),
-        Message(
+        LazyText("it has no data, and waits for a leader that it can copy"),
+        LazyText(
             "start Patroni on the node that has the data. If none has it, forget the old cluster: patronictl remove "
             "{scope}"
         ),
@@ -125,7 +127,7 @@ that which our own first request causes, in plain HTTP."""
 _LEVEL = re.compile(r"^.*?(?=\b(FATAL|PANIC|CRITICAL|ERROR|WARNING|INFO|LOG): )")
 
 
-def why_it_fails(report: NodeReport, topology: Topology) -> Trouble | None:
+def why_it_fails(report: NodeReport, topology: Topology) -> Problem | None:
     """The problem that the member's logs name. None: they name none, or Patroni has never been set up there."""
     if not report.is_set_up:
         return None
@@ -133,17 +135,18 @@ def why_it_fails(report: NodeReport, topology: Topology) -> Trouble | None:
     if report.active == "inactive":
         return stopped  # somebody stopped it: no error did
     names = {"file": topology.patroni_config, "unit": topology.patroni_unit, "scope": topology.scope}
-    within = _last_words_seconds(report)
+    timeout = _last_words_seconds(report)
     for known in KNOWN:
-        if line := report.find(known.words, within):
-            return Trouble(
-                known.kind, report.node, known.text.told(**names), line.log, _said(line), known.remedy.told(**names),
+        if line := report.find(known.words, timeout):
+            return Problem(
+                known.kind, report.node, known.text.translate(**names), line.log, _said(line),
+                known.remedy.translate(**names),
                 lasts=True,
             )  # fmt: skip
-    line = report.find(ERROR, within)
+    line = report.find(ERROR, timeout)
     if line is None:
         return stopped
-    return replace(stopped or Trouble("log", report.node, tr("its log has an error")), log=line.log, line=_said(line))
+    return replace(stopped or Problem("log", report.node, tr("its log has an error")), log=line.log, line=_said(line))
 
 
 def _last_words_seconds(report: NodeReport) -> float:

@@ -11,11 +11,11 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labhelpers.common.i18n import Message, tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.lab.clients.patroni_answers import HistoryLine, integer
 from labhelpers.lab.cluster_state import WRITABLE_ROLES, Member
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
-from labhelpers.lab.diagnosis.problem import Trouble, lsn_text
+from labhelpers.lab.diagnosis.problem import Problem, lsn_text
 
 SAID_WITHIN_SECONDS = 25.0
 """PostgreSQL asks the leader again every 5 s (wal_retrieve_retry_interval), Patroni tries again at each loop, 10 s:
@@ -50,8 +50,8 @@ END_OF_WAL = re.compile(NOT_READ.pattern + "|invalid record length")
 NO_SPACE = re.compile("No space left on device")
 FAILED = re.compile(r"\b(FATAL|PANIC|ERROR): ")
 BUSY = {
-    "creating replica": Message("it is being copied from the leader: give it time"),
-    "starting": Message("its PostgreSQL is still starting, and replays its WAL first: give it time"),
+    "creating replica": LazyText("it is being copied from the leader: give it time"),
+    "starting": LazyText("its PostgreSQL is still starting, and replays its WAL first: give it time"),
 }
 """States that end without help."""
 BUSY["restarting"] = BUSY["starting"]
@@ -69,7 +69,7 @@ def why_not_following(
     system: str = "",
     *,
     has_strayed: bool = False,
-) -> Trouble:
+) -> Problem:
     """``own``: the node's state according to its own Patroni. ``history``: that of the leader's timelines, the present
     one with its end so far. ``system``: the identifier of the leader's data. ``has_strayed``: the leader's WAL does not
     have what the member has replayed.
@@ -77,7 +77,7 @@ def why_not_following(
     timelines = _timelines(member, leader, report, own, history, has_strayed)
     file = f"/etc/patroni/{scope}.yml"
     if report is None:
-        return Trouble("node-silent", node, tr("{state}, and the node does not answer", state=member.state))
+        return Problem("node-silent", node, tr("{state}, and the node does not answer", state=member.state))
     if _is_anothers(report, system):
         return _other_system(node, report.find(OTHER_SYSTEM, math.inf))
     if not report.patroni_runs:
@@ -93,14 +93,14 @@ def why_not_following(
     if has_strayed:
         return _diverged(member, node, report.find(END_OF_WAL, SAID_WITHIN_SECONDS), timelines, scope)
     if own.get("role") in WRITABLE_ROLES and own.get("state") == "running":
-        return Trouble(
+        return Problem(
             "second-primary",
             node,
             tr("it accepts writes too, although {leader} is the leader: what is written there will be lost",
                leader=leader.name),
         )  # fmt: skip
     if found := report.find(NO_SPACE, SAID_WITHIN_SECONDS):
-        return Trouble(
+        return Problem(
             "disk-full",
             node,
             tr("its disk is full, so that it can take nothing more from the leader"),
@@ -110,14 +110,14 @@ def why_not_following(
             lasts=True,
         )
     if not member.may_stream:
-        return Trouble(
+        return Problem(
             "nostream", node,
             tr("it does not stream because it has the tag nostream; its data is intact"),
             remedy=tr("on {node}, remove nostream from {file}, then: systemctl reload patroni@{scope}", node=node,
                       file=file, scope=scope), lasts=True,
         )  # fmt: skip
     if member.state in NOT_UP and (found := _failed_start(report)):
-        return Trouble(
+        return Problem(
             "start-failed",
             node,
             tr("its PostgreSQL does not start; its data is left as it is"),
@@ -127,9 +127,9 @@ def why_not_following(
             lasts=True,
         )
     if member.state in BUSY:
-        return Trouble("busy", node, str(BUSY[member.state]))
+        return Problem("busy", node, str(BUSY[member.state]))
     if found := report.find(NOT_CONNECTED, SAID_WITHIN_SECONDS):
-        return Trouble(
+        return Problem(
             "cannot-connect",
             node,
             tr("it can't connect to the leader {leader}", leader=leader.name),
@@ -138,7 +138,7 @@ def why_not_following(
             _login_remedy(found.text, leader, file),
         )
     last = report.find(NOT_READ, SAID_WITHIN_SECONDS) or report.find(FAILED, SAID_WITHIN_SECONDS)
-    return Trouble(
+    return Problem(
         "not-following", node,
         tr("{state}, not streaming from {leader}; {timelines}", state=member.state, leader=leader.name,
            timelines=timelines),
@@ -175,17 +175,17 @@ def _login_remedy(line: str, leader: Member, file: str) -> str:
     )
 
 
-def patroni_stopped(node: str, report: NodeReport, scope: str) -> Trouble:
+def patroni_stopped(node: str, report: NodeReport, scope: str) -> Problem:
     unit = f"patroni@{scope}"
     if report.enabled == "masked":
-        return Trouble(
+        return Problem(
             "patroni-stopped",
             node,
             tr("Patroni does not run and can't be started: systemd has it masked"),
             remedy=f"systemctl unmask {unit}; systemctl enable --now {unit}",
             lasts=True,
         )
-    return Trouble(
+    return Problem(
         "patroni-stopped",
         node,
         tr("Patroni does not run ({active})", active=report.active),
@@ -194,7 +194,7 @@ def patroni_stopped(node: str, report: NodeReport, scope: str) -> Trouble:
     )
 
 
-def why_not_listed(node: str, report: NodeReport, own: Mapping[str, Any], system: str, scope: str) -> Trouble | None:
+def why_not_listed(node: str, report: NodeReport, own: Mapping[str, Any], system: str, scope: str) -> Problem | None:
     """Why the cluster does not list a node that has a member's data. None: it has never been a member, or has left.
 
     ``system``: the identifier of the leader's data.
@@ -210,7 +210,7 @@ def why_not_listed(node: str, report: NodeReport, own: Mapping[str, Any], system
     if not report.patroni_runs:
         return patroni_stopped(node, report, scope)
     last = report.find(FAILED, STARTED_WITHIN_SECONDS)
-    return Trouble(
+    return Problem(
         "not-listed",
         node,
         tr("its Patroni runs, but the cluster does not list it: perhaps it can't reach etcd"),
@@ -220,8 +220,8 @@ def why_not_listed(node: str, report: NodeReport, own: Mapping[str, Any], system
     )
 
 
-def _diverged(member: Member, node: str, found: LogLine | None, timelines: str, scope: str) -> Trouble:
-    return Trouble(
+def _diverged(member: Member, node: str, found: LogLine | None, timelines: str, scope: str) -> Problem:
+    return Problem(
         "diverged",
         node,
         tr("it has diverged from the leader: {timelines}", timelines=timelines),
@@ -232,10 +232,10 @@ def _diverged(member: Member, node: str, found: LogLine | None, timelines: str, 
     )
 
 
-def _wal_removed(member: Member, node: str, found: LogLine, timelines: str, scope: str) -> Trouble:
+def _wal_removed(member: Member, node: str, found: LogLine, timelines: str, scope: str) -> Problem:
     """The member lacks WAL that the leader has removed. It has not diverged, so its data is not deleted without being
     asked."""
-    return Trouble(
+    return Problem(
         "wal-removed",
         node,
         tr("it lacks WAL that the leader no longer has. It has not diverged, and only a copy repairs it"),
@@ -253,8 +253,8 @@ def _is_anothers(report: NodeReport, system: str) -> bool:
     return report.find(OTHER_SYSTEM, SAID_WITHIN_SECONDS) is not None
 
 
-def _other_system(node: str, found: LogLine | None) -> Trouble:
-    return Trouble(
+def _other_system(node: str, found: LogLine | None) -> Problem:
+    return Problem(
         "other-system",
         node,
         tr("its data belongs to another PostgreSQL instance, and Patroni never overwrites it"),

@@ -8,9 +8,9 @@ import socket
 from collections.abc import Sequence
 
 from labhelpers.common.i18n import tr
-from labhelpers.common.waiting import slowness
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.lab.diagnosis.node_reports import SECONDS, Runs
-from labhelpers.lab.diagnosis.problem import Trouble
+from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
 
@@ -39,29 +39,29 @@ def is_ignored(address: tuple[str, int], seconds: float) -> bool:
     return False
 
 
-def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> list[Trouble]:
+def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> list[Problem]:
     """The problems of those nodes whose PostgreSQL takes new connections and does not answer them."""
     if not bridge_is_up(topology):
         return []
     silent = [
         node
         for node in running
-        if is_ignored((topology.node(node).address, topology.port), ANSWER_SECONDS * slowness())
+        if is_ignored((topology.node(node).address, topology.port), ANSWER_SECONDS * timeout_factor())
     ]
     script = f'ps -o pid=,stat= -p "$(head -n 1 {topology.data_directory}/postmaster.pid)"'
-    return [_trouble(each.node, each.stdout) for each in nodes.try_run(silent, script, timeout=SECONDS)]
+    return [_problem(each.node, each.stdout) for each in nodes.try_run(silent, script, timeout=SECONDS)]
 
 
-def _trouble(node: str, process: str) -> Trouble:
+def _problem(node: str, process: str) -> Problem:
     pid, _, state = process.strip().partition(" ")
     if state.strip().startswith("T"):
-        return Trouble(
+        return Problem(
             "postgres-hangs", node,
             tr("its PostgreSQL is suspended (process {pid}): new connections get no answer, while the old ones go on",
                pid=pid),
             remedy=f"kill -CONT {pid}", endangers=True,
         )  # fmt: skip
-    return Trouble(
+    return Problem(
         "postgres-hangs", node,
         tr("its PostgreSQL does not answer new connections, though Patroni's old one may still work"),
         remedy="systemctl status 'patroni@*'; uptime; df -h", endangers=True,

@@ -9,12 +9,12 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import bytes_text, tr
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis.members import NOT_STARTED, NOT_UP, SAID_WITHIN_SECONDS, STARTED_WITHIN_SECONDS
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
-from labhelpers.lab.diagnosis.problem import Trouble, joined
+from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.patroni_settings import Settings
 
@@ -31,7 +31,7 @@ def why_nobody_leads(
     settings: Settings,
     sync_key: str | None,
     topology: Topology,
-) -> list[Trouble]:
+) -> list[Problem]:
     """``members``: the listed ones by their nodes. ``states``: LXC's of the nodes. ``sync_key``: Patroni's /sync.
 
     Returns one problem for each reason, with all members that it prevents from being leader. A member without any
@@ -54,8 +54,8 @@ def why_nobody_leads(
     ]
 
 
-def paused(cluster: Cluster) -> Trouble:
-    return Trouble(
+def paused(cluster: Cluster) -> Problem:
+    return Problem(
         "paused",
         None,
         tr("the cluster is paused: Patroni promotes nobody and repairs nothing"),
@@ -111,7 +111,7 @@ def _synchronous(settings: Settings, sync_key: str | None) -> list[str] | None:
 def _told(
     reason: str, nodes: Sequence[str], proof: tuple[str, LogLine] | None, settings: Settings,
     candidates: Sequence[str], all_barred: bool, topology: Topology,
-) -> Trouble:  # fmt: skip
+) -> Problem:  # fmt: skip
     who, may, limit = joined(nodes), " / ".join(candidates), bytes_text(settings.maximum_lag_bytes)
     text = {
         "node": tr("the node does not run: {who}", who=who),
@@ -125,7 +125,7 @@ def _told(
     }[reason]
     file, unit = topology.patroni_config, topology.patroni_unit
     remedy = {
-        "node": command("heal", topology.lab),
+        "node": command_hint("heal", topology.lab),
         "patroni": f"systemctl start {unit}",
         "nofailover": tr(
             "on {node}, remove this tag from {file}, then: systemctl reload {unit}",
@@ -137,7 +137,7 @@ def _told(
         "lag": tr("bring the former leader back, or accept the loss: patronictl failover"),
     }.get(reason, "")
     log, line = (f"{proof[0]}, {proof[1].log}", proof[1].text) if proof else ("", "")
-    return Trouble(
+    return Problem(
         f"no-leader-{reason}", None,
         tr("there is no leader. {why}", why=text[0].upper() + text[1:]),
         log, line, remedy, lasts=all_barred, bars=True,

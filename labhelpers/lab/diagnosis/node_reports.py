@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Protocol
 
-from labhelpers.common.command_output import Result
+from labhelpers.common.command_output import CommandResult
 from labhelpers.lab.nodes.topology import Topology
 
 LINES = 200
@@ -25,7 +25,7 @@ LONGEST_LINE = 300
 class Runs(Protocol):
     """The part of a lab's nodes that is needed here."""
 
-    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[Result]: ...
+    def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]: ...
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from labhelpers.common.i18n import tr
 
 
 @dataclass(frozen=True, slots=True)
-class Trouble:
+class Problem:
     """What is wrong, on which node (None: the cluster), the log line that proves it, and the command to type.
 
     ``kind`` is the same in every language. ``diverged``: PostgreSQL, Patroni or the positions show that the member has
@@ -47,9 +47,9 @@ class Trouble:
         return said
 
 
-def listed(troubles: Iterable[Trouble]) -> list[str]:
+def listed(troubles: Iterable[Problem]) -> list[str]:
     """One sentence for each problem; the same one on several nodes is listed once."""
-    alike: dict[Trouble, list[str]] = {}
+    alike: dict[Problem, list[str]] = {}
     for trouble in troubles:
         alike.setdefault(replace(trouble, node=None), []).extend([trouble.node] if trouble.node else [])
     return [

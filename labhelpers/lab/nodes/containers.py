@@ -9,23 +9,23 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import HostProblem, LabAbsent
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import HostError, LabNotFoundError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.container_states import State, find_cgroup, freezer_file, is_frozen
-from labhelpers.lab.nodes.host import RootCommandFailed, as_root
+from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import Topology
 
 
-class NodesRefused(HostProblem):
+class NodesRefusedError(HostError):
     """LXC's hook could not mount the nodes' disks. ``refusals`` has its message for each node."""
 
     def __init__(self, refusals: Mapping[str, str], lab: str | None = None) -> None:
         self.refusals = dict(refusals)
         names = ", ".join(self.refusals)
         words = next(iter(self.refusals.values()))
-        saves, fresh = command("saves", lab), command("goto fresh", lab)
+        saves, fresh = command_hint("saves", lab), command_hint("goto fresh", lab)
         super().__init__(
             tr(
                 "Can't start {names}: {words}. If you can't repair that, go to another save (see {saves}) or to new "
@@ -46,7 +46,8 @@ class Containers:
         self._paths = LabPaths(topology.lab)
 
     def state(self, name: str) -> State:
-        """LXC's state of a node, in lower case; ``absent`` where it was never created. Raises :class:`UnknownNode`."""
+        """LXC's state of a node, in lower case; ``absent`` where it was never created. Raises
+        :class:`UnknownNodeError`."""
         cgroup = self.cgroup(name)
         if cgroup is None:
             return "stopped" if self._was_created(name) else "absent"
@@ -64,7 +65,7 @@ class Containers:
     def cgroup(self, name: str) -> Path | None:
         """The node's cgroup, in the hierarchy that can freeze it; ``None`` while the node is stopped.
 
-        Raises :class:`UnknownNode`.
+        Raises :class:`UnknownNodeError`.
         """
         self._topology.node(name)
         return find_cgroup(self._topology.lab, name)
@@ -72,7 +73,7 @@ class Containers:
     def freezer_file(self, name: str) -> Path | None:
         """The kernel's file that tells whether the node is frozen; ``None`` while the node is stopped.
 
-        Raises :class:`UnknownNode`.
+        Raises :class:`UnknownNodeError`.
         """
         cgroup = self.cgroup(name)
         return None if cgroup is None else freezer_file(cgroup)
@@ -86,7 +87,7 @@ class Containers:
     def freeze(self, *names: str) -> None:
         """Freeze the nodes: none of their processes runs, and their connections stay open. Frozen nodes stay frozen.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is frozen.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is frozen.
         """
         self._each("lxc-freeze", names, unless="frozen")
 
@@ -96,7 +97,7 @@ class Containers:
         Where an ``lxc-freeze`` was killed half-way, LXC calls the node FREEZING, and ``lxc-unfreeze`` does nothing and
         exits with 0 (LXC 5.0.2): frozen once more, such a node can be thawed.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is thawed.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is thawed.
         """
         self._each("lxc-unfreeze", names, unless="running")
         for name in self._topology.expand(names):
@@ -107,7 +108,7 @@ class Containers:
     def hold(self, *names: str) -> None:
         """Suspend the nodes' init: the network answers and running processes continue, but nothing new is started.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is held.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is held.
         """
         for name in self._ours(names):
             self._signal_init(name, "STOP")
@@ -115,7 +116,7 @@ class Containers:
     def release(self, *names: str) -> None:
         """Resume the nodes' init. A node whose init runs stays as it is.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is released.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is released.
         """
         for name in self._ours(names):
             self._signal_init(name, "CONT")
@@ -123,8 +124,8 @@ class Containers:
     def start(self, *names: str) -> None:
         """Start the nodes, or resume those that are held. This does not wait for their services.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is started, and
-        :class:`NodesRefused`.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is started,
+        and :class:`NodesRefusedError`.
         """
         log = self._paths.log
         for name in self._ours(names):
@@ -133,24 +134,24 @@ class Containers:
             else:
                 try:
                     self._lxc("lxc-start", name, "-o", str(log / f"{name}.log"), "-l", "WARN")
-                except RootCommandFailed:
+                except RootCommandFailedError:
                     self.require_not_refused(name)
                     raise
 
     def require_not_refused(self, *names: str) -> None:
-        """Raises :class:`NodesRefused` where LXC's hook refused the last start of one of the nodes."""
+        """Raises :class:`NodesRefusedError` where LXC's hook refused the last start of one of the nodes."""
         refusals = {}
         for name in self._topology.expand(names):
             answer = as_root(["cat", str(self._paths.nodes / name / "refusal")], check=False)
             if answer.returncode == 0 and answer.stdout.strip():
                 refusals[name] = " ".join(answer.stdout.split()).rstrip(".")
         if refusals:
-            raise NodesRefused(refusals, self._topology.lab)
+            raise NodesRefusedError(refusals, self._topology.lab)
 
     def stop(self, *names: str, timeout: float = 30) -> None:
         """Shut the nodes down cleanly, all at once; one that still runs after ``timeout`` seconds is killed.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`, before anything is stopped.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is stopped.
         """
         ours = self._ours(names)
         for name in ours:
@@ -167,7 +168,7 @@ class Containers:
         """End the node's processes at once. The kernel closes their connections, so this alone does not simulate a
         power cut.
 
-        Raises :class:`UnknownNode`, :class:`LabAbsent` and :class:`HostProblem`.
+        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`.
         """
         self._ours([name])
         self._lxc("lxc-stop", name, "-k", check=False)
@@ -187,12 +188,12 @@ class Containers:
         """The named nodes, after checking that each carries our mark."""
         ours = self._topology.expand(names)
         if not self._paths.exists:
-            raise LabAbsent(self._topology.lab)
+            raise LabNotFoundError(self._topology.lab)
         for name in ours:
             config = self._topology.lxc_path / name / "config"
             marked = as_root(["grep", "-qx", f"lxc.group = {self._topology.group}", str(config)], check=False)
             if marked.returncode != 0:
-                raise HostProblem(
+                raise HostError(
                     tr(
                         "The container {name} in {parent} does not belong to the lab (the mark {group} is "
                         "missing): it stays as it is.",

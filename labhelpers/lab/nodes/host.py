@@ -15,7 +15,7 @@ from typing import IO, TYPE_CHECKING
 
 from labhelpers.common import command_hints
 from labhelpers.common.child_environment import as_child
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import physical_wait
 
@@ -31,7 +31,7 @@ TIME_IS_UP = (124, 137)
 SUDO_REFUSED = re.compile(r"^(sudo: .*(password|authentication|terminal)|Sorry, user |\S+ is not in the sudoers)", re.M)
 
 
-class RootCommandFailed(HostProblem):
+class RootCommandFailedError(HostError):
     """A command that this machine runs as root failed; ``exited`` and ``stderr`` say how."""
 
     def __init__(self, argv: Sequence[str], exited: int, stderr: str) -> None:
@@ -48,7 +48,7 @@ class RootCommandFailed(HostProblem):
         )
 
 
-class RootNeedsPassword(HostProblem):
+class RootNeedsPasswordError(HostError):
     """This user can't become root without a password, and a notebook has no terminal to type one on.
 
     ``remedy`` is for users who may use ``sudo`` with a password. Others need root's own password, once.
@@ -81,13 +81,13 @@ def _may_use_sudo() -> bool:
 def root_argv(argv: Sequence[str]) -> list[str]:
     """The command line that runs this command as root: unchanged for root, through ``sudo`` for others.
 
-    Raises :class:`RootNeedsPassword` where there is neither.
+    Raises :class:`RootNeedsPasswordError` where there is neither.
     """
     if os.geteuid() == 0:
         return list(argv)
     sudo = shutil.which("sudo")
     if sudo is None:
-        raise RootNeedsPassword
+        raise RootNeedsPasswordError
     return [sudo, "-n", "--", *argv]
 
 
@@ -95,7 +95,7 @@ def require_root_without_terminal() -> None:
     """Check that a notebook's kernel can become root. It has no terminal, so a password typed into this one does not
     help.
 
-    Raises :class:`RootNeedsPassword`.
+    Raises :class:`RootNeedsPasswordError`.
     """
     argv = root_argv(["true"])
     if argv == ["true"]:
@@ -105,13 +105,13 @@ def require_root_without_terminal() -> None:
         **as_child(),
     )  # fmt: skip
     if asked.returncode != 0:
-        raise RootNeedsPassword
+        raise RootNeedsPasswordError
 
 
 def require_sudo_did_not_refuse(exited: int | None, said: str) -> None:
-    """Raises :class:`RootNeedsPassword` where a command behind :func:`root_argv` ended so."""
+    """Raises :class:`RootNeedsPasswordError` where a command behind :func:`root_argv` ended so."""
     if exited == 1 and os.geteuid() != 0 and SUDO_REFUSED.search(said):
-        raise RootNeedsPassword
+        raise RootNeedsPasswordError
 
 
 def _bounded(argv: Sequence[str], timeout: float) -> tuple[list[str], float | None]:
@@ -135,8 +135,8 @@ def as_root(
 
     ``output``: the file for its standard output. Root must not open one by its name where other users may replace it.
 
-    Raises :class:`RootCommandFailed` where it fails and ``check`` is set, :class:`HostProblem` where nobody can become
-    root or the time is up.
+    Raises :class:`RootCommandFailedError` where it fails and ``check`` is set, :class:`HostError` where nobody can
+    become root or the time is up.
     """
     command, bound = _bounded(argv, timeout)
     try:
@@ -148,8 +148,8 @@ def as_root(
         if bound is None and done.returncode in TIME_IS_UP:
             raise subprocess.TimeoutExpired(command, timeout)
     except subprocess.TimeoutExpired as error:
-        said, doctor = " ".join(argv[:6]), command_hints.command("doctor")
-        raise HostProblem(
+        said, doctor = " ".join(argv[:6]), command_hints.command_hint("doctor")
+        raise HostError(
             tr(
                 "`{said}` did not finish within {timeout:g} s on this machine. Check it: {doctor}",
                 said=said,
@@ -162,13 +162,13 @@ def as_root(
             raise error.__context__ from None
         raise
     except FileNotFoundError as error:
-        doctor = command_hints.command("doctor")
-        raise HostProblem(
+        doctor = command_hints.command_hint("doctor")
+        raise HostError(
             tr("This machine has no {program}. See what is missing: {doctor}", program=argv[0], doctor=doctor)
         ) from error
     require_sudo_did_not_refuse(done.returncode, done.stderr)
     if check and done.returncode != 0:
-        raise RootCommandFailed(argv, done.returncode, done.stderr)
+        raise RootCommandFailedError(argv, done.returncode, done.stderr)
     return done
 
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from io import BufferedReader
 from typing import Any
 
-from labhelpers.common.command_output import Stream, decoded
+from labhelpers.common.command_output import OutputStream, decoded
 
 TICK_SECONDS = 0.1
 LAST_WORDS_SECONDS = 2.0
@@ -19,7 +19,7 @@ LAST_WORDS_SECONDS = 2.0
 
 def run_streaming(
     argv: Sequence[str],
-    streams: Mapping[str, Stream],
+    streams: Mapping[str, OutputStream],
     *,
     timeout: float,
     end: Callable[[subprocess.Popen[bytes]], object],
@@ -60,7 +60,7 @@ def run_streaming(
     return exited
 
 
-def _read(pipe: BufferedReader, stream: Stream) -> None:
+def _read(pipe: BufferedReader, stream: OutputStream) -> None:
     with pipe:
         for text in decoded(pipe.read1):
             stream.write(text)

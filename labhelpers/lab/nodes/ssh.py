@@ -23,9 +23,9 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.child_environment import fabric_config
-from labhelpers.common.command_hints import command
-from labhelpers.common.command_output import Result, Stream, decoded
-from labhelpers.common.errors import CommandFailed, UsageProblem
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.command_output import CommandResult, OutputStream, decoded
+from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import bounded, physical_wait
@@ -76,40 +76,40 @@ class Node:
     def run(
         self, command: str, *, user: str | None = None, login: bool = False, timeout: float = 60,
         input: str | None = None, env: Mapping[str, str] | None = None, on_line: OnLine | None = None,
-    ) -> Result:  # fmt: skip
-        """Like :meth:`try_run`, ``timeout`` in seconds; raises :class:`CommandFailed` where the command fails."""
+    ) -> CommandResult:  # fmt: skip
+        """Like :meth:`try_run`, ``timeout`` in seconds; raises :class:`CommandFailedError` where the command fails."""
         result = self.try_run(command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line)
         if result.failed:
-            raise CommandFailed([result])
+            raise CommandFailedError([result])
         return result
 
     @physical_wait()
     def try_run(
         self, command: str, *, user: str | None = None, login: bool = False, timeout: float = 60,
         input: str | None = None, env: Mapping[str, str] | None = None, on_line: OnLine | None = None,
-    ) -> Result:  # fmt: skip
+    ) -> CommandResult:  # fmt: skip
         """Run a bash script on the node, as root or as ``user``, for at most ``timeout`` seconds.
 
         Nothing that the node's shells print gets into its output, and nothing that they set into its environment but
         with ``login``, which is for a person's commands. ``input`` is what a person would type to it. ``env`` is set in
         its environment and shown nowhere. The node's faults (stopped, frozen, no answer) are in the result, never
-        raised. Raises :class:`UsageProblem` where ``timeout`` is not finite, or a name in ``env`` is no variable's.
+        raised. Raises :class:`UsageError` where ``timeout`` is not finite, or a name in ``env`` is no variable's.
         """
         bounded(timeout)
         for variable in env or {}:
             if not variable.isidentifier():
-                raise UsageProblem(
+                raise UsageError(
                     tr("{variable!r} is not a variable's name: letters, digits and underscores.", variable=variable)
                 )
         started = time.monotonic()
         remote = remote_command(command, user=user, login=login, timeout=timeout, input=input, env=env or {})
         stdout, stderr = (self._stream(name, on_line, remote.mark) for name in ("stdout", "stderr"))
 
-        def result(exited: int | None, error: str | None = None) -> Result:
+        def result(exited: int | None, error: str | None = None) -> CommandResult:
             seconds = time.monotonic() - started
-            return Result(self.name, command, exited, stdout.text, stderr.text, seconds, error)
+            return CommandResult(self.name, command, exited, stdout.text, stderr.text, seconds, error)
 
-        trouble = self._trouble_before()
+        trouble = self._problem_before()
         if trouble:
             return result(None, trouble)
         with self._lock:
@@ -129,13 +129,14 @@ class Node:
         return result(done.exited)
 
     def read(self, path: str, *, timeout: float = 20) -> str:
-        """The text of a file on the node, within ``timeout`` seconds. Raises :class:`CommandFailed`."""
+        """The text of a file on the node, within ``timeout`` seconds. Raises :class:`CommandFailedError`."""
         return self.run(f"cat -- {shlex.quote(path)}", timeout=timeout).stdout
 
     def write(self, path: str, text: str, *, owner: str = "root:root", mode: str = "644", timeout: float = 20) -> str:
         """Replace a file in one step and return the difference ("" if nothing changed).
 
-        Each of its two commands may take ``timeout`` seconds. Raises :class:`CommandFailed`; the old file then stays.
+        Each of its two commands may take ``timeout`` seconds. Raises :class:`CommandFailedError`; the old file then
+        stays.
         """
         quoted, new = shlex.quote(path), shlex.quote(f"{path}.workshop-new")
         before = self.run(f"if [ -e {quoted} ]; then cat -- {quoted}; fi", timeout=timeout).stdout
@@ -156,21 +157,21 @@ class Node:
             )
         )
 
-    def _trouble_before(self) -> str | None:
+    def _problem_before(self) -> str | None:
         """Why nothing should be sent to the node at all, or ``None``."""
         if not bridge_is_up(self._topology):
-            up = command("up", self._topology.lab)
+            up = command_hint("up", self._topology.lab)
             return tr("the lab's network is down; bring it back: {up}", up=up)
         state = self._containers.state(self.name)
         if state in ("stopped", "absent"):
-            heal = command("heal", self._topology.lab)
+            heal = command_hint("heal", self._topology.lab)
             return tr("the node is {state}; bring it back: {heal}", state=state, heal=heal)
         return None
 
     def _explain(self, error: Exception, timeout: float) -> str:
         state = self._containers.state(self.name)
         if state == "frozen":
-            heal = command("heal", self._topology.lab)
+            heal = command_hint("heal", self._topology.lab)
             return tr("the node is frozen and did not answer; thaw it: {heal}", heal=heal)
         if isinstance(error, TimeoutError):
             return tr("no answer within {timeout:g} s", timeout=timeout + GRACE)
@@ -202,10 +203,12 @@ class Node:
         self._connection = connection
         return connection
 
-    def _stream(self, name: str, on_line: OnLine | None, mark: str) -> Stream:
-        return Stream(None if on_line is None else lambda line: on_line(self.name, line, name), after=mark)
+    def _stream(self, name: str, on_line: OnLine | None, mark: str) -> OutputStream:
+        return OutputStream(None if on_line is None else lambda line: on_line(self.name, line, name), after=mark)
 
-    def _execute(self, remote: RemoteCommand, timeout: float, streams: tuple[Stream, Stream]) -> InvokeResult:
+    def _execute(
+        self, remote: RemoteCommand, timeout: float, streams: tuple[OutputStream, OutputStream]
+    ) -> InvokeResult:
         """Run one command line over the open connection. The time limit is also kept here, because a hung node ignores
         its own."""
         connection = self._connect()
@@ -219,7 +222,7 @@ class Node:
 
         try:
             promise = begin(connection)
-        except _NothingSent as refused:
+        except _NothingSentError as refused:
             if connection.is_connected and not isinstance(refused.__cause__, OSError | EOFError):
                 raise  # the node itself is silent
             # The open connection was to a node that has restarted since.
@@ -269,33 +272,33 @@ class Nodes(Mapping[str, Node]):
         self, names: Iterable[str], command: str, *, user: str | None = None, login: bool = False,
         timeout: float = 60, input: str | None = None, env: Mapping[str, str] | None = None,
         on_line: OnLine | None = None,
-    ) -> list[Result]:  # fmt: skip
+    ) -> list[CommandResult]:  # fmt: skip
         """Like :meth:`try_run`, ``timeout`` in seconds for each node.
 
-        Raises :class:`CommandFailed`, which carries all nodes' results, where one fails.
+        Raises :class:`CommandFailedError`, which carries all nodes' results, where one fails.
         """
         results = self.try_run(
             names, command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line
         )
         if any(result.failed for result in results):
-            raise CommandFailed(results)
+            raise CommandFailedError(results)
         return results
 
     def try_run(
         self, names: Iterable[str], command: str, *, user: str | None = None, login: bool = False,
         timeout: float = 60, input: str | None = None, env: Mapping[str, str] | None = None,
         on_line: OnLine | None = None,
-    ) -> list[Result]:  # fmt: skip
+    ) -> list[CommandResult]:  # fmt: skip
         """Run the script on the named nodes (or groups) side by side; the results are in node order.
 
-        A silent node costs its own ``timeout`` (seconds) and delays no other. Raises :class:`UnknownNode`, and
-        :class:`UsageProblem` as :meth:`Node.try_run` does.
+        A silent node costs its own ``timeout`` (seconds) and delays no other. Raises :class:`UnknownNodeError`, and
+        :class:`UsageError` as :meth:`Node.try_run` does.
         """
         wanted = self._topology.expand(names)
         if not wanted:
             return []
 
-        def on_node(name: str) -> Result:
+        def on_node(name: str) -> CommandResult:
             return self._nodes[name].try_run(
                 command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line
             )
@@ -318,7 +321,7 @@ class Nodes(Mapping[str, Node]):
             node.close()
 
 
-class _NothingSent(Exception):
+class _NothingSentError(Exception):
     """The session for a command could not be opened, so the command has not reached the node."""
 
 
@@ -331,7 +334,7 @@ def _connection_class() -> type[Connection]:
             try:
                 return super().create_session()
             except Exception as error:
-                raise _NothingSent(str(error)) from error
+                raise _NothingSentError(str(error)) from error
 
     return KeptConnection
 

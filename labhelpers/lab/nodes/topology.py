@@ -14,11 +14,11 @@ from typing import Any, Literal, get_args
 
 import yaml
 
-from labhelpers.common.command_hints import MAIN, command, default_lab
-from labhelpers.common.errors import LabError, UnknownNode, UsageProblem
+from labhelpers.common.command_hints import MAIN, command_hint, default_lab
+from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
-from labhelpers.common.state_files import StateFileDamaged, read, report_once
+from labhelpers.common.state_files import StateFileDamagedError, read, report_once
 
 Role = Literal["etcd", "postgres", "backup"]
 ROLES: tuple[Role, ...] = get_args(Role)
@@ -72,7 +72,7 @@ class Topology:
     instance_name: str = "main"
     port: int = POSTGRES_PORT
 
-    def beside(self, instance: str, port: int) -> Topology:
+    def for_instance(self, instance: str, port: int) -> Topology:
         """The same nodes, with another of Debian's instances in place of the course's, such as ``15-shop``."""
         version, _, name = instance.partition("-")
         return replace(self, postgres_version=version, instance_name=name, port=port)
@@ -159,16 +159,16 @@ class Topology:
         return [node for node in self.postgres if node != leader]
 
     def node(self, name: str) -> NodeSpec:
-        """The node of that name. Raises :class:`UnknownNode`."""
+        """The node of that name. Raises :class:`UnknownNodeError`."""
         for node in self.nodes:
             if node.name == name:
                 return node
-        raise UnknownNode(name, self.names)
+        raise UnknownNodeError(name, self.names)
 
     def expand(self, names: Iterable[str]) -> list[str]:
         """The nodes for a list of node names and groups (``etcd``, ``postgres``, ``all``), each once, in node order.
 
-        Raises :class:`UnknownNode`.
+        Raises :class:`UnknownNodeError`.
         """
         wanted: set[str] = set()
         for name in names:
@@ -307,7 +307,7 @@ def _is_network(text: str) -> bool:
 
 
 @dataclass(frozen=True, slots=True)
-class Description:
+class LabConfig:
     """``lab.json``: how the set-up built the lab. ``id_base`` is the first user id of its nodes on this machine."""
 
     network: str
@@ -320,12 +320,12 @@ class Description:
             raise ValueError(tr("{network!r} is not a network", network=self.network))
 
 
-class DescriptionDamaged(LabError):
+class LabConfigDamagedError(LabError):
     """``lab.json`` can't be used. Nothing is lost: the set-up writes it again."""
 
-    def __init__(self, damaged: StateFileDamaged, lab: str) -> None:
+    def __init__(self, damaged: StateFileDamagedError, lab: str) -> None:
         self.damaged, self.path, self.why = damaged, damaged.path, damaged.why
-        up = command("up", lab)
+        up = command_hint("up", lab)
         super().__init__(
             tr(
                 "{path} is damaged ({why}). Nodes and data are unharmed. Write it again: {up}",
@@ -336,14 +336,14 @@ class DescriptionDamaged(LabError):
         )
 
 
-def read_description(lab: str) -> Description | None:
-    """How the lab was built; None if it does not exist. Raises :class:`DescriptionDamaged`."""
+def read_lab_config(lab: str) -> LabConfig | None:
+    """How the lab was built; None if it does not exist. Raises :class:`LabConfigDamagedError`."""
     try:
-        return read(LabPaths(lab).description, Description)
+        return read(LabPaths(lab).description, LabConfig)
     except FileNotFoundError:
         return None
-    except StateFileDamaged as problem:
-        raise DescriptionDamaged(problem, lab) from problem
+    except StateFileDamagedError as problem:
+        raise LabConfigDamagedError(problem, lab) from problem
 
 
 def _line_of(path: Path, key: str) -> int | None:
@@ -355,15 +355,15 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
     """The topology of ``lab`` as it was built or, if it does not exist, as it would be built.
 
     With a damaged description it is also computed: the next build gives the same result.
-    Raises :class:`UsageProblem`.
+    Raises :class:`UsageError`.
     """
     lab = validate_lab_name(lab or default_lab())
     variables, hosts = _inventory(inventory)
     network = _network_of(lab, variables.network)
     bridge = "lxcbr0" if lab == MAIN else f"{interface_prefix(network)}-br"
     try:
-        built = read_description(lab)
-    except DescriptionDamaged as problem:
+        built = read_lab_config(lab)
+    except LabConfigDamagedError as problem:
         report_once(problem)
         built = None
     if built:
@@ -379,6 +379,6 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
     )
 
 
-def _bad_inventory(path: object, line: int | None, why: str) -> UsageProblem:
+def _bad_inventory(path: object, line: int | None, why: str) -> UsageError:
     where = f"{path}:{line}" if line else f"{path}"
-    return UsageProblem(tr("{where}: {why}. Correct the inventory, then try again.", where=where, why=why))
+    return UsageError(tr("{where}: {why}. Correct the inventory, then try again.", where=where, why=why))

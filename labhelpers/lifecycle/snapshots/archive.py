@@ -18,33 +18,33 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import megabytes, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import LARGEST_BYTES, decode, write
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.host import RootCommandFailed, as_root
-from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots.compatibility import (
     FreeBytes,
-    description,
     free_bytes,
+    lab_config,
     require_room,
     require_usable,
 )
-from labhelpers.lifecycle.snapshots.disks import DiskProblem, call
+from labhelpers.lifecycle.snapshots.disks import DiskError, call
 from labhelpers.lifecycle.snapshots.disks.idshift import ID_RANGE
 from labhelpers.lifecycle.snapshots.disks.survey import IMPORT
-from labhelpers.lifecycle.snapshots.errors import BadArchive
+from labhelpers.lifecycle.snapshots.errors import BadArchiveError
 from labhelpers.lifecycle.snapshots.records import (
     ID,
     NAME,
-    Save,
+    Snapshot,
     are_secrets,
     name_is_taken,
     new_id,
-    read_saves,
+    read_snapshots,
     record_path,
 )
 
@@ -59,12 +59,12 @@ LONGEST_HEADER = 16 << 20
 
 
 def export(
-    save: Save,
+    save: Snapshot,
     paths: LabPaths,
     file: Path,
     *,
     without: Collection[str] = (),
-    progress: Report = silent,
+    progress: ProgressCallback = no_progress,
     free: FreeBytes = free_bytes,
 ) -> Path:
     """Write the save into ``file``, or into a directory under its own name; returns the file.
@@ -110,7 +110,7 @@ def export(
         layers = [f"layers/{layer}/{node}" for layer in sent for node in save.nodes]  # a layer may be a link
         argv = [
             "tar", *ATTRIBUTES, "--sparse", "--format=posix", "--sort=name", "-I", "gzip -1", "-cf", "-",
-            "-C", directory, "save.json", "-C", str(paths.saves), *layers,
+            "-C", directory, "save.json", "-C", str(paths.snapshots), *layers,
         ]  # fmt: skip
         progress(tr("Packing {needed}", needed=megabytes(needed)), {})
         try:
@@ -128,20 +128,20 @@ def _for_owner_only(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
-def take(lab: Lab, file: Path, *, progress: Report = silent) -> Save:
-    """Import a save from a file. Raises :class:`BadArchive`, :class:`LabError` and :class:`UsageProblem`."""
-    base = description(lab).id_base
+def take(lab: Lab, file: Path, *, progress: ProgressCallback = no_progress) -> Snapshot:
+    """Import a save from a file. Raises :class:`BadArchiveError`, :class:`LabError` and :class:`UsageError`."""
+    base = lab_config(lab).id_base
     progress(tr("Reading {file}", file=file.name), {})
     save = record_in(file)
     owners = base if save.id_base is None else save.id_base
     save = replace(save, id_base=save.id_base and base)  # its files will belong to this lab's users
     require_usable(lab, save)
-    if any(known.name == save.name for known in read_saves(lab.paths)):  # before the whole file is read
-        delete = command(f"saves --delete {save.name}", lab.name)
+    if any(known.name == save.name for known in read_snapshots(lab.paths)):  # before the whole file is read
+        delete = command_hint(f"saves --delete {save.name}", lab.name)
         raise name_is_taken(save.name, tr("Remove it first: {delete}", delete=delete))
     size = judge(file, save, free_bytes(lab.paths.root))
     require_room(lab, lambda directory: free_bytes(directory) - size)
-    saves = lab.paths.saves
+    saves = lab.paths.snapshots
     part = saves / f"{IMPORT}{new_id()}"
     with locked(lab.name, say_waiting):
         try:
@@ -166,40 +166,40 @@ def take(lab: Lab, file: Path, *, progress: Report = silent) -> Save:
 def _move(layer: Path, to: Path, file: Path) -> None:
     try:
         as_root(["mv", str(layer), str(to)])
-    except RootCommandFailed as problem:
-        raise BadArchive(file, tr("it builds on another save, which this lab does not have")) from problem
+    except RootCommandFailedError as problem:
+        raise BadArchiveError(file, tr("it builds on another save, which this lab does not have")) from problem
 
 
-def _unpack(file: Path, part: Path, paths: LabPaths, save: Save, owners: int) -> None:
-    """Unpack the file. Raises :class:`BadArchive`; the caller then removes the rest."""
+def _unpack(file: Path, part: Path, paths: LabPaths, save: Snapshot, owners: int) -> None:
+    """Unpack the file. Raises :class:`BadArchiveError`; the caller then removes the rest."""
     try:
         as_root(["tar", *ATTRIBUTES, "-I", "gzip", "-xpf", str(file.resolve()), "-C", str(part)], timeout=TAR_SECONDS)
         call(paths, "judge", {"part": part.name, "layers": save.layers, "nodes": save.nodes, "base": owners})
-    except RootCommandFailed as problem:
-        raise BadArchive(file, (problem.stderr.strip() or str(problem)).splitlines()[0]) from problem
-    except DiskProblem as problem:
-        raise BadArchive(file, str(problem)) from problem
+    except RootCommandFailedError as problem:
+        raise BadArchiveError(file, (problem.stderr.strip() or str(problem)).splitlines()[0]) from problem
+    except DiskError as problem:
+        raise BadArchiveError(file, str(problem)) from problem
 
 
-def record_in(file: Path) -> Save:
-    """The record of the save in the file. Raises :class:`BadArchive`."""
+def record_in(file: Path) -> Snapshot:
+    """The record of the save in the file. Raises :class:`BadArchiveError`."""
     with _readable(file) as archive:
         first = archive.next()
         written = archive.extractfile(first) if first and first.name == "save.json" and first.isfile() else None
         if written is None:
-            raise BadArchive(file, tr("it does not begin with save.json"))
-        save = decode(written.read(LARGEST_BYTES), Save)
+            raise BadArchiveError(file, tr("it does not begin with save.json"))
+        save = decode(written.read(LARGEST_BYTES), Snapshot)
         names = all(ID.fullmatch(each) for each in save.layers) and NAME.fullmatch(save.name)
         if not names or not are_secrets(save.secrets) or save.expected.first not in (None, *save.nodes):
-            raise BadArchive(file, tr("it contains unexpected names"))
+            raise BadArchiveError(file, tr("it contains unexpected names"))
         if save.id_base is not None and save.id_base < ID_RANGE:
-            raise BadArchive(file, tr("its files would belong to users of this machine"))
+            raise BadArchiveError(file, tr("its files would belong to users of this machine"))
     return save
 
 
-def judge(file: Path, save: Save, room: int) -> int:
+def judge(file: Path, save: Snapshot, room: int) -> int:
     """The unpacked size of the file in bytes, after checking that it only contains the save's layers. Raises
-    :class:`BadArchive`.
+    :class:`BadArchiveError`.
 
     It stops after ``room`` bytes, because a small file may unpack to any size.
     """
@@ -209,7 +209,7 @@ def judge(file: Path, save: Save, room: int) -> int:
         while size <= room and (member := archive.next()):
             why = _why_not(member, save)
             if why:
-                raise BadArchive(file, f"{member.name}: {why}")
+                raise BadArchiveError(file, f"{member.name}: {why}")
             parts: Any = member.sparse  # for a sparse file: the offset and length of each part
             size += member.size if parts is None else sum(length for _, length in parts)
     return size
@@ -230,10 +230,10 @@ def _readable(file: Path) -> Iterator[tarfile.TarFile]:
         with _Stream(file) as stream, tarfile.open(fileobj=stream, mode="r:") as archive:
             yield archive
     except (tarfile.TarError, OSError, EOFError, ValueError, TypeError, KeyError, AttributeError) as error:
-        raise BadArchive(file, tr("it is not a save ({error})", error=error)) from error
+        raise BadArchiveError(file, tr("it is not a save ({error})", error=error)) from error
 
 
-def _why_not(member: tarfile.TarInfo, save: Save) -> str | None:
+def _why_not(member: tarfile.TarInfo, save: Snapshot) -> str | None:
     parts = Path(member.name).parts
     if len(parts) < 2 or parts[0] != "layers" or parts[1] not in save.layers or ".." in parts:
         return tr("outside the save's layers")

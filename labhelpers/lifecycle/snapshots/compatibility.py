@@ -1,9 +1,9 @@
 """Checks whether a save fits a lab: the same nodes and addresses, an image for its layers, and enough disk space.
 
-These are recorded with the save (:func:`new_save`) and compared before anything is changed.
+These are recorded with the save (:func:`new_snapshot`) and compared before anything is changed.
 
 A disk's layers only fit the image on which they were written. After an update, the lab has a new image
-(:attr:`Description.image`), but its nodes stay on the old one until a ``goto`` gives them new disks. So each save keeps
+(:attr:`LabConfig.image`), but its nodes stay on the old one until a ``goto`` gives them new disks. So each save keeps
 its own image.
 """
 
@@ -17,20 +17,20 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import LabAbsent, LabError
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import LabError, LabNotFoundError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.lab.nodes.host import as_root
-from labhelpers.lab.nodes.topology import Description, read_description
+from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
 from labhelpers.lifecycle.snapshots import generations
 from labhelpers.lifecycle.snapshots.records import (
     FORMAT,
     FRESH,
     NOTHING_EXPECTED,
     Expected,
-    Kind,
-    Save,
+    Snapshot,
+    SnapshotKind,
     are_secrets,
     new_id,
     now,
@@ -49,11 +49,11 @@ def free_bytes(directory: Path) -> int:
     return shutil.disk_usage(directory).free
 
 
-def description(lab: Lab) -> Description:
-    """How the lab was built. Raises :class:`DescriptionDamaged` and :class:`LabAbsent`."""
-    built = read_description(lab.name)
+def lab_config(lab: Lab) -> LabConfig:
+    """How the lab was built. Raises :class:`LabConfigDamagedError` and :class:`LabNotFoundError`."""
+    built = read_lab_config(lab.name)
     if built is None:
-        raise LabAbsent(lab.name)
+        raise LabNotFoundError(lab.name)
     return built
 
 
@@ -75,12 +75,12 @@ def present_image(lab: Lab) -> str:
     return generations.below(lab.paths.root)[1]
 
 
-def image_for(lab: Lab, save: Save) -> str | None:
+def image_for(lab: Lab, save: Snapshot) -> str | None:
     """The image for the save's layers: its own or, if that is not on this machine, the lab's. None: neither fits.
 
     Images may differ in unimportant details, such as their mirror, but not in their packages.
     """
-    about = description(lab)
+    about = lab_config(lab)
     for image in (save.image, about.image):
         if _is_here(image, about.id_base) and packages_of(image) == save.packages:
             return image
@@ -93,23 +93,23 @@ def _is_here(image: str, id_base: int) -> bool:
     return any(root.parent.name == image and root.stat().st_uid == id_base for root in roots)
 
 
-def new_save(
+def new_snapshot(
     lab: Lab,
     name: str,
-    kind: Kind,
+    kind: SnapshotKind,
     expected: Expected,
     *,
     layers: tuple[str, ...] | None = None,
     state: str | None = None,
     before: str | None = None,
-) -> Save:
+) -> Snapshot:
     """A new save of the lab's present state: the nodes' present layers and a new one for their changes, or the given
     ``layers``."""
-    about = description(lab)
+    about = lab_config(lab)
     image = about.image
     if layers is None:
         layers, image = (new_id(), *present_layers(lab)), present_image(lab)
-    return Save(
+    return Snapshot(
         id=generations.current(lab.paths.root), name=name, kind=kind, created_at=now(),
         network=lab.topology.network, image=image,
         packages=packages_of(image), nodes=lab.topology.names, layers=layers, expected=expected,
@@ -117,9 +117,9 @@ def new_save(
     )  # fmt: skip
 
 
-def fresh(lab: Lab) -> Save:
+def fresh(lab: Lab) -> Snapshot:
     """The save with fresh nodes. It needs no layer, so it always exists."""
-    return replace(new_save(lab, FRESH, "state", NOTHING_EXPECTED, layers=()), id=FRESH)
+    return replace(new_snapshot(lab, FRESH, "state", NOTHING_EXPECTED, layers=()), id=FRESH)
 
 
 def _secrets(paths: LabPaths) -> dict[str, str]:
@@ -128,9 +128,9 @@ def _secrets(paths: LabPaths) -> dict[str, str]:
     return {name: secret for name, secret in found.items() if are_secrets({name: secret})}
 
 
-def why_unusable(lab: Lab, save: Save) -> str | None:
+def why_unusable(lab: Lab, save: Snapshot) -> str | None:
     """The reason why the save can't be used in this lab, None if it can."""
-    about = description(lab)
+    about = lab_config(lab)
     if save.format > FORMAT:
         return tr(
             "it was made by another version of the workshop (format {format}, this one is {own_format})",
@@ -158,11 +158,11 @@ def why_unusable(lab: Lab, save: Save) -> str | None:
     return None
 
 
-def require_usable(lab: Lab, save: Save) -> None:
+def require_usable(lab: Lab, save: Snapshot) -> None:
     """Raises :class:`LabError` if the save can't be used in this lab, with the reason."""
     why = why_unusable(lab, save)
     if why:
-        saves = command("saves", lab.name)
+        saves = command_hint("saves", lab.name)
         raise LabError(
             tr(
                 "The save {name!r} can't be used here: {why}. See the others: {saves}",
@@ -177,7 +177,7 @@ def require_room(lab: Lab, free: FreeBytes) -> None:
     """Raises :class:`LabError` if fewer than ``ROOM_BYTES`` bytes are free."""
     available = free(lab.paths.root)
     if available < ROOM_BYTES:
-        delete = command(tr("saves --delete NAME"), lab.name)
+        delete = command_hint(tr("saves --delete NAME"), lab.name)
         raise LabError(
             tr(
                 "Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed."

@@ -4,26 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labhelpers.common.errors import LabError, UsageProblem, did_you_mean
+from labhelpers.common.errors import LabError, UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 
 
-class DiskProblem(LabError):
+class DiskError(LabError):
     """The disks could not be replaced; the message is one sentence."""
 
 
-class UnknownSave(UsageProblem):
+class UnknownSnapshotError(UsageError):
     """There is no such save. ``saves``: the existing ones."""
 
     def __init__(self, name: str, saves: Iterable[str]) -> None:
-        self.name, self.saves = name, tuple(saves)
-        names = ", ".join(self.saves) or tr("none")
+        self.name, self.snapshots = name, tuple(saves)
+        names = ", ".join(self.snapshots) or tr("none")
         super().__init__(
-            tr("There is no save {name!r}. Saves: {names}.", name=name, names=names) + did_you_mean(name, self.saves)
+            tr("There is no save {name!r}. Saves: {names}.", name=name, names=names)
+            + did_you_mean(name, self.snapshots)
         )
 
 
-class BadArchive(LabError):
+class BadArchiveError(LabError):
     """The file is not a save."""
 
     def __init__(self, path: object, why: str) -> None:

@@ -18,7 +18,7 @@ import os
 import shutil
 from pathlib import Path
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import sync
@@ -42,7 +42,7 @@ def below(lab_dir: Path) -> tuple[tuple[str, ...], str]:
         said = tr(
             "{file} is damaged. Remove the lab, whose named saves stay: {down}",
             file=file,
-            down=command("down", lab_dir.name),
+            down=command_hint("down", lab_dir.name),
         )
         raise LabError(said)
     return tuple(layer.name for layer in listed[:-1]), listed[-1].parent.name

@@ -17,12 +17,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.errors import EtcdUnreachable, LabError
+from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.lab.cluster_state import health
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
-from labhelpers.lifecycle.snapshots.disks import DiskProblem, call
+from labhelpers.lifecycle.snapshots.disks import DiskError, call
 from labhelpers.lifecycle.snapshots.generations import is_from_earlier_version
-from labhelpers.lifecycle.snapshots.records import FRESH, Expected, read_position, read_saves
+from labhelpers.lifecycle.snapshots.records import FRESH, Expected, read_position, read_snapshots
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -47,7 +47,7 @@ def is_kept(lab: Lab) -> bool:
     """Whether the present state is already saved: the lab is unchanged, and its save still exists."""
     where = read_position(lab.paths)
     return (
-        where is None or where.save == FRESH or any(save.id == where.save for save in read_saves(lab.paths))
+        where is None or where.save == FRESH or any(save.id == where.save for save in read_snapshots(lab.paths))
     ) and is_unchanged(lab)
 
 
@@ -70,7 +70,7 @@ def fingerprint(lab: Lab) -> str | None:
             "etcd": etcd,
             "database": database,
         }
-    except (LabError, DiskProblem):
+    except (LabError, DiskError):
         return None
     return hashlib.sha256(json.dumps(seen, sort_keys=True).encode()).hexdigest()
 
@@ -88,7 +88,7 @@ def is_fresh(lab: Lab) -> bool:
         return False
     try:
         found = call(lab.paths, "scan", {"nodes": list(lab.topology.names)})
-    except DiskProblem:
+    except DiskError:
         return False
     hosts = lab.paths.root / "hosts"
     return all(
@@ -116,10 +116,10 @@ def expectations(lab: Lab) -> Expected:
 def _etcd_digest(lab: Lab) -> str:
     told: dict[str, dict[str, str]] = {}
     for node in lab.topology.etcd:
-        with contextlib.suppress(EtcdUnreachable):
+        with contextlib.suppress(EtcdUnreachableError):
             told[node] = lab.etcd.contents(node)
     if not told:
-        raise DiskProblem("etcd does not answer")
+        raise DiskError("etcd does not answer")
     return digest_of(told)
 
 
@@ -144,7 +144,7 @@ def _database(lab: Lab) -> list[Any]:
     cluster = lab.patroni.cluster()
     leader = cluster.leader
     if leader is None:
-        raise DiskProblem("no leader")
+        raise DiskError("no leader")
     asked = 'psql -XAtc "select pg_snapshot_xmax(pg_current_snapshot())"'
     following = lab.nodes[leader.node].run(asked, user="postgres", timeout=10).stdout.strip()
     return [

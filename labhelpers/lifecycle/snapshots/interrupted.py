@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.common.command_hints import command, program
+from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lock import is_held
@@ -21,7 +21,7 @@ def unfinished_text(lab: str) -> str | None:
     where = read_position(LabPaths(lab))
     if where is None or where.settled:
         return None
-    what, up = f"{program()} {where.command}", command("up", lab)
+    what, up = f"{program()} {where.command}", command_hint("up", lab)
     if is_held(lab):
         return tr("Under way: {what}.", what=what)
     if where.leaving:

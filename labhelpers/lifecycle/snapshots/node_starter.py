@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Self
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.lab.nodes.containers import NodesRefused
-from labhelpers.lab.nodes.host import RootCommandFailed
+from labhelpers.lab.nodes.containers import NodesRefusedError
+from labhelpers.lab.nodes.host import RootCommandFailedError
 from labhelpers.lifecycle.provision import ssh_answers
 
 if TYPE_CHECKING:
@@ -24,8 +24,8 @@ POLL_SECONDS = 0.1
 
 
 class NodeStarter:
-    """Its methods raise :class:`NodesRefused` at once if a node's disk can't be mounted, because it would never start.
-    The other nodes are started before that."""
+    """Its methods raise :class:`NodesRefusedError` at once if a node's disk can't be mounted, because it would never
+    start. The other nodes are started before that."""
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
@@ -55,17 +55,17 @@ class NodeStarter:
         self._require_none_refused()
 
     def start_until(self, nodes: Sequence[str], holds: Callable[[], bool], what: str) -> None:
-        """Start the stopped nodes, repeatedly, until ``holds`` returns true. Raises :class:`WaitTimeout`, which names
-        ``what``."""
+        """Start the stopped nodes, repeatedly, until ``holds`` returns true. Raises :class:`WaitTimeoutError`, which
+        names ``what``."""
 
         def started() -> bool:
             self.start(nodes)
             return holds()
 
-        wait_until(started, what=what, within=READY_SECONDS, every=POLL_SECONDS, seen=lambda: self._said)
+        wait_until(started, what=what, timeout=READY_SECONDS, every=POLL_SECONDS, seen=lambda: self._said)
 
     def start_until_ssh_answers(self) -> None:
-        """Start the nodes until SSH answers on all of them. Raises :class:`WaitTimeout`."""
+        """Start the nodes until SSH answers on all of them. Raises :class:`WaitTimeoutError`."""
         silent = list(self._lab.topology.names)
         address = self._lab.topology.node
 
@@ -84,7 +84,9 @@ class NodeStarter:
         if self._refusals:
             names = self._lab.topology.names
             self._start_each([node for node in names if node not in self._refusals])
-            raise NodesRefused({node: self._refusals[node] for node in names if node in self._refusals}, self._lab.name)
+            raise NodesRefusedError(
+                {node: self._refusals[node] for node in names if node in self._refusals}, self._lab.name
+            )
 
     def _start_each(self, nodes: Sequence[str]) -> None:
         stopped = [node for node in nodes if self._lab.containers.state(node) == "stopped"]
@@ -93,9 +95,9 @@ class NodeStarter:
     def _start(self, node: str) -> None:
         try:
             self._lab.containers.start(node)
-        except NodesRefused as refused:
+        except NodesRefusedError as refused:
             self._refusals |= refused.refusals
-        except RootCommandFailed as error:
+        except RootCommandFailedError as error:
             self._said = str(error)
 
     def _hold(self, node: str) -> None:

@@ -1,7 +1,7 @@
 """Saves and restores the whole lab in seconds, with disks, DCS and data.
 
-    saves.save(lab, "before-my-idea")         # a clean stop, the disks become layers, and the nodes start again
-    saves.goto(lab, "before-my-idea")         # return; the present state becomes an automatic save
+    operations.save(lab, "before-my-idea")         # a clean stop, the disks become layers, and the nodes start again
+    operations.goto(lab, "before-my-idea")         # return; the present state becomes an automatic save
 
 Nothing is copied (:mod:`labhelpers.lifecycle.snapshots.disks`). After an interruption at any moment, the lab is in the
 old state or in the new one. Every function first calls :func:`resume`, which starts the nodes again. How a lab goes
@@ -15,36 +15,36 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lifecycle.provision import Report, is_up, silent
+from labhelpers.lifecycle.provision import ProgressCallback, is_up, no_progress
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, fresh
 from labhelpers.lifecycle.snapshots.disks import call
-from labhelpers.lifecycle.snapshots.errors import UnknownSave
+from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
 from labhelpers.lifecycle.snapshots.inspection import is_kept
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
-    Save,
+    Snapshot,
     automatic_name,
     checked_name,
     free_name,
     read_position,
-    read_saves,
+    read_snapshots,
     record_path,
 )
 from labhelpers.lifecycle.snapshots.restore import LONGEST_CHAIN, Transition
-from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
 def goto(
-    lab: Lab, target: str, *, progress: Report = silent, free: FreeBytes = free_bytes, keep: bool = True
-) -> Arrival:
+    lab: Lab, target: str, *, progress: ProgressCallback = no_progress, free: FreeBytes = free_bytes, keep: bool = True
+) -> RestoreResult:
     """Put the lab into a save's state.
 
     The present state becomes an automatic save first, unless it is unchanged (``keep=False``: never). Only the last
-    five automatic saves are kept. Raises :class:`UnknownSave`, :class:`LabError` if it can't be used or lacks room, and
-    :class:`WaitTimeout` if the nodes do not become healthy.
+    five automatic saves are kept. Raises :class:`UnknownSnapshotError`, :class:`LabError` if it can't be used or lacks
+    room, and :class:`WaitTimeoutError` if the nodes do not become healthy.
     """
     return Transition(lab, progress, free).goto(find(lab, target), keep=keep)
 
@@ -54,25 +54,25 @@ def save(
     name: str,
     *,
     replace: bool = False,
-    progress: Report = silent,
+    progress: ProgressCallback = no_progress,
     free: FreeBytes = free_bytes,
     longest_chain: int = LONGEST_CHAIN,
-) -> Arrival:
+) -> RestoreResult:
     """Keep the present state under a name, and continue. This ends running incidents.
 
     With ``replace``, an existing save of that name is deleted after the new one is made. The same call after an
     interruption finishes the interrupted save.
 
-    Raises :class:`UsageProblem`, and :class:`LabError` without room on the disk.
+    Raises :class:`UsageError`, and :class:`LabError` without room on the disk.
     """
     checked_name(name, ())  # before anything that takes time
     began = time.monotonic()
     with locked(lab.name, say_waiting):
         finished = _finish(lab, name, progress)
         if finished is None:
-            checked_name(name, read_saves(lab.paths), replace=replace)
+            checked_name(name, read_snapshots(lab.paths), replace=replace)
     arrival = (
-        Arrival(finished, None, time.monotonic() - began, {})
+        RestoreResult(finished, None, time.monotonic() - began, {})
         if finished
         else Transition(lab, progress, free, longest_chain).save(name, "named")
     )
@@ -81,7 +81,7 @@ def save(
     return arrival
 
 
-def _finish(lab: Lab, name: str, progress: Report) -> Save | None:
+def _finish(lab: Lab, name: str, progress: ProgressCallback) -> Snapshot | None:
     """Finish what an interrupted command left; returns its save if it was making the one of that name and the lab is up
     again."""
     left = read_position(lab.paths)
@@ -96,7 +96,7 @@ def _finish(lab: Lab, name: str, progress: Report) -> Save | None:
     return next(reversed(_all_named(lab.paths, name)), None)
 
 
-def keep_to_return(lab: Lab, name: str | None = None, *, progress: Report = silent) -> Save:
+def keep_to_return(lab: Lab, name: str | None = None, *, progress: ProgressCallback = no_progress) -> Snapshot:
     """A save to which the lab can return: the one at which it is, or a new automatic one.
 
     With ``name``, one that stays until somebody deletes it; a new one has that name, with a number where it is taken.
@@ -108,17 +108,17 @@ def keep_to_return(lab: Lab, name: str | None = None, *, progress: Report = sile
         where = read_position(lab.paths)
         if where and is_kept(lab) and (name is None or find(lab, where.save).kind != "automatic"):
             return find(lab, where.save)
-        taken = {save.name for save in read_saves(lab.paths)}
+        taken = {save.name for save in read_snapshots(lab.paths)}
         new = free_name(name, taken) if name else automatic_name(taken)
     kept = Transition(lab, progress).save(new, "named" if name else "automatic").save
     assert kept is not None
     return kept
 
 
-def delete(lab_name: str, name: str) -> Save:
+def delete(lab_name: str, name: str) -> Snapshot:
     """Delete all saves of that name, and the layers that nothing else needs; returns the newest.
 
-    Raises :class:`UnknownSave`.
+    Raises :class:`UnknownSnapshotError`.
     """
     paths = LabPaths(lab_name)
     found = find_in(paths, name)
@@ -127,13 +127,13 @@ def delete(lab_name: str, name: str) -> Save:
     return found
 
 
-def _delete(paths: LabPaths, save: Save) -> None:
+def _delete(paths: LabPaths, save: Snapshot) -> None:
     with locked(paths.lab, say_waiting):
         record_path(paths, save).unlink(missing_ok=True)
         call(paths, "collect", {})
 
 
-def resume(lab: Lab, progress: Report = silent) -> str | None:
+def resume(lab: Lab, progress: ProgressCallback = no_progress) -> str | None:
     """Finish what an interrupted command left; returns the message, or None if nothing was left. After a reboot of this
     machine, the lab's network is brought up first.
 
@@ -142,22 +142,22 @@ def resume(lab: Lab, progress: Report = silent) -> str | None:
     return Transition(lab, progress).resume()
 
 
-def find(lab: Lab, name: str) -> Save:
-    """The save of that name or id; ``fresh`` always exists. Raises :class:`UnknownSave`."""
+def find(lab: Lab, name: str) -> Snapshot:
+    """The save of that name or id; ``fresh`` always exists. Raises :class:`UnknownSnapshotError`."""
     return fresh(lab) if name == FRESH else find_in(lab.paths, name)
 
 
-def find_in(paths: LabPaths, name: str) -> Save:
-    """The same, for a lab that may be down. Raises :class:`UnknownSave`."""
+def find_in(paths: LabPaths, name: str) -> Snapshot:
+    """The same, for a lab that may be down. Raises :class:`UnknownSnapshotError`."""
     found = _all_named(paths, name)
     if not found:
-        raise UnknownSave(name, [save.name for save in read_saves(paths)])
+        raise UnknownSnapshotError(name, [save.name for save in read_snapshots(paths)])
     return found[-1]
 
 
-def _all_named(paths: LabPaths, name: str) -> list[Save]:
+def _all_named(paths: LabPaths, name: str) -> list[Snapshot]:
     """The saves of that name or id, the newest last: an interrupted replacement leaves two of one name."""
-    return [save for save in read_saves(paths) if name in (save.name, save.id)]
+    return [save for save in read_snapshots(paths) if name in (save.name, save.id)]
 
 
 def sizes(paths: LabPaths) -> dict[str, int]:

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.common.state_files import try_read, write
@@ -23,7 +23,7 @@ FORMAT = 2
 """The format of a save; a higher one comes from a later version of the workshop and is refused. 2: its layers may have
 renamed directories, which the mounts of format 1 do not follow."""
 
-Kind = Literal["named", "automatic", "state"]
+SnapshotKind = Literal["named", "automatic", "state"]
 
 LONGEST_NAME = 40
 NAME = re.compile(rf"[a-z][a-z0-9._-]{{0,{LONGEST_NAME - 1}}}")
@@ -57,13 +57,13 @@ NOTHING_EXPECTED = Expected()
 
 
 @dataclass(frozen=True, slots=True)
-class Save:
+class Snapshot:
     """A saved state of all nodes: their layers, and the conditions for using it."""
 
     id: str
     """That of the generation which it keeps; a new one after an import."""
     name: str
-    kind: Kind
+    kind: SnapshotKind
     created_at: str
     """ISO 8601, local time with offset."""
     network: str
@@ -145,29 +145,29 @@ def free_name(base: str, taken: Iterable[str]) -> str:
     return next(name for name in itertools.chain([base], numbered) if name not in names)
 
 
-def read_saves(paths: LabPaths) -> list[Save]:
+def read_snapshots(paths: LabPaths) -> list[Snapshot]:
     """All saves of a lab, the oldest first; a damaged record is reported and skipped.
 
     The record of the generation in use does not count yet, because the nodes may still change its disks.
     """
     in_use = current(paths.root)
-    found = [try_read(path, Save) for path in sorted(paths.saves.glob("*.json")) if path.stem != in_use]
+    found = [try_read(path, Snapshot) for path in sorted(paths.snapshots.glob("*.json")) if path.stem != in_use]
     return sorted(filter(None, found), key=lambda save: (save.created_at, save.name))
 
 
-def record_path(paths: LabPaths, save: Save) -> Path:
-    return paths.saves / f"{save.id}.json"
+def record_path(paths: LabPaths, save: Snapshot) -> Path:
+    return paths.snapshots / f"{save.id}.json"
 
 
-def checked_name(name: str, existing: Iterable[Save], *, replace: bool = False) -> str:
+def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = False) -> str:
     """Return the name if a person may use it for a new save; with ``replace``, also that of an existing one.
 
-    Raises :class:`UsageProblem`.
+    Raises :class:`UsageError`.
     """
     reserved = next((prefix for prefix in RESERVED if name.startswith(prefix)), None)
-    save = command(f"save {_proposed(name)}")
+    save = command_hint(f"save {_proposed(name)}")
     if reserved:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "Names that begin with {reserved!r} are reserved for the workshop's own saves. You can use this"
                 " one: {save}",
@@ -176,7 +176,7 @@ def checked_name(name: str, existing: Iterable[Save], *, replace: bool = False) 
             )
         )
     if not NAME.fullmatch(name):
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "{name!r} can't be a save's name: a lower-case letter, then lower-case letters, digits, '.', "
                 "'_' or '-', at most 40 characters. This one can: {save}",
@@ -185,7 +185,7 @@ def checked_name(name: str, existing: Iterable[Save], *, replace: bool = False) 
             )
         )
     if not replace and any(save.name == name for save in existing):
-        force = command(f"save --force {name}")
+        force = command_hint(f"save --force {name}")
         raise name_is_taken(name, tr("Take another name, or replace it: {force}", force=force))
     return name
 
@@ -199,12 +199,12 @@ def _proposed(name: str) -> str:
     return "my-save" if plain == "my" else plain[:LONGEST_NAME]
 
 
-def outdated(saves: Iterable[Save], stands_at: str | None = None) -> list[Save]:
+def outdated(saves: Iterable[Snapshot], stands_at: str | None = None) -> list[Snapshot]:
     """The automatic saves to delete: all except the last five and the one at which the lab is (given by id)."""
     automatic = [save for save in saves if save.kind == "automatic"]
     return [save for save in automatic[: max(0, len(automatic) - AUTOMATIC_KEPT)] if save.id != stands_at]
 
 
-def name_is_taken(name: str, way_on: str) -> UsageProblem:
+def name_is_taken(name: str, way_on: str) -> UsageError:
     """The name is taken. ``way_on`` is the sentence that says what to do."""
-    return UsageProblem(tr("There is a save {name!r} already. {way_on}", name=name, way_on=way_on))
+    return UsageError(tr("There is a save {name!r} already. {way_on}", name=name, way_on=way_on))

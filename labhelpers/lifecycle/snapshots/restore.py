@@ -35,16 +35,16 @@ from labhelpers.lab.clients.patroni_answers import streamed_to
 from labhelpers.lab.cluster_state import WRITABLE_ROLES
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lock import locked, say_waiting
-from labhelpers.lab.nodes.host import RootCommandFailed, as_root
+from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
-from labhelpers.lifecycle.provision import Report, ensure_network, silent
+from labhelpers.lifecycle.provision import ProgressCallback, ensure_network, no_progress
 from labhelpers.lifecycle.snapshots import generations
 from labhelpers.lifecycle.snapshots.compatibility import (
     FreeBytes,
-    description,
     free_bytes,
     image_for,
-    new_save,
+    lab_config,
+    new_snapshot,
     require_room,
     require_usable,
 )
@@ -55,18 +55,18 @@ from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     NOTHING_EXPECTED,
     Expected,
-    Kind,
     Position,
-    Save,
+    Snapshot,
+    SnapshotKind,
     automatic_name,
     new_id,
     outdated,
     read_position,
-    read_saves,
+    read_snapshots,
     record_path,
     write_position,
 )
-from labhelpers.lifecycle.snapshots.restore_result import Arrival, naming_kept_save, naming_left_state, tell
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, naming_left_state, tell
 from labhelpers.recording.recording_lock import end_recording
 
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ if TYPE_CHECKING:
 
 LONGEST_CHAIN = 30
 """The maximum number of layers above the image before they are merged, because each lookup searches all of them. A
-mount allows 87 (``playbook/files/mount-node.sh``)."""
+mount allows 87 (``lab/playbook/files/mount-node.sh``)."""
 
 POLL_SECONDS = 0.1
 STOP_SECONDS = 40
@@ -88,13 +88,17 @@ class Transition:
     """
 
     def __init__(
-        self, lab: Lab, report: Report = silent, free: FreeBytes = free_bytes, longest_chain: int = LONGEST_CHAIN
+        self,
+        lab: Lab,
+        report: ProgressCallback = no_progress,
+        free: FreeBytes = free_bytes,
+        longest_chain: int = LONGEST_CHAIN,
     ) -> None:
         self._lab, self._report, self._free, self._longest_chain = lab, report, free, longest_chain
         self._began = self._ready = time.monotonic()
         self._parts: dict[str, float] = {}
 
-    def goto(self, target: Save, *, keep: bool = True) -> Arrival:
+    def goto(self, target: Snapshot, *, keep: bool = True) -> RestoreResult:
         """Put the lab into that state. The present one is saved first, unless it is unchanged (``keep=False``:
         never)."""
         lab, what = self._lab, f"goto {target.name}"
@@ -104,18 +108,18 @@ class Transition:
             automatic = self._look(target, keep)
             self._report(tr("Going to {name}", name=target.name), lab.containers.states())
             generation = self._build(what, target, automatic)
-            with naming_kept_save(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
+            with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
                 self._stop(what, automatic.expected if automatic else expectations(lab), _kill)
                 self._switch_and_start(generation, automatic)
-        return Arrival(target, automatic, self._ready - self._began, self._parts)
+        return RestoreResult(target, automatic, self._ready - self._began, self._parts)
 
-    def save(self, name: str, kind: Kind, *, state: str | None = None) -> Arrival:
+    def save(self, name: str, kind: SnapshotKind, *, state: str | None = None) -> RestoreResult:
         """Save the present state and continue from it. The nodes stop in order: replicas, leader, then etcd."""
         lab, what = self._lab, f"save {name}"
         with locked(lab.name, say_waiting):
             self.resume()
             require_room(lab, self._free)
-            new = new_save(lab, name, kind, expectations(lab), state=state)
+            new = new_snapshot(lab, name, kind, expectations(lab), state=state)
             self._stop(what, new.expected, partial(self._shut_down, tr("Saving {name}", name=name)))
             try:
                 generation = self._build(what, new, new)
@@ -124,7 +128,7 @@ class Transition:
                 raise
             with naming_left_state(lab.paths):
                 self._switch_and_start(generation, new)
-        return Arrival(new, None, self._ready - self._began, self._parts)
+        return RestoreResult(new, None, self._ready - self._began, self._parts)
 
     def resume(self) -> str | None:
         """Start the nodes that an interrupted command left; returns the message, or None if nothing was left. After a
@@ -157,7 +161,7 @@ class Transition:
 
     # --- the phases ---------------------------------------------------------------------------------------------------
 
-    def _look(self, target: Save, keep: bool) -> Save | None:
+    def _look(self, target: Snapshot, keep: bool) -> Snapshot | None:
         """The automatic save to make, if any. Raises :class:`LabError` if the target can't be used, or the disk is
         nearly full."""
         lab = self._lab
@@ -168,24 +172,24 @@ class Transition:
             self._report(tr("Looking at the present state"), lab.containers.states())
             if not keep or is_kept(lab):
                 return None
-            name = automatic_name(save.name for save in read_saves(lab.paths))
-            return new_save(lab, name, "automatic", expectations(lab), before=target.name)
+            name = automatic_name(save.name for save in read_snapshots(lab.paths))
+            return new_snapshot(lab, name, "automatic", expectations(lab), before=target.name)
 
-    def _build(self, what: str, target: Save, new: Save | None) -> str:
+    def _build(self, what: str, target: Snapshot, new: Snapshot | None) -> str:
         """Make the next generation and return its id. The save ``new`` counts from the switch on."""
         lab, paths, generation = self._lab, self._lab.paths, new_id()
         image = image_for(lab, target)
         assert image is not None
         with self._timed("build"):
-            record = paths.saves / f"{generations.current(paths.root)}.json"
+            record = paths.snapshots / f"{generations.current(paths.root)}.json"
             record.unlink(missing_ok=True)  # of an interrupted command
             if new:
-                write(record, new, mode=0o600, owner=paths.saves.stat() if os.geteuid() == 0 else None)
+                write(record, new, mode=0o600, owner=paths.snapshots.stat() if os.geteuid() == 0 else None)
             there = Position(target.id, target.name, target.state, False, None, target.expected, what)
             write(generations.begin(paths.root, generation) / "state.json", there)
             order = {
                 "generation": generation, "name": target.name, "layers": target.layers, "secrets": target.secrets,
-                "image_root": str(STATE / "images" / image / "root"), "id_base": description(lab).id_base,
+                "image_root": str(STATE / "images" / image / "root"), "id_base": lab_config(lab).id_base,
                 "nodes": {node.name: node.address for node in lab.topology.nodes},
                 "merge": len(target.layers) > self._longest_chain, "new_layers": {new.layers[0]: new.id} if new else {},
             }  # fmt: skip
@@ -216,7 +220,7 @@ class Transition:
             self._report(step, lab.containers.states())
             lab.containers.stop(*group, timeout=STOP_SECONDS)
 
-    def _switch_and_start(self, generation: str, new: Save | None) -> None:
+    def _switch_and_start(self, generation: str, new: Snapshot | None) -> None:
         generations.switch(self._lab.paths.root, generation)
         with self._failure_is_final():
             self._start()
@@ -229,7 +233,7 @@ class Transition:
     def _start(self) -> None:
         """Start the nodes, and wait until SSH answers on each.
 
-        Raises :class:`WaitTimeout`, and :class:`NodesRefused` at once if a node can't start.
+        Raises :class:`WaitTimeoutError`, and :class:`NodesRefusedError` at once if a node can't start.
         """
         lab = self._lab
         self._report(tr("Waiting for the nodes"), lab.containers.states())
@@ -260,9 +264,9 @@ class Transition:
         if wanted is not None:
             what = tr("{wanted} replicas that the leader sees streaming", wanted=wanted)
             with self._timed("streaming"):
-                wait_until(lambda: _streaming(lab) >= wanted, what=what, within=READY_SECONDS, every=POLL_SECONDS)
+                wait_until(lambda: _streaming(lab) >= wanted, what=what, timeout=READY_SECONDS, every=POLL_SECONDS)
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
-                lab.patroni.wait_for_healthy(within=READY_SECONDS, replicas=wanted)
+                lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=wanted)
         self._ready = time.monotonic()
 
     # --- what the phases share ----------------------------------------------------------------------------------------
@@ -299,7 +303,7 @@ def _kill(lab: Lab) -> None:
     containers = lab.containers
 
     def freeze(node: str) -> None:
-        with suppress(RootCommandFailed):  # it is stopped
+        with suppress(RootCommandFailedError):  # it is stopped
             containers.freeze(node)
 
     with ThreadPoolExecutor(len(lab.topology.names)) as pool:
@@ -344,5 +348,5 @@ def _prune(lab: Lab) -> None:
     Without a new one, none is deleted: the state that was just left may be one of them.
     """
     where = read_position(lab.paths)
-    for save in outdated(read_saves(lab.paths), where.save if where else None):
+    for save in outdated(read_snapshots(lab.paths), where.save if where else None):
         record_path(lab.paths, save).unlink(missing_ok=True)

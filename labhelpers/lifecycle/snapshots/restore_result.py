@@ -8,21 +8,21 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from labhelpers.common.command_hints import command
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.lifecycle.snapshots.generations import current
-from labhelpers.lifecycle.snapshots.records import FRESH, Save, read_position, record_path
+from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, read_position, record_path
 
 
 @dataclass(frozen=True, slots=True)
-class Arrival:
+class RestoreResult:
     """What a ``goto`` or a ``save`` did."""
 
-    save: Save | None
+    save: Snapshot | None
     """The save at which the lab is now; None: unchanged, because the chapter starts from any state."""
-    automatic: Save | None
+    automatic: Snapshot | None
     """The automatic save of the former state; None: it was unchanged."""
     ready_seconds: float
     """The time from the call until the lab was as healthy as when it was saved."""
@@ -43,8 +43,8 @@ class Arrival:
         return f"{said} {_kept_text(self.automatic)}"
 
 
-def _kept_text(kept: Save, lab: str | None = None) -> str:
-    back = command(f"goto {kept.name}", lab)
+def _kept_text(kept: Snapshot, lab: str | None = None) -> str:
+    back = command_hint(f"goto {kept.name}", lab)
     return tr("The earlier state is kept as {kept!r}; return to it: {back}", kept=kept.name, back=back)
 
 
@@ -54,7 +54,7 @@ def tell(sentence: str) -> None:
 
 
 @contextmanager
-def naming_kept_save(paths: LabPaths, kept: Save | None) -> Iterator[None]:
+def naming_kept_snapshot(paths: LabPaths, kept: Snapshot | None) -> Iterator[None]:
     """If ``goto`` ends early, by Ctrl-C too, print the name of the automatic save, if one was made."""
     try:
         yield
@@ -74,6 +74,6 @@ def naming_left_state(paths: LabPaths) -> Iterator[None]:
         after = read_position(paths)
         name = before.name if before else FRESH
         if after and after.save != (before.save if before else FRESH):
-            back = command(f"goto {name}", paths.lab)
+            back = command_hint(f"goto {name}", paths.lab)
             tell(tr("The lab was at {name!r} before; return to it: {back}", name=name, back=back))
         raise

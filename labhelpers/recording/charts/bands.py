@@ -11,7 +11,7 @@ from typing import Any
 
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.recording.charts.axes import fits
-from labhelpers.recording.charts.chart_data import Digest
+from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.downsampling import scattered, thin
 from labhelpers.recording.charts.lanes import Stretch, words
 from labhelpers.recording.charts.palette import CLEAR, FAINT, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
@@ -101,7 +101,7 @@ def _joined(parts: Sequence[str]) -> str:
     return " · ".join(parts)
 
 
-def lane_arrays(digest: Digest, window: Window) -> Arrays:
+def lane_arrays(digest: ChartData, window: Window) -> Arrays:
     """The bars of all lanes: the members' from the top, the leader key's at the bottom."""
     rows: list[tuple[int, Stretch, Look, tuple[str, ...], str]] = []
     begin = digest.begin or 0.0
@@ -138,7 +138,7 @@ def _points(
 
 
 def trace_arrays(
-    digest: Digest,
+    digest: ChartData,
     window: Window,
     *,
     limit: int = 700,

@@ -23,12 +23,12 @@ from labhelpers.recording.events import (
 from labhelpers.recording.outage import ACT_WITHIN_SECONDS
 from labhelpers.recording.stalls import (
     HOLE_SECONDS,
-    Standstill,
-    Standstills,
+    Stall,
+    Stalls,
     notable,
     parts_outside,
     running_seconds,
-    within,
+    stalls_between,
 )
 
 POINTS = 700
@@ -36,13 +36,13 @@ LINE_POINTS = 500
 KEPT_MARKS = 100
 KEPT_GAPS = 50
 """So many marks of LXC's observations are kept, besides those that somebody made."""
-KEPT_STANDSTILLS = 200
+KEPT_STALLS = 200
 GAP_SECONDS = 0.5
 """The shortest pause of the client that gets a bracket."""
 WAITING_SECONDS = 1.0
 
 
-class Digest:
+class ChartData:
     """What the three bands show. Times are monotonic seconds; ``begin`` is the figure's zero.
 
     Points older than ``kept_seconds`` are forgotten: a live figure shows its last minutes only.
@@ -70,7 +70,7 @@ class Digest:
         self.marks: dict[str, Mark] = {}
         self.last_acknowledged: float | None = None  # by the client whose waiting is shown
         self.gaps: list[tuple[float, float]] = []  # its times without an acknowledged commit
-        self._standstills = Standstills(KEPT_STANDSTILLS)
+        self._stalls = Stalls(KEPT_STALLS)
         self._shown_client: str | None = None
         self._client_ended_at: float | None = None
         self._frozen_marks: dict[str, Mark] = {}
@@ -104,7 +104,7 @@ class Digest:
                 if record.client == self._shown_client:
                     self._client_ended_at = record.at
             case Awake():
-                self._standstills.add(record)
+                self._stalls.add(record)
             case Attempt():
                 self._attempted(record)
             case Mark():
@@ -175,24 +175,24 @@ class Digest:
             del self.gaps[:-KEPT_GAPS]
 
     @property
-    def unwatched(self) -> list[Standstill]:
+    def unwatched(self) -> list[Stall]:
         """When the sampler did not run, so that nobody saw the nodes."""
-        return self._standstills.unwatched(self.end)
+        return self._stalls.unwatched(self.end)
 
     @property
-    def unmeasured(self) -> list[Standstill]:
+    def unmeasured(self) -> list[Stall]:
         """When the client whose waiting is shown did not run."""
-        return notable(self._client_standstills)
+        return notable(self._client_stalls)
 
     @property
-    def _client_standstills(self) -> list[Standstill]:
+    def _client_stalls(self) -> list[Stall]:
         end = self.end if self._client_ended_at is None else self._client_ended_at
-        return self._standstills.of(self._shown_client, end)
+        return self._stalls.of(self._shown_client, end)
 
     @property
     def measured_gaps(self) -> list[tuple[float, float]]:
         """The client's times without an acknowledged commit while it ran itself."""
-        stood, unmeasured = self._client_standstills, self.unmeasured
+        stood, unmeasured = self._client_stalls, self.unmeasured
         return [
             (begin, end)
             for gap in self.gaps
@@ -208,12 +208,12 @@ class Digest:
         return [
             (at, milliseconds)
             for at, milliseconds in series.points(since)
-            if not unmeasured or not within(unmeasured, at - (milliseconds or 0.0) / 1000, at)
+            if not unmeasured or not stalls_between(unmeasured, at - (milliseconds or 0.0) / 1000, at)
         ]
 
     def seen_late(self, at: float) -> bool:
         """Whether the change that was seen at that moment is older."""
-        return self._standstills.hides(at) is not None
+        return self._stalls.hides(at) is not None
 
     def stretches_of(self, lane: Stretches, begin: float, end: float) -> Iterator[Stretch]:
         """The stretches of a lane between two moments, without the time that nobody saw."""
@@ -271,9 +271,9 @@ def _same(seen: Mark, told: Mark) -> bool:
     return set(seen.nodes) <= set(told.nodes) and begun - 1.0 <= seen.at <= latest
 
 
-def digest_of(records: Iterable[Record], points: int = POINTS) -> Digest:
+def chart_data_of(records: Iterable[Record], points: int = POINTS) -> ChartData:
     """The digest of records in any order, because the records of several writers are not sorted by time."""
-    digest = Digest(points)
+    digest = ChartData(points)
     digest.feed(sorted(records, key=_time))
     return digest
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.i18n import bytes_text, number, plural, seconds, tr
 from labhelpers.recording.charts.axes import byte_ticks, decades
 from labhelpers.recording.charts.bands import Arrays, Window, empty_traces, trace_arrays
-from labhelpers.recording.charts.chart_data import Digest, digest_of
+from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.marks import band_annotations, labels, mark_words, place, shapes
 from labhelpers.recording.charts.palette import CLEAR, GRID, TEXT, member_colour
 from labhelpers.recording.commit_audit import Account, lost_commits
@@ -46,7 +46,7 @@ def incident_figure(
     """
     from plotly.graph_objects import Figure
 
-    digest = digest_of(recording.records, points=4 * FROZEN_POINTS)
+    digest = chart_data_of(recording.records, points=4 * FROZEN_POINTS)
     window = Window(begin or 0.0, end if end is not None else max(digest.end - recording.begin, 1.0))
     arrays = trace_arrays(digest, window, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
     found = title if title is not None else headline(recording, outage, accounts, digest)
@@ -74,7 +74,7 @@ def assembled(
 
 
 def headline(
-    recording: Recording, outage: Outage | None, accounts: Sequence[Account], digest: Digest | None = None
+    recording: Recording, outage: Outage | None, accounts: Sequence[Account], digest: ChartData | None = None
 ) -> str:
     """The finding in words: the incident, the present leader, the clients' wait, and lost commits."""
     fault = find_fault(recording)
@@ -134,7 +134,7 @@ def title_layout(text: str, characters: int = TITLE_CHARACTERS, height: int = HE
     }
 
 
-def two_leaders_seconds(digest: Digest) -> float:
+def two_leaders_seconds(digest: ChartData) -> float:
     """For how long two members accepted writes at once, as the lanes show it."""
     edges: list[tuple[float, int]] = []
     for lane in digest.lanes.values():
@@ -183,7 +183,7 @@ def base_layout(members: Sequence[str], height: int) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def moving_layout(digest: Digest, window: Window, outage: Outage | None = None) -> Arrays:
+def moving_layout(digest: ChartData, window: Window, outage: Outage | None = None) -> Arrays:
     """The part of the layout that follows the data, by Plotly's dotted paths."""
     since = (digest.begin or 0.0) + window.begin
     highest = max((value or 0.0 for series in digest.lag.values() for _, value in series.points(since)), default=0.0)

@@ -19,7 +19,7 @@ from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.interactive import in_batch
 from labhelpers.recording.chart_place import chart_place_of
 from labhelpers.recording.charts.bands import Window, trace_arrays
-from labhelpers.recording.charts.chart_data import Digest
+from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.incident import (
     HEIGHT,
     assembled,
@@ -65,7 +65,7 @@ class LiveFigure:
     ) -> None:
         from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 
-        self.digest = Digest(points=2 * POINTS, line_points=POINTS, kept_seconds=SHOWN_SECONDS)
+        self.chart_data = ChartData(points=2 * POINTS, line_points=POINTS, kept_seconds=SHOWN_SECONDS)
         self._follower = Follower(path) if path is not None else None
         self._members = tuple(members)
         self._height = height
@@ -111,7 +111,7 @@ class LiveFigure:
         """Read new records and show what has changed; whether anything has."""
         with self._lock:
             if self._follower is not None:
-                self.digest.feed(self._follower.records())
+                self.chart_data.feed(self._follower.records())
             return self.drawing.show(self._figure())
 
     def _tell(self, error: Exception) -> None:
@@ -125,7 +125,7 @@ class LiveFigure:
             self.drawing.show(drawn)
 
     def _window(self) -> Window:
-        end = max(self.digest.end - (self.digest.begin or 0.0), 0.0)
+        end = max(self.chart_data.end - (self.chart_data.begin or 0.0), 0.0)
         if end <= FIRST_SECONDS:
             return Window(0.0, FIRST_SECONDS, PIXELS)
         return Window(max(0.0, end - SHOWN_SECONDS), end, PIXELS)
@@ -133,15 +133,15 @@ class LiveFigure:
     def _figure(self) -> dict[str, Any]:
         """The figure as it is now; without anything to show, its axes and lanes."""
         arrays, moving = None, None
-        if self.digest.begin is not None and self.digest.members:
+        if self.chart_data.begin is not None and self.chart_data.members:
             window = self._window()
-            arrays = trace_arrays(self.digest, window, limit=POINTS)
-            title = title_layout(status(self.digest), TITLE_CHARACTERS, self._height)
-            moving = {**moving_layout(self.digest, window), **title}
+            arrays = trace_arrays(self.chart_data, window, limit=POINTS)
+            title = title_layout(status(self.chart_data), TITLE_CHARACTERS, self._height)
+            moving = {**moving_layout(self.chart_data, window), **title}
         return {**assembled(self._members, self._height, arrays, moving), "config": CONFIG}
 
 
-def status(digest: Digest) -> str:
+def status(digest: ChartData) -> str:
     """The present state in words: the live figure's title."""
     key = digest.key.stretches.last
     if key is None:

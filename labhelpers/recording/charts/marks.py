@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.i18n import in_seconds, plural, tr
 from labhelpers.recording.charts.axes import PIXELS_A_CHARACTER
 from labhelpers.recording.charts.bands import Window
-from labhelpers.recording.charts.chart_data import Digest
+from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.palette import FAINT, HATCH, PALE_SAND, RED, SAND_TEXT, SHADE, member_colour
 from labhelpers.recording.events import Mark
 from labhelpers.recording.outage import Outage
-from labhelpers.recording.stalls import Standstill, within
+from labhelpers.recording.stalls import Stall, stalls_between
 
 if TYPE_CHECKING:
-    from labhelpers.incidents.catalogue import Kind
+    from labhelpers.incidents.catalogue import IncidentSpec
 
 LABEL_ROWS = 2
 LABEL_SIZE = 12
@@ -60,7 +60,7 @@ def _is_freeze(mark: Mark) -> bool:
     return declared is not None and declared.freezes
 
 
-def _incident(mark: Mark) -> Kind | None:
+def _incident(mark: Mark) -> IncidentSpec | None:
     """As the catalogue has it, which needs Linux; a simulated run is drawn without it."""
     from labhelpers.incidents.catalogue import CATALOGUE
 
@@ -71,7 +71,7 @@ def _end_words(mark: Mark) -> str:
     return tr("thawed") if _is_freeze(mark) else tr("healed")
 
 
-def labels(digest: Digest, outage: Outage | None = None) -> list[Label]:
+def labels(digest: ChartData, outage: Outage | None = None) -> list[Label]:
     """What is written above the lanes, in order of time. For the leader key, they say how long after the incident it
     changed."""
     begin = digest.begin or 0.0
@@ -91,7 +91,7 @@ def labels(digest: Digest, outage: Outage | None = None) -> list[Label]:
         text = tr("nothing recorded for {seconds}", seconds=in_seconds(standstill.seconds))
         found.append(Label(standstill.begin - begin, text, FAINT))
     for standstill in digest.unmeasured:
-        if not within(digest.unwatched, standstill.begin, standstill.end):
+        if not stalls_between(digest.unwatched, standstill.begin, standstill.end):
             text = tr("the client did not run for {seconds}", seconds=in_seconds(standstill.seconds))
             found.append(Label(standstill.begin - begin, text, FAINT))
 
@@ -132,7 +132,7 @@ def place(found: list[Label], window: Window) -> list[dict[str, Any]]:
     return annotations
 
 
-def shapes(digest: Digest, window: Window) -> list[dict[str, Any]]:
+def shapes(digest: ChartData, window: Window) -> list[dict[str, Any]]:
     """Incidents as shaded spans with dashed edges, changes of the leader as lines, predictions as sand."""
     begin = digest.begin or 0.0
     found: list[dict[str, Any]] = []
@@ -165,7 +165,7 @@ def run_ticks(times: Sequence[float], height: tuple[float, float], axis: str) ->
     return [{**_line(at, SAND_TEXT, "solid", 1), "yref": axis, "y0": height[0], "y1": height[1]} for at in times]
 
 
-def _predicted_band(mark: Mark, digest: Digest) -> tuple[float, float] | None:
+def _predicted_band(mark: Mark, digest: ChartData) -> tuple[float, float] | None:
     """The predicted interval in seconds after the mark; None if another incident came before it and changed the
     outcome."""
     if mark.low_seconds is None or mark.high_seconds is None:
@@ -176,7 +176,7 @@ def _predicted_band(mark: Mark, digest: Digest) -> tuple[float, float] | None:
     return mark.low_seconds, mark.high_seconds
 
 
-def _blank(standstill: Standstill, begin: float, band: str) -> dict[str, Any]:
+def _blank(standstill: Stall, begin: float, band: str) -> dict[str, Any]:
     """The time in which nobody recorded what a band shows."""
     return {**_span(standstill.begin - begin, standstill.end - begin, f"{band} domain", HATCH), "opacity": 0.35}
 
@@ -210,7 +210,7 @@ def _bracket(first: float, last: float) -> list[dict[str, Any]]:
     ]
 
 
-def _gaps(digest: Digest) -> list[tuple[float, float]]:
+def _gaps(digest: ChartData) -> list[tuple[float, float]]:
     """The client's longest pauses, as (from, to)."""
     gaps = digest.measured_gaps
     if digest.waiting_since is not None:
@@ -218,7 +218,7 @@ def _gaps(digest: Digest) -> list[tuple[float, float]]:
     return sorted(sorted(gaps, key=lambda gap: gap[0] - gap[1])[:SHOWN_GAPS])
 
 
-def band_annotations(digest: Digest, window: Window) -> list[dict[str, Any]]:
+def band_annotations(digest: ChartData, window: Window) -> list[dict[str, Any]]:
     """The words in the client's band: how long nothing was committed, and what had been predicted."""
     begin = digest.begin or 0.0
     found: list[dict[str, Any]] = []

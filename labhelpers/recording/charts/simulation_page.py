@@ -6,16 +6,16 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.html_pages import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.events import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
-from labhelpers.simulation import Story
+from labhelpers.simulation import Trace
 from labhelpers.simulation.report import formatting
-from labhelpers.simulation.report.clamped_settings import Understood
-from labhelpers.simulation.report.cluster_spec import Description
-from labhelpers.simulation.report.effects import Result, surprises
-from labhelpers.simulation.report.scenarios import Trouble
+from labhelpers.simulation.report.clamped_settings import EffectiveSettings
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.effects import ScenarioResult, surprises
+from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import State
 
 BEGIN = "<!doctype html>"
@@ -31,35 +31,35 @@ COMMIT_SECONDS = 0.005
 
 
 def require_place(path: Path) -> None:
-    """Before anything is simulated. Raises :class:`UsageProblem` where there is something other than a page."""
+    """Before anything is simulated. Raises :class:`UsageError` where there is something other than a page."""
     if not path.parent.is_dir():
-        raise UsageProblem(tr("There is no directory {directory}.", directory=path.parent))
+        raise UsageError(tr("There is no directory {directory}.", directory=path.parent))
     if path.exists():
         with path.open("rb") as file:
             if file.read(len(BEGIN)).lower() != BEGIN.encode():
-                raise UsageProblem(tr("{path} is not a page, and stays as it is. Take another name.", path=path))
+                raise UsageError(tr("{path} is not a page, and stays as it is. Take another name.", path=path))
 
 
-def write_page(path: Path, described: Description, known: Understood, results: Sequence[Result]) -> None:
+def write_page(path: Path, described: ClusterSpec, known: EffectiveSettings, results: Sequence[ScenarioResult]) -> None:
     longest = max((one.outage_seconds or 0.0 for result in results for one in result.outcomes), default=0.0)
     template = environment(language(), "labhelpers.recording.charts").get_template("simulation.html.j2")
     page = template.render(
         described=described, known=known, results=results, words=formatting, strip_width=STRIP_WIDTH,
         surprises=list(surprises(results, known.synchronous)), scale=STRIP_WIDTH / max(longest, 1.0), longest=longest,
-        pictures={result.trouble.name: _picture(described, result.trouble, result.typical)
+        pictures={result.scenario.name: _picture(described, result.scenario, result.typical)
                   for result in results if result.typical},
     )  # fmt: skip
     path.write_text(page, encoding="utf-8")
 
 
-def _picture(described: Description, trouble: Trouble, story: Story) -> str:
+def _picture(described: ClusterSpec, trouble: Scenario, story: Trace) -> str:
     """The typical run, as SVG."""
     from labhelpers.recording.charts.bands import Window, trace_arrays
-    from labhelpers.recording.charts.chart_data import digest_of
+    from labhelpers.recording.charts.chart_data import chart_data_of
     from labhelpers.recording.charts.incident import assembled, moving_layout, title_layout
     from labhelpers.recording.charts.svg import picture
 
-    digest = digest_of(recording_of(described, trouble, story))
+    digest = chart_data_of(recording_of(described, trouble, story))
     window = Window(0.0, digest.end - (digest.begin or 0.0))
     own: dict[str, Any] = {
         "margin.t": 44,
@@ -72,7 +72,7 @@ def _picture(described: Description, trouble: Trouble, story: Story) -> str:
     return picture(figure, trouble.name)
 
 
-def recording_of(described: Description, trouble: Trouble, story: Story) -> list[Record]:
+def recording_of(described: ClusterSpec, trouble: Scenario, story: Trace) -> list[Record]:
     """Its records, in seconds since the last fault."""
     begin = min(0.0, *(fault.at for fault in trouble.faults)) - BEFORE_SECONDS
     happened = [*(key.at for key in story.keys), story.outcome.seconds or 0.0]
@@ -94,7 +94,7 @@ def recording_of(described: Description, trouble: Trouble, story: Story) -> list
     return records
 
 
-def _samples(story: Story, trouble: Trouble, member: str, begin: float, end: float) -> Iterator[MemberSample]:
+def _samples(story: Trace, trouble: Scenario, member: str, begin: float, end: float) -> Iterator[MemberSample]:
     """The member's state, as somebody would have seen it at regular times."""
     states = [state for state in story.states if state.member == member]
     struck = [fault for fault in trouble.faults if fault.kind in _SILENT and member in fault.nodes]

@@ -18,7 +18,7 @@ from urllib.parse import urlparse
 import urllib3
 
 from labhelpers.simulation.engine.network import Network
-from labhelpers.simulation.engine.scheduler import Event, Kernel, Process
+from labhelpers.simulation.engine.scheduler import Event, Process, Scheduler
 
 ELECTION_SECONDS = (1.0, 2.2)
 """etcd's election timeout is 1 s; a candidate waits up to twice as long
@@ -51,11 +51,11 @@ class _State:
     """By id: the ttl in seconds, and the time at which it ends."""
 
 
-class Etcd:
+class SimulatedEtcd:
     """The cluster. ``processes``: by node. ``name``: how a node calls itself."""
 
     def __init__(
-        self, kernel: Kernel, network: Network, nodes: Sequence[str], leader: str, name: Callable[[str], str]
+        self, kernel: Scheduler, network: Network, nodes: Sequence[str], leader: str, name: Callable[[str], str]
     ) -> None:
         self.kernel, self.network, self.nodes = kernel, network, tuple(nodes)
         self.processes = {node: Process(kernel, node) for node in nodes}
@@ -70,7 +70,7 @@ class Etcd:
         self._state = _State()
         self._term = FIRST_TERM + 5  # it has seen some elections
         self._stale: dict[str, _State] = {}
-        self._streams: list[Stream] = []
+        self._streams: list[WatchStream] = []
         self._leads_from = 0.0
         self._end_leases()
 
@@ -140,7 +140,7 @@ class Etcd:
     # Requests
 
     def answer(self, node: str, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        """What the node answers; it waits where etcd does. Raises :class:`Refusal`."""
+        """What the node answers; it waits where etcd does. Raises :class:`EtcdRequestError`."""
         call = path.split("/", 2)[-1]
         if path == "/version":
             return {"etcdserver": "3.5.16", "etcdcluster": "3.5.0"}
@@ -169,7 +169,7 @@ class Etcd:
     def _kv_put(self, body: dict[str, Any]) -> dict[str, Any]:
         lease = body.get("lease")
         if lease and lease not in self._state.leases:
-            raise Refusal(404, {"error": "etcdserver: requested lease not found", "code": 5})
+            raise EtcdRequestError(404, {"error": "etcdserver: requested lease not found", "code": 5})
         key = _bytes(body["key"])
         self._state.revision += 1
         revision, old = str(self._state.revision), self._state.keys.get(key)
@@ -236,21 +236,21 @@ class Etcd:
         for stream in self._streams:
             stream.send(event)
 
-    def watch(self, client: str, node: str, since: int) -> Stream:
+    def watch(self, client: str, node: str, since: int) -> WatchStream:
         """All changes from that revision on."""
-        stream = Stream(self, client, node)
+        stream = WatchStream(self, client, node)
         self._streams.append(stream)
         for _, event in self.events[self._forgotten :]:
             if int(event["kv"]["mod_revision"]) >= since:
                 stream.send(event)
         return stream
 
-    def forget(self, stream: Stream) -> None:
+    def forget(self, stream: WatchStream) -> None:
         if stream in self._streams:
             self._streams.remove(stream)
 
 
-class Refusal(Exception):
+class EtcdRequestError(Exception):
     """etcd says no: the HTTP status and the answer."""
 
     def __init__(self, status: int, body: dict[str, Any]) -> None:
@@ -267,10 +267,10 @@ class Reply:
     headers: dict[str, str] = field(default_factory=dict)
 
 
-class Stream(urllib3.response.HTTPResponse):
+class WatchStream(urllib3.response.HTTPResponse):
     """The answer to a watch: chunks without end."""
 
-    def __init__(self, etcd: Etcd, client: str, node: str) -> None:
+    def __init__(self, etcd: SimulatedEtcd, client: str, node: str) -> None:
         self._etcd, self._client, self._node = etcd, client, node
         self._sent: list[bytes] = []
         self._chunks: deque[bytes] = deque()
@@ -316,7 +316,7 @@ class Stream(urllib3.response.HTTPResponse):
 class Http:
     """``urllib3.PoolManager``, as Patroni's etcd client uses it from that node."""
 
-    def __init__(self, etcd: Etcd, node: str) -> None:
+    def __init__(self, etcd: SimulatedEtcd, node: str) -> None:
         self.etcd, self.node = etcd, node
         self.connection_pool_kw: dict[str, Any] = {}
         self._connected: set[str] = set()
@@ -341,10 +341,10 @@ class Http:
 
     request = urlopen
 
-    def _once(self, node: str, path: str, body: dict[str, Any], connect: float, total: float) -> Stream | Reply:
+    def _once(self, node: str, path: str, body: dict[str, Any], connect: float, total: float) -> WatchStream | Reply:
         etcd = self.etcd
 
-        def answer() -> Stream | Reply:
+        def answer() -> WatchStream | Reply:
             if path.endswith("/watch"):
                 return etcd.watch(self.node, node, int(body["create_request"]["start_revision"]))
             return Reply(json.dumps(etcd.answer(node, path, body)).encode())
@@ -353,7 +353,7 @@ class Http:
             reply = etcd.network.request(
                 self.node, etcd.processes[node], node, answer, connect, total, node in self._connected
             )
-        except Refusal as refusal:
+        except EtcdRequestError as refusal:
             reply = Reply(json.dumps(refusal.body).encode(), refusal.status)
         self._connected.add(node)
         return reply

@@ -25,7 +25,7 @@ from typing import Any
 import urllib3
 from greenlet import GreenletExit, getcurrent
 
-from labhelpers.simulation.engine.postgres import DATA, ConnectionLost, Said
+from labhelpers.simulation.engine.postgres import DATA, ConnectionLostError, Said
 from labhelpers.simulation.engine.scheduler import OURS, START, Condition, Event, Fiber, Lock, Process
 
 
@@ -255,7 +255,7 @@ class _ProcessError(Exception):
     """``psutil.Error``"""
 
 
-class _TimeoutExpired(_ProcessError):
+class _TimeoutExpiredError(_ProcessError):
     """``psutil.TimeoutExpired``"""
 
 
@@ -278,12 +278,13 @@ MODULES: dict[str, Any] = {
         system=lambda: "Linux", machine=lambda: "x86_64", python_version=lambda: sys.version.split()[0]
     ),
     "psutil": types.SimpleNamespace(
-        Error=_ProcessError, NoSuchProcess=_ProcessError, AccessDenied=_ProcessError, TimeoutExpired=_TimeoutExpired,
+        Error=_ProcessError, NoSuchProcess=_ProcessError, AccessDenied=_ProcessError,
+        TimeoutExpired=_TimeoutExpiredError,
         Process=object, Popen=_Command, wait_procs=list,
     ),
     "psycopg": types.SimpleNamespace(
-        Error=ConnectionLost, DatabaseError=ConnectionLost, OperationalError=ConnectionLost,
-        ProgrammingError=ConnectionLost, connect=lambda _, **where: here().context["postgres"].connect(**where),
+        Error=ConnectionLostError, DatabaseError=ConnectionLostError, OperationalError=ConnectionLostError,
+        ProgrammingError=ConnectionLostError, connect=lambda _, **where: here().context["postgres"].connect(**where),
         sql=types.SimpleNamespace(Identifier=_quoted),
     ),
     "psycopg.conninfo": types.SimpleNamespace(conninfo_to_dict=None),

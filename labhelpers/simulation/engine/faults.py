@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from labhelpers.simulation.engine.member import Node
+from labhelpers.simulation.engine.member import SimulatedNode
 from labhelpers.simulation.engine.scheduler import Process
 from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.model import SLOW_BYTES_PER_SECOND, Fault, Kind
@@ -106,7 +106,7 @@ class Faults:
 
         turn_off()
 
-    def _change_disk(self, node: Node) -> None:
+    def _change_disk(self, node: SimulatedNode) -> None:
         """Patroni is suspended while PostgreSQL is down: it would start it."""
         node.patroni.freeze()
         node.server.stop("fast")

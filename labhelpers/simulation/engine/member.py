@@ -15,10 +15,10 @@ from simulated_patroni.exceptions import PatroniFatalException
 from simulated_patroni.version import __version__
 
 from labhelpers.simulation.engine import patroni_stubs
-from labhelpers.simulation.engine.etcd import Etcd, Http, Reply
+from labhelpers.simulation.engine.etcd import Http, Reply, SimulatedEtcd
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.postgres import DATA, Server
-from labhelpers.simulation.engine.scheduler import OURS, Fiber, Kernel, Process
+from labhelpers.simulation.engine.scheduler import OURS, Fiber, Process, Scheduler
 
 SCOPE = "simulated"
 RESET_SECONDS = (30.0, 90.0)
@@ -29,14 +29,14 @@ LOAD_SECONDS = (0.5, 1.5)
 patroni_stubs.put_in()
 
 
-class Node:
+class SimulatedNode:
     """``own``: what stands in the member's own configuration. ``device``: whether the machine has a watchdog."""
 
-    def __init__(self, etcd: Etcd, name: str, own: Mapping[str, Any], device: bool = False) -> None:
-        self.kernel: Kernel = etcd.kernel
+    def __init__(self, etcd: SimulatedEtcd, name: str, own: Mapping[str, Any], device: bool = False) -> None:
+        self.kernel: Scheduler = etcd.kernel
         self.network: Network = etcd.network
         self.name, self.device = name, device
-        self.nodes: Mapping[str, Node] = {}
+        self.nodes: Mapping[str, SimulatedNode] = {}
         self.postgres = Process(self.kernel, name)
         self.server = Server(self.kernel, self.network, name, self.postgres)
         self.patroni = Process(self.kernel, name)
@@ -154,7 +154,7 @@ def member_data(name: str, leads: bool) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def _configuration(etcd: Etcd, name: str, own: Mapping[str, Any]) -> dict[str, Any]:
+def _configuration(etcd: SimulatedEtcd, name: str, own: Mapping[str, Any]) -> dict[str, Any]:
     """The member's own settings, with this simulation's places. Passwords, scripts and paths are left out."""
     kept = {key: deepcopy(value) for key, value in own.items() if key in ("tags", "watchdog")}
     address = {"listen": f"{host(name)}:5432", "connect_address": f"{host(name)}:5432"}

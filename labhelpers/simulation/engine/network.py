@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 from urllib.parse import quote
 
-from labhelpers.simulation.engine.scheduler import Event, Kernel, Process
+from labhelpers.simulation.engine.scheduler import Event, Process, Scheduler
 
 DELAY_SECONDS = (0.001, 0.008)
 """A request and its answer, on an ordinary network."""
@@ -28,7 +28,7 @@ class Network:
     ``names``: the node behind each host and each address.
     """
 
-    def __init__(self, kernel: Kernel, nodes: Iterable[str]) -> None:
+    def __init__(self, kernel: Scheduler, nodes: Iterable[str]) -> None:
         self.kernel = kernel
         self.names = {form: node for node in nodes for form in (host(node), address(node))}
         self.cuts: set[tuple[str, str]] = set()

@@ -21,7 +21,7 @@ from labhelpers.simulation.engine.patroni_loader import NAME
 from labhelpers.simulation.engine.postgres import VERSION, Server
 
 
-class StandInBroken(Exception):
+class StubBrokenError(Exception):
     """The installed Patroni no longer has what a stand-in replaces."""
 
 
@@ -301,7 +301,7 @@ _ADDED = {"set", "http"}
 
 
 def put_in() -> None:
-    """Replace all of them. Raises :class:`StandInBroken`."""
+    """Replace all of them. Raises :class:`StubBrokenError`."""
     for path, stand_in in REPLACED.items():
         _replace(path, stand_in)
     if importlib.util.find_spec(f"{NAME}.thread_pool"):
@@ -320,5 +320,5 @@ def _replace(path: str, stand_in: Any) -> None:
         if name not in _ADDED:
             getattr(owner, name)
     except (AttributeError, ImportError) as error:
-        raise StandInBroken(f"this Patroni has no {path}") from error
+        raise StubBrokenError(f"this Patroni has no {path}") from error
     setattr(owner, name, stand_in)

@@ -14,7 +14,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from labhelpers.simulation.engine.network import Network
-from labhelpers.simulation.engine.scheduler import Kernel, Process
+from labhelpers.simulation.engine.scheduler import Process, Scheduler
 
 VERSION = 170000
 DATA = "/data"
@@ -44,7 +44,7 @@ Line = tuple[int, int, str]
 """One line of a timeline's history: the timeline before, where it ended, and why."""
 
 
-class ConnectionLost(Exception):
+class ConnectionLostError(Exception):
     """``psycopg.OperationalError``"""
 
     diag = SimpleNamespace(sqlstate="08006")
@@ -53,7 +53,7 @@ class ConnectionLost(Exception):
 class Server:
     """One data directory and its postmaster, if it runs. ``lsn``: the end of its WAL, in bytes."""
 
-    def __init__(self, kernel: Kernel, network: Network, name: str, process: Process) -> None:
+    def __init__(self, kernel: Scheduler, network: Network, name: str, process: Process) -> None:
         self.kernel, self.network, self.name, self.process = kernel, network, name, process
         self.servers: Mapping[str, Server] = {}
         """All of the cluster, by their member's name."""
@@ -329,13 +329,13 @@ class Server:
     # Connections
 
     def connect(self, host: str | None = None, **_: Any) -> Connection:
-        """``psycopg.connect``, from this server's node. Raises :class:`ConnectionLost`."""
+        """``psycopg.connect``, from this server's node. Raises :class:`ConnectionLostError`."""
         return Connection(self, self.servers[self.network.names[host]] if host else self)
 
     def answer(self, sql: str, start: int) -> list[tuple[Any, ...]]:
         """Rows, for a connection that was opened when the server had been started so often."""
         if not self.accepts or self.starts != start:
-            raise ConnectionLost("server closed the connection unexpectedly")
+            raise ConnectionLostError("server closed the connection unexpectedly")
         if "pg_is_in_recovery() THEN 0" in sql:
             return [self._row(sql)]
         if sql == "CHECKPOINT":
@@ -440,11 +440,11 @@ class Connection:
     def _accepted(self) -> int:
         if self._server.stops:  # nobody takes the connection any more, and nobody refuses it yet
             self._server.kernel.sleep(ANSWER_SECONDS)
-            raise ConnectionLost("timeout expired")
+            raise ConnectionLostError("timeout expired")
         if not self._server.accepts:
-            raise ConnectionLost("connection refused")
+            raise ConnectionLostError("connection refused")
         if self._server is not self._source and not self._source.logs_in:
-            raise ConnectionLost("no password supplied")
+            raise ConnectionLostError("no password supplied")
         return self._server.starts
 
     def _ask(self, answer: Callable[[], Any]) -> Any:
@@ -456,7 +456,7 @@ class Connection:
                 source.name, server.process, server.name, answer, ANSWER_SECONDS, ANSWER_SECONDS
             )
         except OSError as error:
-            raise ConnectionLost(str(error)) from error
+            raise ConnectionLostError(str(error)) from error
 
     @contextmanager
     def cursor(self) -> Iterator[Cursor]:

@@ -28,7 +28,7 @@ OURS = (AttributeError, TypeError, NameError, LookupError, AssertionError, NotIm
 class Process:
     """Some fibers that share a fate. ``context``: what its fibers see as their own globals."""
 
-    def __init__(self, kernel: Kernel, name: str) -> None:
+    def __init__(self, kernel: Scheduler, name: str) -> None:
         self.kernel, self.name = kernel, name
         self.frozen = self.dead = False
         self.context: dict[str, Any] = {}
@@ -90,7 +90,7 @@ Message = tuple[float, str, str, str]
 """A line of a process's log: its time, the process's name, the text, and its place in the source."""
 
 
-class Kernel:
+class Scheduler:
     """The clock, the dice, and the queue of what happens next."""
 
     def __init__(self, seed: int) -> None:
@@ -179,7 +179,7 @@ class Kernel:
 class Event:
     """``threading.Event``."""
 
-    def __init__(self, kernel: Kernel) -> None:
+    def __init__(self, kernel: Scheduler) -> None:
         self._kernel, self._set = kernel, False
         self._waiting: deque[Waiter] = deque()
 
@@ -205,7 +205,7 @@ class Event:
 class Lock:
     """``threading.Lock``; with ``again``, ``threading.RLock``."""
 
-    def __init__(self, kernel: Kernel, again: bool = False) -> None:
+    def __init__(self, kernel: Scheduler, again: bool = False) -> None:
         self._kernel, self._again = kernel, again
         self._owner: Any = None
         self._depth = 0
@@ -239,7 +239,7 @@ class Lock:
 class Condition:
     """``threading.Condition``."""
 
-    def __init__(self, kernel: Kernel) -> None:
+    def __init__(self, kernel: Scheduler) -> None:
         self._kernel, self._lock = kernel, Lock(kernel, again=True)
         self._waiting: deque[Waiter] = deque()
 

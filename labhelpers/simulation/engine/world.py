@@ -9,12 +9,12 @@ from typing import Any
 from simulated_patroni.postgresql.sync import quote_standby_name
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.engine.etcd import Etcd, decoded
-from labhelpers.simulation.engine.member import SCOPE, Node, member_data
+from labhelpers.simulation.engine.etcd import SimulatedEtcd, decoded
+from labhelpers.simulation.engine.member import SCOPE, SimulatedNode, member_data
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
 from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
-from labhelpers.simulation.engine.scheduler import START, Kernel
-from labhelpers.simulation.model import CLIENT, Cluster, ImpossibleSituation, Situation
+from labhelpers.simulation.engine.scheduler import START, Scheduler
+from labhelpers.simulation.model import CLIENT, ImpossibleStateError, InitialState, SimulatedCluster
 from labhelpers.simulation.trace import decision
 
 COMMIT_EVERY_SECONDS = 0.25
@@ -25,22 +25,23 @@ GOLDEN = 0.618033988749895
 """Its multiples, without their whole part, spread evenly however many there are."""
 
 
-class SimulationFault(Exception):
+class SimulationError(Exception):
     """A stand-in is wrong, and the run says nothing about Patroni."""
 
 
 class World:
     """A healthy cluster, some rounds after its start. ``begun``: when the time counts from, in virtual seconds."""
 
-    def __init__(self, cluster: Cluster, situation: Situation, seed: int) -> None:
-        self.cluster, self.situation = cluster, situation
-        self.kernel = Kernel(seed)
+    def __init__(self, cluster: SimulatedCluster, situation: InitialState, seed: int) -> None:
+        self.cluster, self.initial_state = cluster, situation
+        self.kernel = Scheduler(seed)
         self.network = Network(self.kernel, (*cluster.machines, CLIENT))
         leader = situation.etcd_leader or cluster.etcd[seed % len(cluster.etcd)]
         name = address if cluster.etcd_has_two_names else host
-        self.etcd = Etcd(self.kernel, self.network, cluster.etcd, leader, name)
+        self.etcd = SimulatedEtcd(self.kernel, self.network, cluster.etcd, leader, name)
         self.nodes = {
-            name: Node(self.etcd, name, own, name in cluster.watchdogs) for name, own in cluster.members.items()
+            name: SimulatedNode(self.etcd, name, own, name in cluster.watchdogs)
+            for name, own in cluster.members.items()
         }
         self.servers = {name: node.server for name, node in self.nodes.items()}
         for node in self.nodes.values():
@@ -59,8 +60,8 @@ class World:
             raise
 
     def _begin(self, seed: int) -> None:
-        first = self.situation.began_with or next(iter(self.nodes))
-        timeline = max(1, self.situation.timeline - (self.situation.began_with != self.situation.leader))
+        first = self.initial_state.began_with or next(iter(self.nodes))
+        timeline = max(1, self.initial_state.timeline - (self.initial_state.began_with != self.initial_state.leader))
         for key, value in (
             ("initialize", SYSTEM), ("config", json.dumps(dict(self.cluster.settings))), ("history", "[]"),
         ):  # fmt: skip
@@ -69,9 +70,9 @@ class World:
             server.runs = server.accepts = True
             server.standby, server.follows = name != first, "" if name == first else first
             server.state = "in archive recovery" if server.standby else "in production"
-            behind = self.situation.lag_bytes.get(name, 0)
-            server.become(self.situation.stuck.get(name, timeline), of=timeline, bytes_behind=behind)
-            server.logs_in = self.cluster.lets_members_in and name not in self.situation.stuck
+            behind = self.initial_state.lag_bytes.get(name, 0)
+            server.become(self.initial_state.stuck.get(name, timeline), of=timeline, bytes_behind=behind)
+            server.logs_in = self.cluster.lets_members_in and name not in self.initial_state.stuck
         self._choose(first)
         for name in self.nodes:
             self.etcd.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first)))
@@ -87,13 +88,13 @@ class World:
         if self.leader != first:
             told = [text for _, name, text, _ in self.kernel.said if name == first]
             why = decision("nobody", told) or told[-1]
-            raise ImpossibleSituation(
+            raise ImpossibleStateError(
                 tr("With these settings {name} does not become leader: {why}", name=first, why=why)
             )
 
     def _choose(self, leader: str) -> None:
         """The synchronous standbys of the situation are so already, and Patroni keeps them."""
-        chosen = self.situation.synchronous
+        chosen = self.initial_state.synchronous
         if chosen and str(self.cluster.settings.get("synchronous_mode")).lower() != "quorum":
             self.etcd.put(self._key("sync"), json.dumps({"leader": leader, "sync_standby": ",".join(chosen)}))
             names = ",".join(quote_standby_name(name) for name in chosen)
@@ -157,10 +158,10 @@ class World:
         return max(self.lease + self.loop_wait + 15, waits)
 
     def run(self, seconds: float) -> None:
-        """Let so much time pass. Raises :class:`SimulationFault`."""
+        """Let so much time pass. Raises :class:`SimulationError`."""
         self.kernel.run(self.kernel.now + seconds)
         if self.kernel.problems:
-            raise SimulationFault(self.kernel.problems[0])
+            raise SimulationError(self.kernel.problems[0])
 
     def close(self) -> None:
         self.kernel.close()

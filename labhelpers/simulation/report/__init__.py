@@ -1,9 +1,9 @@
 """What will one's own cluster do when …? Its configuration is simulated against every fault, without a lab.
 
 >>> described = describe(["patroni.yml"], Wishes(members=3))
->>> with results([Rehearsal(described, trouble, runs=8) for trouble in troubles_of(described)]) as found:
+>>> with results([SimulationJob(described, trouble, runs=8) for trouble in troubles_of(described)]) as found:
 ...     for result in found:
-...         print(result.trouble.name, result.effects[0].kind, result.effects[0].writers)
+...         print(result.scenario.name, result.effects[0].kind, result.effects[0].writers)
 
 **Invariant.** Of a person's configuration, only what :mod:`.selection` names goes any further: no password, no address
 and no path can reach the screen, a file or a simulation.

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration, unreadable_times
-from labhelpers.simulation.report.cluster_spec import Description
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
 
 _MODES = ("synchronous_mode", "synchronous_mode_strict", "failsafe_mode", "pause", "check_timeline")
 _NUMBERS = (
@@ -28,7 +28,7 @@ class Correction:
 
 
 @dataclass(frozen=True, slots=True)
-class Understood:
+class EffectiveSettings:
     """``settings``: as Patroni uses them, each as it would stand in a configuration."""
 
     settings: Mapping[str, str]
@@ -39,14 +39,14 @@ class Understood:
         return self.settings["synchronous_mode"] != "off"
 
 
-def understood(described: Description) -> Understood:
-    """Ask Patroni's own configuration code. Raises :class:`UsageProblem`."""
+def effective_settings(described: ClusterSpec) -> EffectiveSettings:
+    """Ask Patroni's own configuration code. Raises :class:`UsageError`."""
     from patroni import global_config
 
     given = described.cluster.settings
     config = dynamic_configuration(given)
     if config is None:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "Patroni can't read {settings}. It would take none of these settings, and only log “Exception when "
                 "setting dynamic_configuration”. Correct them, then try again.",
@@ -65,7 +65,7 @@ def understood(described: Description) -> Understood:
     parameters = config["postgresql"]["parameters"]
     asked = (given.get("postgresql") or {}).get("parameters", {})
     changed = [*_changed(given, used), *_changed(described.local_parameters, parameters), *_changed(asked, parameters)]
-    return Understood(used, tuple(changed))
+    return EffectiveSettings(used, tuple(changed))
 
 
 def _changed(given: Mapping[str, Any], used: Mapping[str, Any]) -> Iterator[Correction]:

@@ -1,6 +1,6 @@
 """The cluster that a configuration describes: its members, its etcd nodes, its settings, its sites.
 
-A file tells of one member, and rarely how many there are. What is assumed then is in :attr:`Description.assumed`.
+A file tells of one member, and rarely how many there are. What is assumed then is in :attr:`ClusterSpec.assumed`.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from labhelpers.common.errors import UnknownNode, UsageProblem
+from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import Cluster
+from labhelpers.simulation import SimulatedCluster
 from labhelpers.simulation.config_allowlist import (
     SHARED_PARAMETERS,
     chosen,
@@ -34,10 +34,10 @@ _LOCAL = ("localhost", "127.0.0.1", "::1")
 
 
 @dataclass(frozen=True, slots=True)
-class Description:
+class ClusterSpec:
     """``sites``: the machines of each; one may be in none."""
 
-    cluster: Cluster
+    cluster: SimulatedCluster
     leader: str
     sites: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     not_simulated: tuple[str, ...] = ()
@@ -58,22 +58,22 @@ class Wishes:
     etcd_has_two_names: bool = False
 
 
-def describe(sources: Sequence[str], wishes: Wishes) -> Description:
+def describe(sources: Sequence[str], wishes: Wishes) -> ClusterSpec:
     """Read them: the files of one member or of all, what ``patronictl show-config`` prints, or a REST API's address.
 
     Raises:
-        UsageProblem: Patroni would not take the file.
+        UsageError: Patroni would not take the file.
         LabError: the REST API does not answer.
-        UsageProblem: the sources do not belong together, or the cluster does not have what ``wishes`` names.
-        NotSimulated: no simulation can tell.
+        UsageError: the sources do not belong together, or the cluster does not have what ``wishes`` names.
+        NotSimulatedError: no simulation can tell.
     """
     living = list(filter(_is_address, sources))
     if living and len(sources) > 1:
-        raise UsageProblem(tr("The address of one member is enough: its cluster knows the rest."))
+        raise UsageError(tr("The address of one member is enough: its cluster knows the rest."))
     return _living(living[0], wishes) if living else _written([Path(source) for source in sources], wishes)
 
 
-def describe_other(source: str, wishes: Wishes, first: Description) -> Description:
+def describe_other(source: str, wishes: Wishes, first: ClusterSpec) -> ClusterSpec:
     """The same cluster with another configuration. Raises what :func:`describe` raises."""
     alike = replace(wishes, members=len(first.cluster.members), etcd=len(first.cluster.etcd), leader=first.leader)
     if not _is_address(source) and not _is_a_members(document := read_file(Path(source))):
@@ -86,7 +86,7 @@ def _is_address(source: str) -> bool:
     return re.match("https?://", source, re.IGNORECASE) is not None
 
 
-def _written(paths: Sequence[Path], wishes: Wishes) -> Description:
+def _written(paths: Sequence[Path], wishes: Wishes) -> ClusterSpec:
     documents = [read_file(path) for path in paths]
     shared = [document for document in documents if not _is_a_members(document)]
     files = [document for document in documents if _is_a_members(document)]
@@ -164,7 +164,7 @@ def _etcd_nodes(wanted: int, machines: Sequence[str]) -> tuple[str, ...]:
     return tuple((*machines, *(f"e{number}" for number in range(1, wanted + 1)))[:wanted])
 
 
-def _living(url: str, wishes: Wishes) -> Description:
+def _living(url: str, wishes: Wishes) -> ClusterSpec:
     api = RestApi(url)
     settings, cluster = api.get("/config"), api.get("/cluster")
     found = [member for member in cluster.get("members") or [] if isinstance(member, dict)]
@@ -186,16 +186,16 @@ def _living(url: str, wishes: Wishes) -> Description:
 def _described(
     members: Mapping[str, Mapping[str, Any]], etcd: tuple[str, ...], settings: Mapping[Any, Any], wishes: Wishes,
     left_out: tuple[str, ...], local: Mapping[Any, Any], assumed: tuple[str, ...], leader: str | None = None,
-) -> Description:  # fmt: skip
+) -> ClusterSpec:  # fmt: skip
     watched = (name for name, own in members.items() if own.get("watchdog", {}).get("mode") not in _NO_WATCHDOG)
-    cluster = Cluster(members, etcd, settings_of(settings), frozenset(watched), wishes.etcd_has_two_names)
+    cluster = SimulatedCluster(members, etcd, settings_of(settings), frozenset(watched), wishes.etcd_has_two_names)
     if wishes.leader and wishes.leader not in members:
-        raise UnknownNode(wishes.leader, members)
+        raise UnknownNodeError(wishes.leader, members)
     for name in (name for site in wishes.sites.values() for name in site):
         if name not in cluster.machines:
-            raise UnknownNode(name, cluster.machines)
+            raise UnknownNodeError(name, cluster.machines)
     leader = wishes.leader or leader or _first_to_lead(members)
-    return Description(cluster, leader, wishes.sites, left_out, chosen(local, SHARED_PARAMETERS), assumed)
+    return ClusterSpec(cluster, leader, wishes.sites, left_out, chosen(local, SHARED_PARAMETERS), assumed)
 
 
 _NO_WATCHDOG = (None, False, "off")

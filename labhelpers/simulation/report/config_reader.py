@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from labhelpers.common.errors import LabError, UsageProblem
+from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import bytes_text, tr
 
 LARGEST_BYTES = 1_000_000
@@ -21,7 +21,7 @@ ANSWER_SECONDS = 5.0
 
 
 def read_file(path: Path) -> Mapping[Any, Any]:
-    """The mapping in a YAML file. Raises :class:`UsageProblem`, which quotes nothing of the file."""
+    """The mapping in a YAML file. Raises :class:`UsageError`, which quotes nothing of the file."""
     with path.open("rb") as file:
         written = file.read(LARGEST_BYTES + 1)
     if len(written) > LARGEST_BYTES:
@@ -57,9 +57,9 @@ class RestApi:
             parts = urlsplit(url)
             port = parts.port or 8008
         except ValueError:
-            raise UsageProblem(tr("This is not an address. One looks like this: http://db1:8008")) from None
+            raise UsageError(tr("This is not an address. One looks like this: http://db1:8008")) from None
         if not parts.hostname:
-            raise UsageProblem(tr("This is not an address. One looks like this: http://db1:8008"))
+            raise UsageError(tr("This is not an address. One looks like this: http://db1:8008"))
         name = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
 
@@ -91,9 +91,9 @@ class RestApi:
         return document
 
 
-def _unusable(source: str, why: str, line: int | None = None) -> UsageProblem:
+def _unusable(source: str, why: str, line: int | None = None) -> UsageError:
     where = f"{source}:{line}" if line else source
-    return UsageProblem(tr("{where}: {why}. Correct it, then try again.", where=where, why=why))
+    return UsageError(tr("{where}: {why}. Correct it, then try again.", where=where, why=why))
 
 
 def _no_answer(address: str, why: str) -> LabError:

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.report.scenarios import Trouble
-from labhelpers.simulation.trace import Line, Outcome, OutcomeKind, Story
+from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.trace import Line, Outcome, OutcomeKind, Trace
 
 NOTICED_SECONDS = 1.0
 """No person notices a shorter outage."""
@@ -18,7 +18,7 @@ Span = tuple[float, float]
 
 
 @dataclass(frozen=True, slots=True)
-class Effect:
+class OutcomeSummary:
     """What happened in ``share`` of the runs."""
 
     kind: OutcomeKind
@@ -40,14 +40,14 @@ class Effect:
         return self.outage is None or self.twice_seconds >= NOTICED_SECONDS or self.lost_seconds > allowed
 
 
-def effects(outcomes: Sequence[Outcome]) -> tuple[Effect, ...]:
+def effects(outcomes: Sequence[Outcome]) -> tuple[OutcomeSummary, ...]:
     """One for each kind of outcome, the most frequent first. Only a process that simulates should call it: it imports
     Patroni."""
     kinds = Counter(outcome.kind for outcome in outcomes).most_common()
     return tuple(_effect([one for one in outcomes if one.kind == kind], count / len(outcomes)) for kind, count in kinds)
 
 
-def _effect(alike: Sequence[Outcome], share: float) -> Effect:
+def _effect(alike: Sequence[Outcome], share: float) -> OutcomeSummary:
     from labhelpers.simulation.engine.world import COMMIT_EVERY_SECONDS
     from labhelpers.simulation.summary import span
 
@@ -56,7 +56,7 @@ def _effect(alike: Sequence[Outcome], share: float) -> Effect:
     outages = [outcome.outage_seconds for outcome in alike if outcome.outage_seconds is not None]
     outage = span(outages) if len(outages) == len(alike) else None
     stops = [outcome.seconds for outcome in alike if outcome.seconds is not None]
-    return Effect(
+    return OutcomeSummary(
         alike[0].kind, share, tuple(order),
         (0.0, 0.0) if outages and outage and max(outages) < NOTICED_SECONDS else outage,
         span(stops) if outage is None and stops and max(stops) >= NOTICED_SECONDS else None,
@@ -65,7 +65,7 @@ def _effect(alike: Sequence[Outcome], share: float) -> Effect:
     )  # fmt: skip
 
 
-def differ(one: Sequence[Effect], other: Sequence[Effect]) -> bool:
+def differ(one: Sequence[OutcomeSummary], other: Sequence[OutcomeSummary]) -> bool:
     """Whether a person would notice. Which of several equal replicas leads is chance."""
     if {effect.kind for effect in one} != {effect.kind for effect in other}:
         return True
@@ -73,7 +73,7 @@ def differ(one: Sequence[Effect], other: Sequence[Effect]) -> bool:
     return any(_apart(effect, now[effect.kind]) for effect in one)
 
 
-def _apart(one: Effect, other: Effect) -> bool:
+def _apart(one: OutcomeSummary, other: OutcomeSummary) -> bool:
     if (one.outage is None) != (other.outage is None) or (one.lost_seconds > 0) != (other.lost_seconds > 0):
         return True
     times = [
@@ -85,13 +85,13 @@ def _apart(one: Effect, other: Effect) -> bool:
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class ScenarioResult:
     """A fault, what came of it in each run and in all, and a typical run. Without a run, the simulation has failed."""
 
-    trouble: Trouble
+    scenario: Scenario
     outcomes: tuple[Outcome, ...]
-    effects: tuple[Effect, ...]
-    typical: Story | None
+    effects: tuple[OutcomeSummary, ...]
+    typical: Trace | None
     failure: str = ""
 
     @property
@@ -110,25 +110,27 @@ class Surprise:
     faults: tuple[str, ...]
 
 
-def surprises(results: Sequence[Result], synchronous: bool) -> Iterator[Surprise]:
+def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[Surprise]:
     """What these runs have shown and few people expect."""
-    after_two = [result for result in results if len(result.trouble.faults) > 1 and _ends_without_leader(result)]
+    after_two = [result for result in results if len(result.scenario.faults) > 1 and _ends_without_leader(result)]
     for result in after_two:
         reason = result.typical.reason if result.typical else None
         text = tr("Nobody leads after two losses.")
         if reason is not None:
             text += " " + tr("{member} says: “{said}”", member=reason.member, said=reason.text)
-        yield Surprise("nobody-leads", text, (result.trouble.name,))
-    twice = {result.trouble.name: max((one.twice_seconds for one in result.effects), default=0.0) for result in results}
+        yield Surprise("nobody-leads", text, (result.scenario.name,))
+    twice = {
+        result.scenario.name: max((one.twice_seconds for one in result.effects), default=0.0) for result in results
+    }
     twice = {name: seconds for name, seconds in twice.items() if seconds >= NOTICED_SECONDS}
     if twice:
         text = tr("Two nodes accept writes at once, and what one of them acknowledges will be lost.")
         yield Surprise("two-writers", text, tuple(twice))
-    lost = [result.trouble.name for result in results if any(one.lost_seconds for one in result.effects)]
+    lost = [result.scenario.name for result in results if any(one.lost_seconds for one in result.effects)]
     if synchronous and lost:
         text = tr("Acknowledged commits are lost, although the cluster is synchronous.")
         yield Surprise("synchronous-loss", text, tuple(lost))
 
 
-def _ends_without_leader(result: Result) -> bool:
+def _ends_without_leader(result: ScenarioResult) -> bool:
     return any(effect.outage is None for effect in result.effects)

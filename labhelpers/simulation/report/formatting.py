@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labhelpers.common.i18n import plural, tr
-from labhelpers.simulation.report.clamped_settings import Understood
-from labhelpers.simulation.report.cluster_spec import Description
-from labhelpers.simulation.report.effects import NOTICED_SECONDS, Effect, Result, Span
+from labhelpers.simulation.report.clamped_settings import EffectiveSettings
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.effects import NOTICED_SECONDS, OutcomeSummary, ScenarioResult, Span
 
 SHOWN_NAMES = 2
 
 
-def who_writes(effect: Effect, leader: str) -> str:
+def who_writes(effect: OutcomeSummary, leader: str) -> str:
     """``pg-2 or pg-3``"""
     others = [name for name in effect.writers if name != leader]
     several = _any_of(others)
@@ -29,7 +29,7 @@ def _any_of(names: list[str]) -> str:
     return tr(" or ").join(sorted(names))
 
 
-def outage_text(effect: Effect) -> str:
+def outage_text(effect: OutcomeSummary) -> str:
     """``21–32 s``; ``–`` if nobody noticed anything."""
     if effect.outage is None:
         return tr("no end")
@@ -42,7 +42,7 @@ def span_text(span: Span) -> str:
     return f"{low}–{high} s" if low < high else f"{high} s"
 
 
-def loss_text(effect: Effect) -> str:
+def loss_text(effect: OutcomeSummary) -> str:
     """What is lost of the acknowledged commits; empty: nothing."""
     if not effect.lost_seconds:
         return ""
@@ -51,13 +51,13 @@ def loss_text(effect: Effect) -> str:
     return tr("the last {seconds} s", seconds=round(effect.lost_seconds))
 
 
-def share_text(effect: Effect, result: Result) -> str:
+def share_text(effect: OutcomeSummary, result: ScenarioResult) -> str:
     """`` (3 of 8 runs)``; empty if all runs end alike."""
     runs = len(result.outcomes)
     return "" if effect.share == 1 else tr(" ({count} of {runs} runs)", count=round(effect.share * runs), runs=runs)
 
 
-def cluster_text(described: Description, known: Understood) -> str:
+def cluster_text(described: ClusterSpec, known: EffectiveSettings) -> str:
     """The cluster in one line, and its settings in another."""
     cluster = described.cluster
     beside = sum(name in cluster.members for name in cluster.etcd)
@@ -71,21 +71,21 @@ def cluster_text(described: Description, known: Understood) -> str:
     return ", ".join(counted) + "\n" + ", ".join(f"{name} {known.settings[name]}" for name in shown)
 
 
-def corrections_text(known: Understood) -> Iterator[str]:
+def corrections_text(known: EffectiveSettings) -> Iterator[str]:
     """What Patroni makes of settings that it does not take as they are."""
     for each in known.corrections:
         name, given, used = each.name, each.given, each.used
         yield tr("{name} is {given} here, and Patroni uses {used}.", name=name, given=given, used=used)
 
 
-def limits_text(described: Description) -> Iterator[str]:
+def limits_text(described: ClusterSpec) -> Iterator[str]:
     """What a reader should know of this rehearsal."""
     if described.not_simulated:
         yield tr("Not simulated: {listed}.", listed=", ".join(described.not_simulated))
     yield from described.assumed
 
 
-def settings_that_differ(before: Understood, after: Understood) -> Iterator[str]:
+def settings_that_differ(before: EffectiveSettings, after: EffectiveSettings) -> Iterator[str]:
     """``ttl 30 → 20``"""
     for name, value in before.settings.items():
         if after.settings[name] != value:

@@ -12,51 +12,51 @@ from multiprocessing import get_context
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import Situation
-from labhelpers.simulation.report.cluster_spec import Description
-from labhelpers.simulation.report.effects import Result, effects
-from labhelpers.simulation.report.scenarios import Trouble
+from labhelpers.simulation import InitialState
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.effects import ScenarioResult, effects
+from labhelpers.simulation.report.scenarios import Scenario
 
 MOST_PROCESSES = 8
 
 
 @dataclass(frozen=True, slots=True)
-class Rehearsal:
+class SimulationJob:
     """What is to be tried, and how often."""
 
-    described: Description
-    trouble: Trouble
+    described: ClusterSpec
+    scenario: Scenario
     runs: int
 
-    def run(self) -> Result:
+    def run(self) -> ScenarioResult:
         """In a process of the pool: this one would need a second to import Patroni."""
-        from labhelpers.simulation import forecast
+        from labhelpers.simulation import predict
 
-        situation = Situation(self.described.leader)
+        situation = InitialState(self.described.leader)
         try:
-            told = forecast(self.described.cluster, self.trouble.faults, situation, self.runs)
+            told = predict(self.described.cluster, self.scenario.faults, situation, self.runs)
         except LabError:
             raise
         except Exception as error:  # Patroni's, or a stand-in's: the other faults are told all the same
             [*_, said] = ["", *str(error).strip().splitlines()]
-            return Result(self.trouble, (), (), None, f"{type(error).__name__}: {said}")
-        return Result(self.trouble, told.outcomes, effects(told.outcomes), told.typical)
+            return ScenarioResult(self.scenario, (), (), None, f"{type(error).__name__}: {said}")
+        return ScenarioResult(self.scenario, told.outcomes, effects(told.outcomes), told.typical)
 
 
-def require_all(results: Iterable[Result]) -> None:
+def require_all(results: Iterable[ScenarioResult]) -> None:
     """Raises :class:`LabError`."""
     if failed := [result for result in results if result.failure]:
         raise LabError(
             tr(
                 "The simulation itself failed, which says nothing about your cluster. Please report it, with your "
                 "settings: {failures}",
-                failures="; ".join(f"{result.trouble.name} ({result.failure})" for result in failed),
+                failures="; ".join(f"{result.scenario.name} ({result.failure})" for result in failed),
             )
         )
 
 
 @contextmanager
-def results(rehearsals: Iterable[Rehearsal]) -> Iterator[Iterator[Result]]:
+def results(rehearsals: Iterable[SimulationJob]) -> Iterator[Iterator[ScenarioResult]]:
     """One for each, in their order. They are under way at once, and those that nobody awaits any more do not begin."""
     # "spawn" works on every system, and nothing of this process gets into the others.
     pool = ProcessPoolExecutor(

@@ -11,14 +11,14 @@ from labhelpers.course.authoring.prerequisites import all_chapter_code, required
 from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import open_lab
-from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.batch.versions import lab_versions
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 Say = Callable[[str], None]
-Prepare = Callable[..., Arrival | None]
+Prepare = Callable[..., RestoreResult | None]
 """As :func:`labhelpers.course.execution.start_states.prepare`."""
 
 

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.errors import UsageProblem, did_you_mean
+from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
-from labhelpers.course.authoring.errors import NotebooksMissing
+from labhelpers.course.authoring.errors import NotebooksMissingError
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.recording.lease_settings import Lease, ordinary_client
 
@@ -17,22 +17,22 @@ MOST_TTL_SECONDS = 60
 
 
 def parameters_of(notebook: Path) -> frozenset[str]:
-    """The parameters that a notebook declares. Raises :class:`NotebooksMissing`."""
+    """The parameters that a notebook declares. Raises :class:`NotebooksMissingError`."""
     import papermill
 
     if not notebook.is_file():
-        raise NotebooksMissing(notebook)
+        raise NotebooksMissingError(notebook)
     return frozenset(papermill.inspect_notebook(str(notebook)))
 
 
 def require_known(given: Mapping[str, Any], notebooks: Iterable[Path]) -> None:
-    """Check the parameters before anything runs. Raises :class:`UsageProblem` for a name that no notebook has, and
+    """Check the parameters before anything runs. Raises :class:`UsageError` for a name that no notebook has, and
     what :func:`require_in_range` raises."""
     known = frozenset[str]().union(*(parameters_of(notebook) for notebook in notebooks))
     for name in given:
         if name not in known:
             listed = ", ".join(sorted(known)) or "-"
-            raise UsageProblem(
+            raise UsageError(
                 tr(
                     "No chosen chapter has a parameter {name!r}. The parameters are: {listed}.",
                     name=name,
@@ -45,14 +45,14 @@ def require_known(given: Mapping[str, Any], notebooks: Iterable[Path]) -> None:
 def require_in_range(given: Mapping[str, Any]) -> None:
     """Check the values as the notebooks will do.
 
-    Raises :class:`UsageProblem` for a lease that no chapter can wait for, a target that is no arbiter, or a value
+    Raises :class:`UsageError` for a lease that no chapter can wait for, a target that is no arbiter, or a value
     that Patroni or the client does not accept.
     """
     ttl, target = given.get("ttl"), given.get("target")
     if ttl is not None:
         Lease.of(ttl)
         if ttl > MOST_TTL_SECONDS:
-            raise UsageProblem(
+            raise UsageError(
                 tr(
                     "{name} is {value:g}, but the chapters wait for {most:g} s at most. Choose a smaller value: -p "
                     "{name} {most:g}",
@@ -66,7 +66,7 @@ def require_in_range(given: Mapping[str, Any]) -> None:
     arbiters = load_topology().etcd
     if target and target not in arbiters:
         listed = ", ".join(arbiters)
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "{name} is {value!r}, which is not an arbiter. The arbiters are: {listed}.",
                 name="target",

@@ -30,7 +30,7 @@ LOG_CHARACTERS = 12_000
 """The page has the end of a failure's log; the file beside it has all of it."""
 
 
-class Finding(msgspec.Struct, frozen=True):
+class ReportItem(msgspec.Struct, frozen=True):
     """What the page needs of a check or an outage (:func:`labhelpers.course.execution.execute.findings`). Durations are
     in seconds."""
 
@@ -107,7 +107,7 @@ def counts(record: RunRecord) -> str:
 
 
 def _outcomes(language: Language) -> dict[Outcome, str]:
-    return {outcome: word.told(language) for outcome, word in OUTCOMES.items()}
+    return {outcome: word.translate(language) for outcome, word in OUTCOMES.items()}
 
 
 @cache
@@ -121,12 +121,12 @@ def _environment(language: Language) -> Environment:
     return made
 
 
-def _of_kind(record: RunRecord, kind: str) -> Iterator[tuple[ChapterRecord, Finding]]:
+def _of_kind(record: RunRecord, kind: str) -> Iterator[tuple[ChapterRecord, ReportItem]]:
     """The findings of that kind."""
     for chapter in record.chapters:
         for found in chapter.findings:
             if found["kind"] == kind:
-                yield chapter, msgspec.convert(found, Finding)
+                yield chapter, msgspec.convert(found, ReportItem)
 
 
 def _end_of(log: Path) -> str:

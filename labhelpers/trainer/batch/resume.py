@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypeVar
 
-from labhelpers.common.errors import Busy
+from labhelpers.common.errors import BusyError
 from labhelpers.common.i18n import Language, tr
 from labhelpers.common.locks import take
-from labhelpers.common.state_files import StateFileDamaged, read, report_once, write
-from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.common.state_files import StateFileDamagedError, read, report_once, write
+from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import RunRecord
 
 T = TypeVar("T")
@@ -53,15 +53,15 @@ def begin(request: RunRequest, directory: Path) -> None:
 
 
 def read_request(directory: Path) -> RunRequest:
-    """The request of that directory. Raises :class:`NothingToResume`."""
+    """The request of that directory. Raises :class:`NothingToResumeError`."""
     request = _read(directory / REQUEST, RunRequest)
     if request is None:
-        raise NothingToResume(directory, tr("no run was started there"))
+        raise NothingToResumeError(directory, tr("no run was started there"))
     return request
 
 
 def read_record(directory: Path) -> RunRecord | None:
-    """The record of a run; None if it has no report yet. Raises :class:`NothingToResume`."""
+    """The record of a run; None if it has no report yet. Raises :class:`NothingToResumeError`."""
     return _read(directory / REPORT, RunRecord)
 
 
@@ -71,10 +71,10 @@ def _read(path: Path, kind: type[T]) -> T | None:
         return read(path, kind)
     except (FileNotFoundError, NotADirectoryError):
         return None
-    except (StateFileDamaged, PermissionError) as error:
-        reason = error.why if isinstance(error, StateFileDamaged) else error.strerror
+    except (StateFileDamagedError, PermissionError) as error:
+        reason = error.why if isinstance(error, StateFileDamagedError) else error.strerror
         why = tr("{path} can't be read ({reason})", path=path.name, reason=reason)
-        raise NothingToResume(path.parent, why) from None
+        raise NothingToResumeError(path.parent, why) from None
 
 
 def is_cut_off(request: RunRequest, record: RunRecord | None) -> bool:
@@ -86,41 +86,41 @@ def is_cut_off(request: RunRequest, record: RunRecord | None) -> bool:
 
 
 def is_unfinished(request: RunRequest, directory: Path) -> bool:
-    """Whether a run of the request has not finished, according to its reports. Raises :class:`NothingToResume`."""
+    """Whether a run of the request has not finished, according to its reports. Raises :class:`NothingToResumeError`."""
     return any(is_cut_off(request, read_record(each)) for each in request.directories(directory))
 
 
 def last_cut_off(runs: Path) -> Path:
     """The latest unfinished run in that directory; one with a damaged file is reported and skipped.
 
-    Raises :class:`NothingToResume`.
+    Raises :class:`NothingToResumeError`.
     """
     begun = sorted(runs.glob(f"*/{REQUEST}"), key=lambda path: path.stat().st_mtime, reverse=True)
     for path in begun:
         try:
             if is_unfinished(read_request(path.parent), path.parent):
                 return path.parent
-        except NothingToResume as damaged:
+        except NothingToResumeError as damaged:
             report_once(damaged)
-    raise NothingToResume(runs, tr("every run there has finished"))
+    raise NothingToResumeError(runs, tr("every run there has finished"))
 
 
 def require_something_to_do(request: RunRequest, directory: Path) -> None:
-    """Raises :class:`NothingToResume` if every chapter of every run has passed."""
+    """Raises :class:`NothingToResumeError` if every chapter of every run has passed."""
     records = [read_record(each) for each in request.directories(directory)]
     if not any(record is None or not record.passed or is_cut_off(request, record) for record in records):
-        raise NothingToResume(directory, tr("every chapter passed"))
+        raise NothingToResumeError(directory, tr("every chapter passed"))
 
 
 @contextmanager
 def held(directory: Path) -> Iterator[None]:
     """Lock the run for this process. The kernel releases the lock when the process ends.
 
-    Raises :class:`Busy`.
+    Raises :class:`BusyError`.
     """
     lock = take(directory / LOCK, "run")
     if lock is None:
-        raise Busy(
+        raise BusyError(
             tr(
                 "The run in {directory} is still under way. Wait for its end, or stop it with Ctrl-C.",
                 directory=directory,

@@ -80,8 +80,8 @@ def run_batch(
     Ctrl-C (or SIGTERM) stops the running chapter cleanly; the rest is recorded as not run.
 
     Raises:
-        UsageProblem: no chosen chapter has a parameter of that name; nothing was run.
-        NotebooksMissing: a chapter's notebook was not generated; nothing was run.
+        UsageError: no chosen chapter has a parameter of that name; nothing was run.
+        NotebooksMissingError: a chapter's notebook was not generated; nothing was run.
     """
     given = dict(parameters or {})
     require_known(given, [file.notebook(language) for file, _ in chosen])

@@ -16,10 +16,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.common.command_hints import command
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, tr
-from labhelpers.common.state_files import StateFileDamaged, read, write
+from labhelpers.common.state_files import StateFileDamagedError, read, write
 from labhelpers.course.authoring.chapter_index import notebooks_directory, read_course
 from labhelpers.trainer.batch.report_charts import plotly_js
 from labhelpers.trainer.book import pyodide, simulator
@@ -62,16 +62,16 @@ def build_book(
     from 1, and their total.
 
     Raises:
-        UsageProblem: no chapter was executed in either language, or ``output`` contains something else than our book.
-        UsageProblem: ``output`` can't be made.
+        UsageError: no chapter was executed in either language, or ``output`` contains something else than our book.
+        UsageError: ``output`` can't be made.
     """
     notebooks = notebooks or notebooks_directory()
     output = output.absolute()
     _require_ours(output)
     found, unreadable = editions(read_course(notebooks), sources, notebooks)
     if not any(edition.executed_at for edition in found):
-        listed, run = ", ".join(str(directory) for directory in sources), command("run")
-        raise UsageProblem(
+        listed, run = ", ".join(str(directory) for directory in sources), command_hint("run")
+        raise UsageError(
             tr(
                 "No executed notebook of the course is in {listed}. Execute the course first: {run}",
                 listed=listed,
@@ -99,7 +99,7 @@ def _require_ours(output: Path) -> None:
     except OSError as error:
         raise _not_writable(output, error.strerror or str(error)) from error
     if not ours:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "{directory} exists and is not a book of this course, so it stays as it is. Name an empty or new "
                 "directory: --output DIR",
@@ -119,7 +119,7 @@ def _is_book(output: Path) -> bool:
         return False
     try:
         return read(output / MARK, dict).get("kind") == KIND
-    except (FileNotFoundError, StateFileDamaged):
+    except (FileNotFoundError, StateFileDamagedError):
         return False
 
 
@@ -186,7 +186,7 @@ def _put(made: Path, output: Path) -> None:
         shutil.rmtree(old, ignore_errors=True)
 
 
-def _not_writable(directory: Path, why: str) -> UsageProblem:
-    return UsageProblem(
+def _not_writable(directory: Path, why: str) -> UsageError:
+    return UsageError(
         tr("{directory} can't be written ({why}). Name another directory: --output DIR", directory=directory, why=why)
     )

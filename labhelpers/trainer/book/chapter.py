@@ -13,7 +13,7 @@ from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common.i18n import Language, Message, translator
+from labhelpers.common.i18n import Language, LazyText, translator
 from labhelpers.course.authoring.generate import other
 from labhelpers.recording.charts.static_figure import PLOTLY_MIME
 from labhelpers.trainer.book.listing import is_folded, listing
@@ -182,18 +182,18 @@ def _head_sections(soup: BeautifulSoup, language: Language, page: str) -> None:
         if title is None or title.name == "h1":
             continue
         places = title.wrap(soup.new_tag("div", attrs={"class": "heading"}))
-        label = Message("Link to “{title}”").told(language, title=title.get_text())
+        label = LazyText("Link to “{title}”").translate(language, title=title.get_text())
         here = soup.new_tag("a", attrs={"class": "place", "href": f"#{cell['id']}", "aria-label": label})
         here.string = "#"
         away = soup.new_tag("a", attrs={"class": "place", "href": f"../{there}/{page}#{cell['id']}", "lang": there})
-        away["aria-label"] = Message("The same place in English").told(there)
+        away["aria-label"] = LazyText("The same place in English").translate(there)
         away.string = there
         places.extend([here, away])
 
 
 def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
     """Make wide contents scrollable on their own, also by keyboard."""
-    name = Message("Table").told(language)
+    name = LazyText("Table").translate(language)
     for table in soup.select("table"):
         label = {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": name}
         table.wrap(soup.new_tag("div", attrs=label))

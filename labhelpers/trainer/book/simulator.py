@@ -17,7 +17,7 @@ from labhelpers.common.i18n import LANGUAGES, Language, speaking
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.journal import named
 from labhelpers.incidents.precompute import SETTINGS, TIMINGS, in_health
-from labhelpers.incidents.prediction import foresee
+from labhelpers.incidents.prediction import predict
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.incidents.targets import choose
 from labhelpers.lab.nodes.topology import load_topology
@@ -49,10 +49,10 @@ def controls(language: Language) -> dict[str, Any]:
     topology = load_topology("main")
     situation, incidents = in_health(topology, {}), {}
     for kind in CATALOGUE.values():
-        groups = choose(kind.id, kind.aim, situation)
+        groups = choose(kind.id, kind.target, situation)
         incidents[kind.id] = {
-            "title": kind.title.told(language),
-            "text": kind.explanation.told(language, nodes=named(*groups)),
+            "title": kind.title.translate(language),
+            "text": kind.explanation.translate(language, nodes=named(*groups)),
             "fault": asdict(kind.act(topology, *groups).fault),
         }
     return {"members": topology.postgres, "arbiters": topology.etcd, "colours": MEMBER_COLOURS, "incidents": incidents}
@@ -67,8 +67,8 @@ def write_tables(assets: Path) -> None:
     for settings in SETTINGS:
         situation = in_health(load_topology("main"), settings)
         for kind in CATALOGUE.values():
-            if question := kind.question(situation, *choose(kind.id, kind.aim, situation)):
-                prediction = foresee(question)
+            if question := kind.question(situation, *choose(kind.id, kind.target, situation)):
+                prediction = predict(question)
                 story = simulate(*parts_of(question.text), prediction.seed)
                 rows.append(({"fault": kind.id, "settings": settings}, (question, prediction, story)))
     for language in LANGUAGES:

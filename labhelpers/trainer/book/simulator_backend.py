@@ -13,9 +13,9 @@ from typing import Any
 from labhelpers.common.i18n import plural
 from labhelpers.incidents.prediction.from_lab import DEBIANS, healthy
 from labhelpers.incidents.prediction.outcome import Prediction
-from labhelpers.incidents.prediction.query import Question, parts_of
+from labhelpers.incidents.prediction.query import SimQuery, parts_of
 from labhelpers.incidents.prediction.worker import summed_up
-from labhelpers.simulation import Fault, Story, simulate
+from labhelpers.simulation import Fault, Trace, simulate
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.patroni_settings import TIMES, Settings
 
@@ -23,7 +23,7 @@ GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""
 
 
-def sketch(question: Question, prediction: Prediction, story: Story) -> dict[str, Any]:
+def sketch(question: SimQuery, prediction: Prediction, story: Trace) -> dict[str, Any]:
     """Times are seconds from the fault; sentences are in the reader's language."""
     settings = parts_of(question.text)[0].settings
     found = {

@@ -18,12 +18,12 @@ from typing import Any
 
 import yaml
 
-from labhelpers.common.command_output import Stream
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.command_output import OutputStream
+from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lifecycle.provision import ansible_playbook
-from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, Seat
+from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
 from labhelpers.trainer.classroom.login import ssh_line
 from labhelpers.trainer.classroom.selection import class_command
 
@@ -59,12 +59,12 @@ SETTINGS = {
 AS_THE_USER = {"ansible_become": False}
 """The course is in the home directory of the seat's user, whatever the inventory says for other playbooks."""
 
-Report = Callable[[str, str], None]
+HostProgressCallback = Callable[[str, str], None]
 """Called with a seat's name and the step that it has begun; with an empty one when it has ended."""
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class HostResult:
     """What a seat answered.
 
     ``text`` is what the last step of the playbook printed there, and ``document`` the same if it is JSON.
@@ -78,7 +78,7 @@ class Answer:
     text: str = ""
 
 
-def silent(seat: str, step: str) -> None:
+def no_progress(seat: str, step: str) -> None:
     """Reports nothing."""
 
 
@@ -94,14 +94,14 @@ def play(
     variables: Mapping[str, Any] | None = None,
     *,
     only: Collection[str] = (),
-    report: Report = silent,
-) -> dict[str, Answer]:
+    report: HostProgressCallback = no_progress,
+) -> dict[str, HostResult]:
     """Run a playbook of ``playbooks/`` on the seats named in ``only``, or on all; returns each seat's answer by name.
 
-    Raises :class:`UsageProblem`, and :class:`HostProblem` if Ansible itself fails.
+    Raises :class:`UsageError`, and :class:`HostError` if Ansible itself fails.
     """
     seats = {seat.name: seat for seat in classroom.chosen(only)}
-    answers: dict[str, Answer] = {}
+    answers: dict[str, HostResult] = {}
 
     def on_line(line: str) -> None:
         event = _event(line)
@@ -115,7 +115,7 @@ def play(
             if not answers[name].ok:
                 report(name, "")
 
-    said, errors = Stream(on_line), Stream()
+    said, errors = OutputStream(on_line), OutputStream()
     argv = [
         ansible_playbook(), "-i", str(classroom.file), "--forks", str(min(len(seats), FORKS)),
         *(["--limit", ",".join(seats)] if only else []),
@@ -129,7 +129,7 @@ def play(
         why = "; ".join((errors.text or said.text).strip().splitlines()[-3:]) or tr(
             "exit status {exited}", exited=exited
         )
-        raise HostProblem(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=why))
+        raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=why))
     return {name: answers[name] for name in seats}
 
 
@@ -147,14 +147,14 @@ def _event(line: str) -> dict[str, Any] | None:
     return event
 
 
-def answer_of(seat: Seat, event: Mapping[str, Any]) -> Answer:
+def answer_of(seat: TraineeHost, event: Mapping[str, Any]) -> HostResult:
     """What the end of a step says about the seat."""
     text = str(event.get("stdout", "")).strip()
     if event["event"] == "unreachable":
-        return Answer(ok=False, reachable=False, problem=why_unreachable(seat, str(event.get("msg", ""))))
+        return HostResult(ok=False, reachable=False, problem=why_unreachable(seat, str(event.get("msg", ""))))
     if event["event"] == "failed":
-        return Answer(ok=False, reachable=True, problem=_why_failed(seat, event), text=text, document=_json(text))
-    return Answer(ok=True, reachable=True, text=text, document=_json(text))
+        return HostResult(ok=False, reachable=True, problem=_why_failed(seat, event), text=text, document=_json(text))
+    return HostResult(ok=True, reachable=True, text=text, document=_json(text))
 
 
 def _json(text: str) -> Any:
@@ -166,7 +166,7 @@ def _json(text: str) -> Any:
         return None
 
 
-def why_unreachable(seat: Seat, said: str) -> str:
+def why_unreachable(seat: TraineeHost, said: str) -> str:
     """Why SSH did not get there, and what to do, out of what it said."""
     if "HOST IDENTIFICATION HAS CHANGED" in said or "Host key for server" in said:
         return tr(
@@ -180,7 +180,7 @@ def why_unreachable(seat: Seat, said: str) -> str:
     return tr("SSH does not reach it ({why}). Try it by hand: {ssh}", why=why, ssh=ssh_line(seat, key=True))
 
 
-def _why_failed(seat: Seat, event: Mapping[str, Any]) -> str:
+def _why_failed(seat: TraineeHost, event: Mapping[str, Any]) -> str:
     """The sentence of a failed step: the workshop's own where it said one."""
     said = [str(event.get(name, "")) for name in ("stderr", "stdout", "msg")]
     if "Unable to change directory" in said[2] or "No such file or directory: './workshop'" in said[2]:
@@ -193,6 +193,6 @@ def _why_failed(seat: Seat, event: Mapping[str, Any]) -> str:
     return (ours or lines)[-1].strip()
 
 
-def no_course(seat: Seat) -> str:
+def no_course(seat: TraineeHost) -> str:
     """The course is not on that machine."""
     return tr("the course is not there yet: {setup}", setup=class_command(f"setup {seat.name}"))

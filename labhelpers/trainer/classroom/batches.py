@@ -18,19 +18,19 @@ from typing import Any
 import msgspec
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import Language, megabytes, tr
-from labhelpers.course.authoring.errors import NothingToResume
+from labhelpers.course.authoring.errors import NothingToResumeError
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.trainer.batch.report import report_html, summary_html
 from labhelpers.trainer.batch.resume import RunRequest, read_record
 from labhelpers.trainer.batch.statistics import MachineOutages, Summary, outage_statistics, summarise
-from labhelpers.trainer.classroom.ansible import Answer, Report, play, silent
-from labhelpers.trainer.classroom.inventory import Classroom, Seat
+from labhelpers.trainer.classroom.ansible import HostProgressCallback, HostResult, no_progress, play
+from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost
 from labhelpers.trainer.classroom.selection import class_command
 from labhelpers.trainer.classroom.status import Lookout, without_answer
 
-UNREADABLE = (NothingToResume, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
+UNREADABLE = (NothingToResumeError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
 """What a damaged archive or report raises."""
 
 TAKEN = ("*.json", "*.ipynb", "*.log", "log")
@@ -122,11 +122,11 @@ def new_batch(
 
 
 def last_batch(classroom: Classroom) -> Batch:
-    """The one that was begun last. Raises :class:`UsageProblem`."""
+    """The one that was begun last. Raises :class:`UsageError`."""
     runs = classroom.directory / RUNS
     begun = sorted(runs.glob(f"*/{BATCH}"))
     if not begun:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "This class has run no batch yet ({directory} has none). Begin one: {run}",
                 directory=runs,
@@ -136,7 +136,7 @@ def last_batch(classroom: Classroom) -> Batch:
     return state_files.read(begun[-1], Batch)
 
 
-def start(classroom: Classroom, batch: Batch, report: Report = silent) -> dict[str, Answer]:
+def start(classroom: Classroom, batch: Batch, report: HostProgressCallback = no_progress) -> dict[str, HostResult]:
     """Start the batch on its seats, or continue it where it was interrupted; one that runs or has finished is left
     alone."""
     words = [*batch.chapters, "--language", batch.language, "--repeat", str(batch.repeat)]
@@ -149,7 +149,7 @@ def states(opened: Lookout, batch: Batch) -> dict[str, BatchState | str]:
     return {seat.name: _state(seat, answer) for seat, answer in opened.ask(STATE.format(directory=batch.there)).items()}
 
 
-def _state(seat: Seat, answer: Any) -> BatchState | str:
+def _state(seat: TraineeHost, answer: Any) -> BatchState | str:
     if isinstance(answer, BaseException):
         return without_answer(seat, answer).problem
     if answer.exited:
@@ -160,9 +160,11 @@ def _state(seat: Seat, answer: Any) -> BatchState | str:
         return tr("no answer")
 
 
-def collect(classroom: Classroom, batch: Batch, seats: Sequence[str], report: Report = silent) -> dict[str, Answer]:
+def collect(
+    classroom: Classroom, batch: Batch, seats: Sequence[str], report: HostProgressCallback = no_progress
+) -> dict[str, HostResult]:
     """Fetch the reports of these seats, each into a directory of its name. Reports that can't be read are their seat's
-    problem. Raises :class:`HostProblem`."""
+    problem. Raises :class:`HostError`."""
     into = batch.here(classroom)
     variables = {"directory": batch.there, "into": str(into)}
     answers = play(classroom, "collect_batch.yml", variables, only=seats, report=report)

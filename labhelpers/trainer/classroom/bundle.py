@@ -10,24 +10,24 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labhelpers.common.child_environment import as_child
-from labhelpers.common.errors import HostProblem
+from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
 from labhelpers.course.authoring.chapter_index import clone_root
 from labhelpers.lab.nodes.host import as_root
-from labhelpers.lifecycle.provision import Report, silent, warm_up
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress, warm_up
 
 PACK_SECONDS = 600
 
 
-def prepare(directory: Path, report: Report = silent) -> dict[str, str | int]:
+def prepare(directory: Path, report: ProgressCallback = no_progress) -> dict[str, str | int]:
     """Make the files in that directory; an image that is packed there already is not packed again.
 
-    Returns the variables of ``setup.yml``. Raises :class:`HostProblem`.
+    Returns the variables of ``setup.yml``. Raises :class:`HostError`.
     """
     directory.mkdir(parents=True, exist_ok=True)
     commit = course_commit()
     if _git("rev-parse", "--is-shallow-repository") == "true":
-        raise HostProblem(tr("This clone lacks its history, so it can't be shipped. Fetch it: git fetch --unshallow"))
+        raise HostError(tr("This clone lacks its history, so it can't be shipped. Fetch it: git fetch --unshallow"))
     bundle = directory / "course.bundle"
     _git("bundle", "create", "--quiet", str(bundle), "HEAD")
     image = warm_up(report)
@@ -45,7 +45,7 @@ def prepare(directory: Path, report: Report = silent) -> dict[str, str | int]:
 
 
 def course_commit() -> str:
-    """The commit of this clone. Raises :class:`HostProblem`."""
+    """The commit of this clone. Raises :class:`HostError`."""
     return _git("rev-parse", "HEAD")
 
 
@@ -55,10 +55,10 @@ def _git(*arguments: str) -> str:
     try:
         return subprocess.run(argv, capture_output=True, text=True, check=True, **as_child()).stdout.strip()
     except FileNotFoundError:
-        raise HostProblem(tr("There is no git on this machine: sudo apt install git")) from None
+        raise HostError(tr("There is no git on this machine: sudo apt install git")) from None
     except subprocess.CalledProcessError as error:
         why = (error.stderr.strip().splitlines() or [str(error.returncode)])[-1]
-        raise HostProblem(
+        raise HostError(
             tr("{clone} can't be shipped ({why}). The course must be a git clone.", clone=clone, why=why)
         ) from None
 

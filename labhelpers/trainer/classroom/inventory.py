@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.errors import UsageProblem, did_you_mean
+from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LANGUAGES, Language, language, tr
 from labhelpers.lifecycle.provision import ansible_playbook
 
@@ -34,14 +34,14 @@ STRICT = {
     "ANSIBLE_LOAD_CALLBACK_PLUGINS": "False",  # the person's own would print something else than JSON
 }
 
-SEAT_VARIABLES = ("ansible_host", "ansible_port", "ansible_ssh_private_key_file", "ansible_user", "language", "trainee")
-"""The variables of a machine that a :class:`Seat` is made of."""
+HOST_VARIABLES = ("ansible_host", "ansible_port", "ansible_ssh_private_key_file", "ansible_user", "language", "trainee")
+"""The variables of a machine that a :class:`TraineeHost` is made of."""
 
 TEMPLATE = re.compile(r"{[{%]")
 
 
 @dataclass(frozen=True, slots=True)
-class Seat:
+class TraineeHost:
     """A trainee's machine. ``name`` is the host's in the inventory, ``trainee`` the person's (by default, ``name``).
 
     ``user`` is the account on the machine, and ``key`` the file with the private key for it; None: SSH's own
@@ -62,23 +62,23 @@ class Classroom:
     """The seats of an inventory, in its order."""
 
     file: Path
-    seats: tuple[Seat, ...]
+    seats: tuple[TraineeHost, ...]
 
     @property
     def directory(self) -> Path:
         """Where the trainer's files of this class go: ``class/`` beside ``class.yml``."""
         return self.file.with_suffix("") if self.file.suffix else self.file.with_name(f"{self.file.name}.files")
 
-    def chosen(self, names: Collection[str] = ()) -> tuple[Seat, ...]:
+    def chosen(self, names: Collection[str] = ()) -> tuple[TraineeHost, ...]:
         """The seats with these names, in the order of the inventory; all, if there is no name.
 
-        Raises :class:`UsageProblem`.
+        Raises :class:`UsageError`.
         """
         known = [seat.name for seat in self.seats]
         for name in names:
             if name not in known:
                 listed = ", ".join(known)
-                raise UsageProblem(
+                raise UsageError(
                     tr(
                         "There is no machine {name!r} in this class. The machines are: {listed}.",
                         name=name,
@@ -90,16 +90,16 @@ class Classroom:
 
 
 def read_class(file: Path) -> Classroom:
-    """Read the inventory. Raises :class:`UsageProblem`, and :class:`HostProblem` if Ansible is missing."""
+    """Read the inventory. Raises :class:`UsageError`, and :class:`HostError` if Ansible is missing."""
     if not file.is_file():
         raise _unusable(file, tr("there is no such file"))
     listing = json.loads(_ask(file, "ansible-inventory", "--list"))
     _fill_in_templates(file, listing["_meta"]["hostvars"])
-    return Classroom(file.resolve(), seats_in(listing, file))
+    return Classroom(file.resolve(), hosts_in(listing, file))
 
 
 def _ask(file: Path, program: str, *arguments: str) -> str:
-    """What a program of Ansible's prints for this inventory. Raises :class:`UsageProblem` if it refuses it."""
+    """What a program of Ansible's prints for this inventory. Raises :class:`UsageError` if it refuses it."""
     asked = subprocess.run(
         [str(Path(ansible_playbook()).with_name(program)), "-i", str(file.resolve()), *arguments],
         env={**os.environ, **STRICT}, capture_output=True, text=True, timeout=READ_SECONDS, check=False,
@@ -118,7 +118,7 @@ def _fill_in_templates(file: Path, variables: Mapping[str, dict[str, Any]]) -> N
     wanted = {
         host: {
             name: f"{{{{ hostvars[{host!r}].{name} }}}}"
-            for name in SEAT_VARIABLES
+            for name in HOST_VARIABLES
             if TEMPLATE.search(str(its.get(name)))
         }
         for host, its in variables.items()
@@ -138,11 +138,11 @@ def _complaint(said: str) -> str:
     )
 
 
-def seats_in(listing: Mapping[str, Any], file: Path) -> tuple[Seat, ...]:
-    """The seats in the document of ``ansible-inventory --list``. Raises :class:`UsageProblem`."""
+def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
+    """The seats in the document of ``ansible-inventory --list``. Raises :class:`UsageError`."""
     variables: Mapping[str, Mapping[str, Any]] = listing["_meta"]["hostvars"]
     names = dict.fromkeys(name for group in listing.values() for name in group.get("hosts", ()))
-    seats = tuple(_seat(name, variables.get(name, {}), file) for name in names)
+    seats = tuple(_host(name, variables.get(name, {}), file) for name in names)
     if not seats:
         raise _unusable(file, tr("it names no machine"))
     places: dict[tuple[str, int], str] = {}
@@ -156,7 +156,7 @@ def seats_in(listing: Mapping[str, Any], file: Path) -> tuple[Seat, ...]:
     return seats
 
 
-def _seat(name: str, variables: Mapping[str, Any], file: Path) -> Seat:
+def _host(name: str, variables: Mapping[str, Any], file: Path) -> TraineeHost:
     spoken = variables.get("language", language())
     if spoken not in LANGUAGES:
         raise _unusable(file, tr("{name}: the language {language!r} is neither en nor fr", name=name, language=spoken))
@@ -164,7 +164,7 @@ def _seat(name: str, variables: Mapping[str, Any], file: Path) -> Seat:
     if not str(port).isdecimal():
         raise _unusable(file, tr("{name}: {port!r} is not a port", name=name, port=port))
     key = variables.get("ansible_ssh_private_key_file")
-    return Seat(
+    return TraineeHost(
         name=name,
         trainee=str(variables.get("trainee", name)),
         language=spoken,
@@ -175,8 +175,8 @@ def _seat(name: str, variables: Mapping[str, Any], file: Path) -> Seat:
     )
 
 
-def _unusable(file: Path, why: str) -> UsageProblem:
-    return UsageProblem(
+def _unusable(file: Path, why: str) -> UsageError:
+    return UsageError(
         tr(
             "{file}: {why}. It is an Ansible inventory; docs/trainers.md has an example. Another file: "
             "--inventory FILE",

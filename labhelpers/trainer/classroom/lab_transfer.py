@@ -15,16 +15,16 @@ from pathlib import Path
 import msgspec
 
 from labhelpers.common import state_files
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.lab import Lab
-from labhelpers.lifecycle.provision import Report, silent
+from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import archive, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
-from labhelpers.lifecycle.snapshots.records import read_saves
-from labhelpers.lifecycle.snapshots.restore_result import Arrival
+from labhelpers.lifecycle.snapshots.records import read_snapshots
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.classroom import ansible
-from labhelpers.trainer.classroom.ansible import Answer
+from labhelpers.trainer.classroom.ansible import HostResult
 from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.selection import class_command
 
@@ -34,14 +34,14 @@ FETCHED, RETURNED = "for-the-trainer", "from-the-trainer"
 """The names of the trainee's saves, on both machines."""
 
 
-class _Save(msgspec.Struct, frozen=True):
+class _Snapshot(msgspec.Struct, frozen=True):
     layers: tuple[str, ...] = ()
 
 
-class _Saves(msgspec.Struct, frozen=True):
+class _Snapshots(msgspec.Struct, frozen=True):
     """What is needed of the document of ``workshop saves --json``."""
 
-    saves: tuple[_Save, ...] = ()
+    saves: tuple[_Snapshot, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,25 +56,27 @@ class Guest:
     own: str
 
 
-def fetch(classroom: Classroom, seat: str, report: ansible.Report = ansible.silent) -> tuple[Answer, Path]:
+def fetch(
+    classroom: Classroom, seat: str, report: ansible.HostProgressCallback = ansible.no_progress
+) -> tuple[HostResult, Path]:
     """Fetch the seat's lab as a save; returns the seat's answer and the file."""
     into = _directory(classroom)
     answers = ansible.play(classroom, "give_lab.yml", {"save": FETCHED, "into": str(into)}, only=[seat], report=report)
     return answers[seat], into / f"{seat}.tar.gz"
 
 
-def open_here(classroom: Classroom, lab: Lab, seat: str, file: Path, report: Report = silent) -> None:
+def open_here(classroom: Classroom, lab: Lab, seat: str, file: Path, report: ProgressCallback = no_progress) -> None:
     """Put the trainer's lab into the state of that file, and remove the file.
 
     The trainer's own state stays as a save. If another trainee's lab stands there, that one becomes an automatic save.
     Raises what :func:`labhelpers.lifecycle.snapshots.archive.take` and
-    :func:`labhelpers.lifecycle.snapshots.operations.goto` do. After a :class:`WaitTimeout`, :func:`guest` says whose
-    lab did not get ready: the trainee's, which is here and as broken as it was there, or the trainer's own, which could
-    not be kept.
+    :func:`labhelpers.lifecycle.snapshots.operations.goto` do. After a :class:`WaitTimeoutError`, :func:`guest` says
+    whose lab did not get ready: the trainee's, which is here and as broken as it was there, or the trainer's own, which
+    could not be kept.
     """
     before = guest(classroom, lab)
     own = before.own if before else operations.keep_to_return(lab, OWN, progress=report).name
-    if any(save.name == FETCHED for save in read_saves(lab.paths)):
+    if any(save.name == FETCHED for save in read_snapshots(lab.paths)):
         operations.delete(lab.name, FETCHED)
     save = archive.take(lab, file, progress=report)
     file.unlink()
@@ -95,11 +97,11 @@ def guest(classroom: Classroom, lab: Lab) -> Guest | None:
 
 
 def require_guest(classroom: Classroom, lab: Lab, seat: str) -> Guest:
-    """That seat's trainee, whose lab stands here. Raises :class:`UsageProblem` if it is another lab."""
+    """That seat's trainee, whose lab stands here. Raises :class:`UsageError` if it is another lab."""
     here = guest(classroom, lab)
     if here is None or here.seat != seat:
         fetch = class_command(f"fetch {seat}")
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "The lab that stands here is that of {guest}, not of {seat}. Fetch it: {fetch}",
                 guest=here.seat,
@@ -112,19 +114,19 @@ def require_guest(classroom: Classroom, lab: Lab, seat: str) -> Guest:
     return here
 
 
-def saves_there(classroom: Classroom, seat: str) -> Answer:
+def snapshots_there(classroom: Classroom, seat: str) -> HostResult:
     """The answer of ``workshop saves --json`` on the seat, for :func:`pack`."""
     return ansible.play(classroom, "command.yml", {"words": ["saves", "--json"]}, only=[seat])[seat]
 
 
-def pack(classroom: Classroom, lab: Lab, seat: str, there: Answer, report: Report = silent) -> Path:
+def pack(classroom: Classroom, lab: Lab, seat: str, there: HostResult, report: ProgressCallback = no_progress) -> Path:
     """Save the lab into a file, for :func:`give_back`, without what the saves there have: most of a lab is in them.
 
-    Raises :class:`UsageProblem`.
+    Raises :class:`UsageError`.
     """
     whose = require_guest(classroom, lab, seat)
     try:
-        known = {layer for save in msgspec.convert(there.document, _Saves).saves for layer in save.layers}
+        known = {layer for save in msgspec.convert(there.document, _Snapshots).saves for layer in save.layers}
     except msgspec.ValidationError:
         known = set()  # another version of the course; the whole lab is sent
     operations.save(lab, RETURNED, replace=True, progress=report)
@@ -133,7 +135,9 @@ def pack(classroom: Classroom, lab: Lab, seat: str, there: Answer, report: Repor
     return archive.export(save, lab.paths, file, without=known, progress=report)
 
 
-def give_back(classroom: Classroom, seat: str, file: Path, report: ansible.Report = ansible.silent) -> Answer:
+def give_back(
+    classroom: Classroom, seat: str, file: Path, report: ansible.HostProgressCallback = ansible.no_progress
+) -> HostResult:
     """Put the seat's lab into the state of the file. Its present one is kept there as an automatic save."""
     variables = {"save": RETURNED, "archive": str(file)}
     answer = ansible.play(classroom, "take_lab.yml", variables, only=[seat], report=report)[seat]
@@ -142,7 +146,7 @@ def give_back(classroom: Classroom, seat: str, file: Path, report: ansible.Repor
     return answer
 
 
-def take_up_own(classroom: Classroom, lab: Lab, report: Report = silent) -> Arrival:
+def take_up_own(classroom: Classroom, lab: Lab, report: ProgressCallback = no_progress) -> RestoreResult:
     """Put the lab back into the trainer's own state, and delete the trainee's, which was returned."""
     here = guest(classroom, lab)
     assert here is not None

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labhelpers.common import html_pages
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import Language, decimal, duration, language
 from labhelpers.common.state_files import write_text
 from labhelpers.course.checks import find_check
@@ -23,7 +23,7 @@ from labhelpers.trainer.classroom import statistics
 from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.login import CLONE, ssh_line
 from labhelpers.trainer.classroom.selection import class_command
-from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.classroom.trainee_progress import STUCK_AFTER, standing
 from labhelpers.trainer.progress_summary import calibration
 from labhelpers.trainer.titles import titles
@@ -37,7 +37,7 @@ MOST_SURPRISING = 8
 """So many questions are shown at once, those with the fewest right answers; the others are folded."""
 
 
-def write_page(path: Path, statuses: Sequence[SeatStatus], *, every_seconds: float | None = None) -> None:
+def write_page(path: Path, statuses: Sequence[HostStatus], *, every_seconds: float | None = None) -> None:
     """Replace the page in one step. Only its owner may read it: it says how trainees did.
 
     ``every_seconds``: how often it will be renewed; None: never.
@@ -45,7 +45,7 @@ def write_page(path: Path, statuses: Sequence[SeatStatus], *, every_seconds: flo
     write_text(path, class_page(statuses, datetime.datetime.now().astimezone(), every_seconds), mode=0o600)
 
 
-def class_page(statuses: Sequence[SeatStatus], now: datetime.datetime, every_seconds: float | None = None) -> str:
+def class_page(statuses: Sequence[HostStatus], now: datetime.datetime, every_seconds: float | None = None) -> str:
     """The page, in the reader's language. ``now``: when the statuses came, in the reader's time zone."""
     standings = [standing(status) for status in statuses]
     texts = titles(language())
@@ -122,7 +122,7 @@ def _check_title(name: str) -> str:
     """What the check wants; its name, if this version of the course does not have it."""
     try:
         return str(find_check(name).title)
-    except UsageProblem:
+    except UsageError:
         return name
 
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 import msgspec
 
 from labhelpers.common.i18n import duration, tr
-from labhelpers.lab.playbook.files.preflight import COURSE_MEGABYTES, IMAGE_MEGABYTES, SAVE_MEGABYTES
+from labhelpers.lab.playbook.files.preflight import COURSE_MEGABYTES, IMAGE_MEGABYTES, SNAPSHOT_MEGABYTES
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED
-from labhelpers.trainer.classroom.ansible import Answer
+from labhelpers.trainer.classroom.ansible import HostResult
 from labhelpers.trainer.classroom.selection import class_command
 
 RELEASES = ("12", "13")
@@ -37,7 +37,7 @@ class MachineFacts:
     image: bool
 
 
-def facts(answer: Answer) -> MachineFacts | None:
+def facts(answer: HostResult) -> MachineFacts | None:
     """What the machine said of itself; None if it said something else. What a login there prints comes before it."""
     try:
         return msgspec.json.decode(answer.text.rpartition("\n")[2], type=MachineFacts)
@@ -45,13 +45,13 @@ def facts(answer: Answer) -> MachineFacts | None:
         return None
 
 
-def unfit(answers: Mapping[str, Answer]) -> dict[str, str]:
+def unfit(answers: Mapping[str, HostResult]) -> dict[str, str]:
     """The machines that will not do or do not answer, and why, out of the answers to ``check.yml``."""
     found = {name: _why_unfit(answer) for name, answer in answers.items()}
     return {name: problem for name, problem in found.items() if problem}
 
 
-def _why_unfit(answer: Answer) -> str:
+def _why_unfit(answer: HostResult) -> str:
     if not answer.ok:
         return answer.problem
     said = facts(answer)
@@ -78,7 +78,7 @@ def problems(of: MachineFacts) -> Iterator[str]:
 def disk_mb_needed(of: MachineFacts) -> int:
     """Megabytes that the course still needs there."""
     if of.lab:
-        return SAVE_MEGABYTES
+        return SNAPSHOT_MEGABYTES
     return COURSE_MEGABYTES + (0 if of.image else IMAGE_MEGABYTES) + (0 if of.commit else ENVIRONMENT_MEGABYTES)
 
 

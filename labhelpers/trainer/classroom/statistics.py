@@ -6,11 +6,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from labhelpers.lab.progress_log import Answer, Outage
+from labhelpers.lab.progress_log import AnswerEntry, OutageEntry
 from labhelpers.recording.findings import known_title
 from labhelpers.trainer.batch.statistics import nearest_rank
-from labhelpers.trainer.classroom.inventory import Seat
-from labhelpers.trainer.classroom.trainee_progress import Standing
+from labhelpers.trainer.classroom.inventory import TraineeHost
+from labhelpers.trainer.classroom.trainee_progress import TraineeProgress
 from labhelpers.trainer.progress_summary import Calibration, calibration
 from labhelpers.trainer.titles import Titles
 
@@ -86,7 +86,7 @@ class Experiment:
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class QuestionStatistics:
     """How the class answered a question. ``text``: its name, if this version of the course does not have it."""
 
     chapter: str
@@ -99,7 +99,7 @@ class Question:
         return self.answers.right / self.answers.answers
 
 
-def progress(standings: Sequence[Standing], titles: Titles) -> list[Progress]:
+def progress(standings: Sequence[TraineeProgress], titles: Titles) -> list[Progress]:
     """The chapters up to the last one that somebody has begun, in the order of the course."""
     here = Counter(present.chapter for each in standings if (present := each.present))
     done, begun = Counter[str](), Counter[str]()
@@ -115,9 +115,9 @@ def progress(standings: Sequence[Standing], titles: Titles) -> list[Progress]:
     ]
 
 
-def experiments(standings: Sequence[Standing]) -> list[Experiment]:
+def experiments(standings: Sequence[TraineeProgress]) -> list[Experiment]:
     """The experiments that were measured, in the order of the course. Of a trainee's outages, the last one counts."""
-    found: dict[tuple[str, str, str], dict[Seat, Outage]] = defaultdict(dict)
+    found: dict[tuple[str, str, str], dict[TraineeHost, OutageEntry]] = defaultdict(dict)
     for each in standings:
         for outage in each.tally.outages if each.tally else ():
             title = known_title(outage.fault) or outage.fault
@@ -135,7 +135,7 @@ def experiments(standings: Sequence[Standing]) -> list[Experiment]:
     ]
 
 
-def _waits(outages: dict[Seat, Outage]) -> Iterator[Wait]:
+def _waits(outages: dict[TraineeHost, OutageEntry]) -> Iterator[Wait]:
     for seat, outage in outages.items():
         if outage.seconds is not None:
             yield Wait(seat.trainee, outage.seconds)
@@ -150,13 +150,13 @@ def _dots(waits: Sequence[Wait], end: float) -> Iterator[Dot]:
             taken[place] += 1
 
 
-def questions(standings: Sequence[Standing], titles: Titles) -> list[Question]:
+def questions(standings: Sequence[TraineeProgress], titles: Titles) -> list[QuestionStatistics]:
     """The questions that were answered, chapter by chapter."""
-    found: dict[tuple[str, str], list[Answer]] = defaultdict(list)
+    found: dict[tuple[str, str], list[AnswerEntry]] = defaultdict(list)
     for each in standings:
         for answer in each.tally.answers if each.tally else ():
             found[answer.chapter or "", answer.name].append(answer)
     return [
-        Question(chapter, titles.questions.get((chapter, name), name), calibration(answers))
+        QuestionStatistics(chapter, titles.questions.get((chapter, name), name), calibration(answers))
         for (chapter, name), answers in sorted(found.items(), key=lambda item: item[0][0])
     ]

@@ -22,7 +22,7 @@ from invoke.watchers import StreamWatcher
 from labhelpers.common.i18n import language, tr
 from labhelpers.lab.nodes.remote_command import behind, for_any_shell, new_mark
 from labhelpers.trainer.classroom.ansible import no_course, why_unreachable
-from labhelpers.trainer.classroom.inventory import SSH_PORT, Seat
+from labhelpers.trainer.classroom.inventory import SSH_PORT, TraineeHost
 
 if TYPE_CHECKING:
     from fabric import Connection, Group
@@ -58,14 +58,14 @@ printf '{{"status": %s, "progress": %s}}' "$status" "$(cat <&3)"
 
 
 @dataclass(frozen=True, slots=True)
-class SeatStatus:
+class HostStatus:
     """A seat's state.
 
     ``status`` is the document of ``workshop status --json`` there, ``progress`` that of ``workshop progress --json``
     (None: there is no lab). Without ``status``, ``problem`` says why, in one sentence; otherwise it is empty.
     """
 
-    seat: Seat
+    seat: TraineeHost
     reachable: bool
     problem: str = ""
     status: dict[str, Any] | None = None
@@ -83,7 +83,7 @@ class _Said(msgspec.Struct, frozen=True):
 class Lookout:
     """Connections to the seats, which stay open from one look to the next."""
 
-    def __init__(self, seats: Collection[Seat]) -> None:
+    def __init__(self, seats: Collection[TraineeHost]) -> None:
         from fabric import ThreadingGroup
 
         # Each answer says what went wrong; paramiko's log would repeat it on the terminal.
@@ -92,11 +92,11 @@ class Lookout:
         self._seats = {_connection(seat, known): seat for seat in seats}
         self._group = ThreadingGroup.from_connections(self._seats)
 
-    def look(self) -> list[SeatStatus]:
+    def look(self) -> list[HostStatus]:
         """The present state of each seat, in their order."""
-        return [seat_status(seat, result) for seat, result in self.ask(LOOK).items()]
+        return [host_status(seat, result) for seat, result in self.ask(LOOK).items()]
 
-    def ask(self, script: str) -> dict[Seat, Any]:
+    def ask(self, script: str) -> dict[TraineeHost, Any]:
         """Run a bash script on each seat; returns Fabric's results, or the exceptions in their place.
 
         A seat whose connection broke is asked once more.
@@ -154,7 +154,7 @@ def _known_hosts() -> HostKeys:
     return known
 
 
-def _connection(seat: Seat, known: HostKeys) -> Connection:
+def _connection(seat: TraineeHost, known: HostKeys) -> Connection:
     """As ``ssh`` would connect: with the person's own SSH configuration, agent and known hosts."""
     from fabric import Connection
 
@@ -173,30 +173,30 @@ def _connection(seat: Seat, known: HostKeys) -> Connection:
     return connection
 
 
-def seat_status(seat: Seat, result: Any) -> SeatStatus:
+def host_status(seat: TraineeHost, result: Any) -> HostStatus:
     """What the answer to :data:`LOOK` means. ``result``: Fabric's, or the exception in its place."""
     if isinstance(result, BaseException):
         return without_answer(seat, result)
     if result.exited == NO_COURSE:
-        return SeatStatus(seat, True, no_course(seat))
+        return HostStatus(seat, True, no_course(seat))
     try:
         said = msgspec.json.decode(result.stdout, type=_Said)
     except (ValueError, RecursionError):
         last = (result.stderr.strip().splitlines() or [tr("no answer")])[-1]
-        return SeatStatus(seat, True, tr("its lab can't be asked ({why})", why=last))
+        return HostStatus(seat, True, tr("its lab can't be asked ({why})", why=last))
     if said.status is None:
-        return SeatStatus(seat, True, said.error or tr("its lab can't be asked ({why})", why=tr("no answer")))
-    return SeatStatus(seat, True, status=said.status, progress=said.progress)
+        return HostStatus(seat, True, said.error or tr("its lab can't be asked ({why})", why=tr("no answer")))
+    return HostStatus(seat, True, status=said.status, progress=said.progress)
 
 
-def without_answer(seat: Seat, error: BaseException) -> SeatStatus:
+def without_answer(seat: TraineeHost, error: BaseException) -> HostStatus:
     """What an exception that :meth:`Lookout.ask` returns says about the seat."""
     if isinstance(error, CommandTimedOut):
-        return SeatStatus(seat, True, tr("its lab did not answer within {seconds} s", seconds=ANSWER_SECONDS))
+        return HostStatus(seat, True, tr("its lab did not answer within {seconds} s", seconds=ANSWER_SECONDS))
     if isinstance(error, Failure):
-        return SeatStatus(seat, True, tr("its lab can't be asked ({why})", why=error.reason))
+        return HostStatus(seat, True, tr("its lab can't be asked ({why})", why=error.reason))
     if isinstance(error, EOFError) or str(error).startswith(HUNG):
         words = tr("it accepts connections and does not answer")
     else:
         words = str(getattr(error, "strerror", None) or error) or type(error).__name__
-    return SeatStatus(seat, False, why_unreachable(seat, words))
+    return HostStatus(seat, False, why_unreachable(seat, words))

@@ -15,8 +15,8 @@ import msgspec
 
 from labhelpers.common.i18n import state_text, tr
 from labhelpers.recording.findings import known_title
-from labhelpers.trainer.classroom.inventory import Seat
-from labhelpers.trainer.classroom.status import SeatStatus
+from labhelpers.trainer.classroom.inventory import TraineeHost
+from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress_summary import ChapterTally, Stuck, Tally
 
 T = TypeVar("T")
@@ -37,7 +37,7 @@ class _Incident(msgspec.Struct, frozen=True):
     kind: str
 
 
-class _Trouble(msgspec.Struct, frozen=True):
+class _Problem(msgspec.Struct, frozen=True):
     text: str
 
 
@@ -46,18 +46,18 @@ class _Lab(msgspec.Struct, frozen=True):
 
     nodes: tuple[_Named, ...] = ()
     incidents: tuple[_Incident, ...] = ()
-    troubles: tuple[_Trouble, ...] = ()
+    troubles: tuple[_Problem, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class TraineeProgress:
     """A seat's state. ``problem``: why something of it is unknown; empty if nothing is.
 
     ``lab``: the state of the nodes, in words; empty if unknown. ``incidents``: the titles of those under way.
     ``troubles``: what keeps the cluster from being whole, one sentence each. ``tally`` None: unknown.
     """
 
-    seat: Seat
+    seat: TraineeHost
     reachable: bool
     problem: str = ""
     lab: str = ""
@@ -82,7 +82,7 @@ class Standing:
         return found if found and now - found.since >= STUCK_AFTER else None
 
 
-def standing(status: SeatStatus) -> Standing:
+def standing(status: HostStatus) -> TraineeProgress:
     """What the seat's documents say. Never raises: what can't be read is the standing's ``problem``."""
     try:
         lab = _converted(status.status, _Lab)
@@ -92,8 +92,8 @@ def standing(status: SeatStatus) -> Standing:
         readable = False
     if not readable:
         said = tr("It has another version of the course: its answers can't be read.")
-        return Standing(status.seat, status.reachable, status.problem or said)
-    return Standing(
+        return TraineeProgress(status.seat, status.reachable, status.problem or said)
+    return TraineeProgress(
         status.seat,
         status.reachable,
         status.problem,

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.common.errors import UsageProblem
+from labhelpers.common.errors import UsageError
 from labhelpers.common.html_pages import environment
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
@@ -38,8 +38,8 @@ def make_decks(
     another ``notebooks/`` than the clone's.
 
     Raises:
-        UnknownChapter: there is no such chapter.
-        UsageProblem: none of the chapters has slides.
+        UnknownChapterError: there is no such chapter.
+        UsageError: none of the chapters has slides.
         OSError: a deck can't be written.
     """
     notebooks = notebooks or notebooks_directory()
@@ -47,7 +47,7 @@ def make_decks(
     course = [chapter for chapter in read_course(notebooks) if chapter.name in names]
     found, _ = editions([chapter for chapter in course if chapter.slides], sources, notebooks)
     if not found:
-        raise UsageProblem(
+        raise UsageError(
             tr(
                 "No slides are marked in {listed}. CONTRIBUTING.md says how to mark them.",
                 listed=" ".join([chapter.number for chapter in course]),

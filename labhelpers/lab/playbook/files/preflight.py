@@ -31,7 +31,7 @@ IMAGE_MEGABYTES = 1100
 COURSE_MEGABYTES = 3900
 """For seven nodes through the whole course and some saves: see the README's requirements."""
 
-SAVE_MEGABYTES = 850
+SNAPSHOT_MEGABYTES = 850
 """For a save of a cluster with some data; small ones take 350."""
 
 FURTHER_LAB_MEGABYTES = 300

@@ -38,14 +38,14 @@ from labhelpers.common.child_environment import PYTHON, python_argv
 from labhelpers.common.command_hints import shell_lab
 from labhelpers.common.i18n import language
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab.nodes.host import RootCommandFailed, as_root
-from labhelpers.lifecycle.snapshots.errors import DiskProblem
+from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
+from labhelpers.lifecycle.snapshots.errors import DiskError
 
 LONGEST_WORK_SECONDS = 240.0
 
 
 def call(paths: LabPaths, verb: str, document: dict[str, Any]) -> dict[str, Any]:
-    """Run the program as root for a lab. Raises :class:`DiskProblem` with its message."""
+    """Run the program as root for a lab. Raises :class:`DiskError` with its message."""
     settings = {
         **PYTHON, "PYTHONDONTWRITEBYTECODE": "1", "WORKSHOP_LANGUAGE": language(), "WORKSHOP_LAB": shell_lab(),
     }  # fmt: skip
@@ -54,10 +54,10 @@ def call(paths: LabPaths, verb: str, document: dict[str, Any]) -> dict[str, Any]
     whole = json.dumps({**document, "lab_dir": str(paths.root)})
     try:
         done = as_root(argv, input=whole, timeout=LONGEST_WORK_SECONDS)
-    except RootCommandFailed as error:
-        raise DiskProblem((error.stderr.strip() or str(error)).splitlines()[-1]) from error
+    except RootCommandFailedError as error:
+        raise DiskError((error.stderr.strip() or str(error)).splitlines()[-1]) from error
     answer: dict[str, Any] = json.loads(done.stdout)
     return answer
 
 
-__all__ = ["DiskProblem", "call"]
+__all__ = ["DiskError", "call"]

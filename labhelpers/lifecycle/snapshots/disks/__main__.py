@@ -29,7 +29,7 @@ def main() -> None:
     document = json.load(sys.stdin)
     try:
         # A command that was killed may have left this program running.
-        with held(Path(document["lab_dir"], survey.LOCK), sys.argv[1], within=LONGEST_WORK_SECONDS):
+        with held(Path(document["lab_dir"], survey.LOCK), sys.argv[1], timeout=LONGEST_WORK_SECONDS):
             print(json.dumps(VERBS[sys.argv[1]](document)))
     except FileNotFoundError as error:
         sys.exit(

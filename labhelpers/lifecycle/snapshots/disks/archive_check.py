@@ -15,7 +15,7 @@ from typing import Any
 from labhelpers.common.i18n import tr
 from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT, ID_RANGE
 from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT, is_redirect
-from labhelpers.lifecycle.snapshots.errors import DiskProblem
+from labhelpers.lifecycle.snapshots.errors import DiskError
 
 OF_A_NODE = ("user.", "system.posix_acl_", "security.capability")
 """The prefixes of the extended attributes that a node's files may have."""
@@ -30,7 +30,7 @@ machine's (https://man7.org/linux/man-pages/man7/capabilities.7.html, "File capa
 
 
 def judge(document: dict[str, Any]) -> dict[str, Any]:
-    """Raises :class:`DiskProblem` if ``saves/PART`` contains anything but files of ``nodes`` in ``layers``, owned by
+    """Raises :class:`DiskError` if ``saves/PART`` contains anything but files of ``nodes`` in ``layers``, owned by
     users from ``base`` on."""
     part = Path(document["lab_dir"]) / "saves" / document["part"]
     names: Counter[int] = Counter()
@@ -40,13 +40,13 @@ def judge(document: dict[str, Any]) -> dict[str, Any]:
             name, about = str(path.relative_to(part)), path.lstat()
             why = _why_not(path, Path(name).parts, about, document)
             if why:
-                raise DiskProblem(f"{name}: {why}")
+                raise DiskError(f"{name}: {why}")
             if about.st_nlink > 1 and not stat.S_ISDIR(about.st_mode):
                 names[about.st_ino] += 1
                 linked[about.st_ino] = (name, about.st_nlink)
     for inode, (name, links) in linked.items():
         if names[inode] != links:
-            raise DiskProblem(f"{name}: " + tr("a link that leads out of the save"))
+            raise DiskError(f"{name}: " + tr("a link that leads out of the save"))
     return {}
 
 

@@ -14,7 +14,7 @@ from labhelpers.lifecycle.snapshots.disks.hardlinks import keep_together
 from labhelpers.lifecycle.snapshots.disks.merge import merge
 from labhelpers.lifecycle.snapshots.disks.nofollow import is_directory
 from labhelpers.lifecycle.snapshots.disks.overlay import shown
-from labhelpers.lifecycle.snapshots.errors import DiskProblem
+from labhelpers.lifecycle.snapshots.errors import DiskError
 from labhelpers.lifecycle.snapshots.records import ID, are_secrets
 
 AUTHORIZED = "root/.ssh/authorized_keys"
@@ -41,7 +41,7 @@ class Order(TypedDict):
 
 
 def build(order: Order) -> dict[str, Any]:
-    """Give each node an empty disk above the layers. Raises :class:`DiskProblem` and ``OSError``."""
+    """Give each node an empty disk above the layers. Raises :class:`DiskError` and ``OSError``."""
     lab = Path(order["lab_dir"])
     generation, disks = lab / "generations" / order["generation"], lab / "saves" / "disks" / order["generation"]
     os.umask(0o022)
@@ -68,7 +68,7 @@ def build(order: Order) -> dict[str, Any]:
 
 def _checked_layers(order: Order) -> list[Path]:
     if not all(map(ID.fullmatch, order["layers"])) or not are_secrets(order["secrets"]):
-        raise DiskProblem(
+        raise DiskError(
             tr(
                 "The record of {name!r} is damaged: it contains unexpected names or secrets. Nothing was changed.",
                 name=order["name"],
@@ -77,7 +77,7 @@ def _checked_layers(order: Order) -> list[Path]:
     layers = [Path(order["lab_dir"], "saves", "layers", layer) for layer in order["layers"]]
     for layer in layers:
         if not all(is_directory(layer / node) for node in order["nodes"]):
-            raise DiskProblem(tr("The save's layer {layer} is missing, so the save can't be used.", layer=layer.name))
+            raise DiskError(tr("The save's layer {layer} is missing, so the save can't be used.", layer=layer.name))
     return layers
 
 
@@ -150,7 +150,7 @@ def _take_over_keys(order: Order, layers: list[Path], keys: Path) -> None:
             write_text(keys / "host" / node, found, mode=0o600)
             write_text(keys / "host" / f"{node}.pub", f"{public}\n")
         if not (known := key_of(keys, node, None)):
-            raise DiskProblem(
+            raise DiskError(
                 tr(
                     "The lab's own SSH host key of {node} is damaged: {lab}/keys/host/{node}. Nothing was changed.",
                     node=node,

@@ -13,14 +13,14 @@ from collections import defaultdict
 from pathlib import Path
 
 from labhelpers.common.i18n import tr
-from labhelpers.lifecycle.snapshots.errors import DiskProblem
+from labhelpers.lifecycle.snapshots.errors import DiskError
 
 ATTRIBUTES = ["--xattrs", "--xattrs-include=*", "--xattrs-exclude=trusted.overlay.*", "--acls", "--numeric-owner"]
 
 
 def keep_together(layer: Path, upper: Path) -> None:
     """Copy the files that have several names in ``layer``, and the directories on the way, into the empty directory
-    ``upper``. Raises :class:`DiskProblem`, for example if there is no room."""
+    ``upper``. Raises :class:`DiskError`, for example if there is no room."""
     linked = ["find", ".", "-type", "f,l", "-links", "+1", "-printf", r"%i %p\0"]
     listed = subprocess.run(linked, cwd=layer, stdout=subprocess.PIPE, check=True).stdout
     names: dict[bytes, list[bytes]] = defaultdict(list)
@@ -39,4 +39,4 @@ def keep_together(layer: Path, upper: Path) -> None:
     )
     if done.returncode:
         reason = done.stderr.decode(errors="replace").strip().splitlines()[0]
-        raise DiskProblem(tr("Files with several names could not be copied ({reason}).", reason=reason))
+        raise DiskError(tr("Files with several names could not be copied ({reason}).", reason=reason))
