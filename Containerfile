@@ -29,7 +29,8 @@ RUN --mount=type=secret,id=pip.conf --mount=type=secret,id=certificates \
 COPY . .
 RUN .venv/bin/pip install -q --no-index --no-build-isolation --no-deps --editable . && \
     .venv/bin/python3 -m compileall -q labhelpers && \
-    .venv/bin/python3 -c 'from labhelpers.jupyter import jupyterlab_settings as lab, kernels; \
+    .venv/bin/python3 -c 'from labhelpers.jupyter import jupyterlab_settings as lab; \
+      from labhelpers.course.execution import kernels; \
       kernels.ensure_kernels(); lab.ensure_settings()' && \
     ln -s /opt/patroni-workshop/container/workshop /usr/local/bin/
 
