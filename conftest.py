@@ -1,10 +1,11 @@
-"""What holds for every pytest run in this clone, notebooks under nbval included."""
+"""The plugins of every pytest run in this clone, notebooks under nbval included."""
 
 from __future__ import annotations
 
 pytest_plugins = (
-    "tests.support.turns",
+    "tests.support.tiers",
+    "tests.support.labs",
     "tests.support.state",
-    "tests.support.interrupted",
+    "tests.notebooks.selection",
     "tests.notebooks.nbval_rules",
 )

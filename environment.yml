@@ -44,6 +44,8 @@ dependencies:
   - pandas-stubs
   - pexpect
   - pytest
+  - pytest-cov
+  - pytest-timeout
   - pytest-xdist
   - ruff
   - setuptools

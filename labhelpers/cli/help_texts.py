@@ -295,13 +295,15 @@ GROUPS: dict[str, dict[str, CommandHelp]] = {
         "test": CommandHelp(
             "testing:test",
             tr("Run the tests."),
-            (tr("WHAT is a part, that is a folder of tests/: static, fuzz, processes, simulation and unit need no lab; "
-                "then lab, live, browser, notebooks (papermill runs the English course, nbval the French one), "
-                "wrong_states, trials, image, fresh_machine and tour. Without one, all run but the tour. Or WHAT is a "
-                "file, and pytest runs it."),
-             tr("Labs whose names begin with `test` are made and removed; no other lab is touched. The exit status is "
-                "0 only if something ran and all of it passed.")),
-            (("test unit", tr("two minutes, without a lab")),
+            (tr("Without a PART, the default tier runs: the fast tier, the other unit and process tests, and one real "
+                "lab. `fast` needs neither root nor a lab. `nbval` and `papermill` execute every notebook."),
+             tr("The other parts are folders of tests/. static, unit, processes, simulation and fuzz need no lab; "
+                "smoke, lab, live, browser, wrong_states, trials, image, fresh_machine and tour do. A PART may also "
+                "be a file."),
+             tr("A run removes only the labs that it created. The exit status is 0 only if a test passed and none "
+                "failed.")),
+            (("test fast", tr("two minutes, without a lab")),
+             ("test nbval --language fr", tr("every French notebook")),
              ("test tests/unit/test_i18n.py", tr("one file")),
              ("test lab -k lifecycle", tr("some tests of a part"))),
         ),

@@ -6,7 +6,7 @@ import sys
 
 import click
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LANGUAGES, tr
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
@@ -14,19 +14,18 @@ from labhelpers.common.i18n import tr
     "arguments",
     nargs=-1,
     type=click.UNPROCESSED,
-    metavar="[WHAT]... [PYTEST'S OPTIONS]...",
+    metavar="[PART]... [PYTEST'S OPTIONS]...",
     help=tr("The parts or the files to run, then pytest's options."),
 )
 @click.option(
     "--all",
     "everything",
     is_flag=True,
-    help=tr(
-        "Also run the long parts: the tour, every wrong state, papermill and nbval each in both languages, the "
-        "whole course on fresh machines of both Debian releases."
-    ),
+    help=tr("Also run the long tests. Without a part, run every part, and every notebook in both languages."),
 )
-def test(arguments: tuple[str, ...], everything: bool) -> None:
+@click.option("--language", type=click.Choice(LANGUAGES), help=tr("The notebooks for nbval and papermill."))
+@click.option("--shard", metavar="K/N", help=tr("Execute only the K-th of N sets of notebooks."))
+def test(arguments: tuple[str, ...], everything: bool, language: str | None, shard: str | None) -> None:
     from labhelpers.common.errors import LabError
     from labhelpers.course.authoring.chapter_index import clone_root
 
@@ -36,4 +35,4 @@ def test(arguments: tuple[str, ...], everything: bool) -> None:
     sys.path.insert(0, str(root))  # so that no other package named `tests` is found first
     from tests.run import main
 
-    sys.exit(main(arguments, everything))
+    sys.exit(main(arguments, everything, language, shard))

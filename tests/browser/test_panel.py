@@ -139,7 +139,6 @@ def test_panel_fits_narrow_windows(page: Page, width: int) -> None:
         page.set_viewport_size({"width": 1600, "height": 1000})
 
 
-@pytest.mark.by_turns("en")
 def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab, page: Page) -> None:
     recording = run_cell(page, RECORDING)
     ran(recording)

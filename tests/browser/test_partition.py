@@ -19,7 +19,6 @@ partition.Explorer(open_lab()).show()"""
 CUT_MILLISECONDS = 180_000 * timeout_factor()
 
 
-@pytest.mark.by_turns("fr")
 def test_drawn_cut_is_predicted_made_and_compared(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
     open_notebook(page, jupyterlab, jupyterlab.write_notebook("partition", MAP))
     page.set_viewport_size({"width": 1280, "height": 800})

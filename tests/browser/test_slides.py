@@ -47,7 +47,6 @@ def overflowing(page: Page) -> list[str]:
     return found
 
 
-@pytest.mark.by_turns
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_nothing_overflows_a_slide(browser: Browser, decks: Decks, language: Language) -> None:
     found = {}

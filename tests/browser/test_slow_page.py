@@ -25,7 +25,6 @@ RELOADS = 3
 """On a very busy machine, JupyterLab has failed to get the kernel's widgets back. A person would reload again."""
 
 
-@pytest.mark.by_turns("fr")
 def test_live_chart_follows_the_recording_though_its_code_came_late(
     page: Page, jupyterlab: JupyterLab, tmp_path: Path
 ) -> None:

@@ -102,7 +102,6 @@ def comes_into_view(place: Locator) -> bool:
     return holds(lambda: expect(place).to_be_in_viewport(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
 
 
-@pytest.mark.by_turns
 def test_browser_that_asks_for_french_gets_french(browser: Browser, jupyterlab: JupyterLab) -> None:
     with page_of(browser, locale="fr-FR") as page:
         page.goto(jupyterlab.url("workshop"))
@@ -110,7 +109,6 @@ def test_browser_that_asks_for_french_gets_french(browser: Browser, jupyterlab: 
         expect(heading(page, "00 · Bienvenue")).to_be_in_viewport()
 
 
-@pytest.mark.by_turns
 def test_language_of_the_command_line_comes_first(browser: Browser, lab: Lab, tmp_path: Path) -> None:
     with serving(tmp_path, lab.name, "--language", "fr") as jupyterlab, page_of(browser, locale="en-US") as page:
         page.goto(jupyterlab.url("workshop"), wait_until="commit")

@@ -74,7 +74,6 @@ def test_one_command_gives_seven_nodes(machine: FreshMachine) -> None:
     assert typed(machine, "find . -uid 0") == "", "the owner could not delete it"
 
 
-@pytest.mark.by_turns("fr")
 @pytest.mark.parametrize("chapters", ["00 02 03", pytest.param("00 01 02 03 04", marks=pytest.mark.long)])
 def test_the_first_chapters_run_there(machine: FreshMachine, chapters: str) -> None:
     typed(machine, "sudo install -d runs labhelpers/__pycache__")  # as `sudo ./workshop run` leaves them

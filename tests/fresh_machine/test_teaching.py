@@ -17,7 +17,7 @@ THERE = f"/home/{USER}/patroni-workshop"
 FULL, ABSENT = "gus", "hal"
 """A machine whose disk is full, and one that nobody has switched on."""
 
-pytestmark = [pytest.mark.live, pytest.mark.fresh_machine, pytest.mark.by_turns("en")]
+pytestmark = [pytest.mark.live, pytest.mark.fresh_machine]
 
 
 @dataclass

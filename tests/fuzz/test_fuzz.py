@@ -23,7 +23,6 @@ from tests.support.fuzz_verdict import BrokenError, check_sentence
 CASES = 300
 
 
-@pytest.mark.by_turns
 @pytest.mark.parametrize("part", ["cli", "magics", "api"])
 def test_hostile_input_ends_in_a_sentence_and_changes_nothing(part: str) -> None:
     done = subprocess.run(

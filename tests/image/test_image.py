@@ -67,14 +67,12 @@ def test_partition_that_a_stop_cuts_short_is_over_at_the_next_start(course: Cour
     assert len(list(tmp_path.glob("*/*.ipynb"))) == len(list(clone_root().glob("notebooks/*/*.ipynb")))
 
 
-@pytest.mark.by_turns("en")
 def test_frozen_primary_is_predicted_and_healed(course: CourseContainer) -> None:
     assert "leads after" in course.workshop("break", "primary-frozen")
     course.workshop("heal")
     course.wait_for_healthy()
 
 
-@pytest.mark.by_turns("fr")
 def test_killed_container_loses_no_commit(course: CourseContainer) -> None:
     course.workshop("break", "replica-frozen")
     course.sql("insert into kept values ('before the kill')")

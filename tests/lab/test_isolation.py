@@ -26,6 +26,7 @@ from labhelpers.lab.playbook.files import kernel
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.ownership import hand_over
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.labs import claim
 from tests.support.this_machine import leaving_nothing, output_of, residues, workshop
 
 LAB = "test-isol"
@@ -48,7 +49,7 @@ def lab() -> Iterator[Lab]:
 
 @pytest.fixture
 def no_lab() -> Iterator[None]:
-    destroy("test-other")
+    destroy(claim("test-other"))
     yield
     destroy("test-other")
 
@@ -141,7 +142,6 @@ def test_an_interface_with_the_subnet_is_refused_and_stays(no_lab: None) -> None
         ip("link", "del", "theirs0")
 
 
-@pytest.mark.by_turns
 def test_where_forward_drops_the_lab_brings_its_own_rule_and_takes_it_away(no_lab: None) -> None:
     bridge = load_topology("test-other").bridge
     # The policy is the whole machine's: what does not come from this test's bridge goes on, other labs above all.
@@ -276,7 +276,6 @@ def somebodys_bridge(bridge: str, network: str) -> Iterator[str]:
         ip("link", "del", bridge)
 
 
-@pytest.mark.by_turns
 def test_somebodys_bridge_is_used_and_what_is_on_it_stays_as_it_is(no_lab: None) -> None:
     topology = load_topology("test-other")
     with somebodys_bridge(topology.bridge, topology.network) as theirs, outsider():

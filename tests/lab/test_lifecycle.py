@@ -134,7 +134,6 @@ def test_a_plain_lxc_start_works_after_a_stop(lab: Lab) -> None:
     wait_until(lambda: lab.nodes["e1"].try_run("true").ok, what="SSH on e1", timeout=20)
 
 
-@pytest.mark.by_turns
 def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
     destroy(LAB)
     first = subprocess.Popen([*WORKSHOP, "up", "--lab", LAB], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -156,7 +155,6 @@ def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
     assert "already" in told
 
 
-@pytest.mark.by_turns
 @pytest.mark.parametrize("kill", [signal.SIGKILL, signal.SIGINT])
 def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -> None:
     for _ in range(3):
@@ -193,7 +191,6 @@ def cut_off_before_the_bridges_mark(tmp_path: Path) -> None:
     assert any(line.startswith("interface") for line in residues(LAB))
 
 
-@pytest.mark.by_turns
 def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(tmp_path: Path) -> None:
     cut_off_before_the_bridges_mark(tmp_path)
     ensure_up(LAB)
@@ -202,7 +199,6 @@ def test_a_bridge_that_was_cut_off_before_its_mark_is_completed_by_the_next_up(t
     assert residues(LAB) == []
 
 
-@pytest.mark.by_turns
 def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:
     """Here between the removal of the nodes and that of the lab's other files."""
     assert workshop("up", "--lab", LAB).returncode == 0
@@ -215,7 +211,6 @@ def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:
     assert not LabPaths(LAB).exists
 
 
-@pytest.mark.by_turns
 def test_keys_that_were_cut_off_while_they_were_made_are_made_again() -> None:
     destroy(LAB)
     keys = LabPaths(LAB).root / "keys"
@@ -233,7 +228,6 @@ def test_keys_that_were_cut_off_while_they_were_made_are_made_again() -> None:
     assert {path.suffix for path in keys.rglob("*ed25519*")} == {"", ".pub"}
 
 
-@pytest.mark.by_turns
 def test_an_up_that_waited_for_a_purge_has_the_lab_of_its_own() -> None:
     """The purge removes the lab's directory and its lock's file, and who waited for the lock begins after it."""
     ensure_up(LAB)

@@ -24,7 +24,7 @@ from tests.support.this_machine import WORKSHOP, leaving_nothing, workshop
 
 LAB = "test-resume"
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns]
+pytestmark = pytest.mark.live
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -56,7 +56,6 @@ def report(directory: Path) -> dict:
     return json.loads((directory / "report.json").read_text(encoding="utf-8"))
 
 
-@pytest.mark.by_turns("en")
 def test_a_killed_run_goes_on_with_the_chapter_that_was_cut_off(tmp_path: Path) -> None:
     output = tmp_path / "run"
     process = run_until("01 3/", "00", "01", "--lab", LAB, "--language", "en", "--output", str(output))
@@ -95,7 +94,6 @@ def test_a_run_under_way_is_nobody_elses(tmp_path: Path) -> None:
     assert [chapter["outcome"] for chapter in report(tmp_path)["chapters"]] == ["interrupted"]
 
 
-@pytest.mark.by_turns("fr")
 def test_runs_repeated_are_summed_up(tmp_path: Path) -> None:
     done = workshop("run", "00", "--repeat", "2", "--lab", LAB, "--output", str(tmp_path), timeout=600)
     assert done.returncode == 0, done.stdout + done.stderr

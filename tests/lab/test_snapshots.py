@@ -19,7 +19,6 @@ import pytest
 from labhelpers import incidents
 from labhelpers.common import json_output
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
@@ -42,26 +41,22 @@ from labhelpers.lifecycle.snapshots.records import (
 from labhelpers.lifecycle.up import ensure_up
 from tests.lab import kills
 from tests.support.documents import read_document
+from tests.support.labs import claim
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
 
 LAB = "test-saves"
 MARK = "/root/mark"
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns]
+pytestmark = pytest.mark.live
 
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     """Seven bare nodes: what is tested here is the disks."""
-    destroy(LAB, purge=False)
-    for save in read_snapshots(LabPaths(LAB)):  # named ones outlive the lab of a run that was cut off
-        operations.delete(LAB, save.name)
-    ensure_up(LAB)
+    ensure_up(claim(LAB))
     opened = open_lab(LAB)
     yield opened
     opened.close()
-    for save in read_snapshots(opened.paths):
-        operations.delete(LAB, save.name)
     destroy(LAB)
 
 

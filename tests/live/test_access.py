@@ -13,7 +13,7 @@ from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 from tests.support.certificates import self_signed
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns]
+pytestmark = pytest.mark.live
 
 CONFIG, PEM = "/etc/patroni/17-main.yml", "/etc/patroni/test.pem"
 PROTECT = f"""\

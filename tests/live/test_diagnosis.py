@@ -15,7 +15,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns]
+pytestmark = pytest.mark.live
 
 DATA = "/var/lib/postgresql/17/main"
 CONFIG = "/etc/patroni/17-main.yml"

@@ -30,7 +30,7 @@ from tests.support.this_machine import take_down_like_a_reboot
 
 PACKAGE = Path(incidents.__file__).parents[1]
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns]
+pytestmark = pytest.mark.live
 
 CLEAN_WITHIN_SECONDS = 60.0
 

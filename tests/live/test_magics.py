@@ -24,7 +24,6 @@ from tests.support import cluster_lab
 
 pytestmark = pytest.mark.live
 
-LAB = cluster_lab.LAB
 CELL_SECONDS = 120.0
 
 
@@ -45,10 +44,10 @@ class Shown:
 class Notebook:
     """A kernel with the magics, as a front end drives it."""
 
-    def __init__(self) -> None:
+    def __init__(self, lab: str) -> None:
         self.manager: KernelManager
         self.client: BlockingKernelClient
-        self.manager, self.client = start_new_kernel(kernel_name="python3", env=dict(os.environ, WORKSHOP_LAB=LAB))
+        self.manager, self.client = start_new_kernel(kernel_name="python3", env=dict(os.environ, WORKSHOP_LAB=lab))
 
     def start(self, code: str) -> str:
         return str(self.client.execute(code, store_history=False, allow_stdin=False))
@@ -92,7 +91,7 @@ def lab() -> Iterator[Lab]:
 
 @pytest.fixture(scope="module")
 def notebook(lab: Lab) -> Iterator[Notebook]:
-    notebook = Notebook()
+    notebook = Notebook(lab.name)
     shown = notebook.run("%load_ext labhelpers\n%chapter 00")
     assert shown.error is None, shown.error
     yield notebook
@@ -296,11 +295,11 @@ def test_help_of_a_magic_lists_its_options(notebook: Notebook) -> None:
     assert "--expect-failure" in reply["content"]["data"]["text/plain"]
 
 
-def test_a_chapter_done_already_is_told_and_its_lab_is_open(notebook: Notebook) -> None:
+def test_a_chapter_done_already_is_told_and_its_lab_is_open(notebook: Notebook, lab: Lab) -> None:
     shown = notebook.run("%chapter 03")
     assert shown.error is not None and shown.error[0] == "WrongStateError"
     assert "%goto 03" in shown.error[1]
-    assert notebook.run("lab.name").text == f"'{LAB}'"
+    assert notebook.run("lab.name").text == f"'{lab.name}'"
     shown = notebook.run("%chapter 05")
     assert shown.error is None, shown.error
 

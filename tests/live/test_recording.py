@@ -25,8 +25,8 @@ from labhelpers.recording.commit_audit import account_on, read_rows
 from labhelpers.recording.events import TABLE, Attempt
 from labhelpers.recording.recording_lock import end_recording
 from labhelpers.simulation.patroni_settings import PROMOTION_SECONDS
-from tests.live.recount import lost_and_acknowledged
-from tests.support.cluster_lab import LAB, cluster_lab, command, ensure_app
+from tests.support.cluster_lab import cluster_lab, command, ensure_app
+from tests.support.recount import lost_and_acknowledged
 
 pytestmark = pytest.mark.live
 
@@ -214,7 +214,7 @@ def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
 
 
 def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
-    with recording.record(lab, "first", []), pytest.raises(BusyError, match=LAB):
+    with recording.record(lab, "first", []), pytest.raises(BusyError, match=lab.name):
         recording.start(lab, "second", [])
     recording.start(lab, "third", []).stop()
 
@@ -240,7 +240,7 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     script.write_text(
         "import sys, time\n"
         "from labhelpers import recording\nfrom labhelpers.lab.lab import open_lab\n"
-        f"rec = recording.start(open_lab({LAB!r}), 'killed')\n"
+        f"rec = recording.start(open_lab({lab.name!r}), 'killed')\n"
         "print(rec.path, rec.clients[0]._process.pid, flush=True)\ntime.sleep(60)\n"
     )
     starter = subprocess.Popen(

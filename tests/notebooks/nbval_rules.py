@@ -13,20 +13,18 @@ from __future__ import annotations
 
 import os
 import reprlib
-from collections.abc import Generator, Mapping
+from collections.abc import Generator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.chapter_index import notebooks_directory
-from labhelpers.course.execution import start_states
+from labhelpers.course.authoring.chapter_index import chapter_files, notebooks_directory
 from labhelpers.course.execution.execute import OUTPUT_SECONDS
-from labhelpers.course.execution.kernels import ensure_kernels
-from labhelpers.lab.lab import open_lab
-from tests.support import course_labs, turns
-from tests.support.chapter_order import course_foundations, follows
+from tests.notebooks.selection import selected_chapters
+from tests.support.course_lab import CourseLab, course_foundations
+from tests.support.labs import session_lab
 from tests.support.tasks import complaint
 
 
@@ -36,16 +34,9 @@ class Progress:
 
     failed: dict[Path, str] = field(default_factory=dict)
     """By notebook, the cell that failed."""
-    passed: dict[Path, set[int]] = field(default_factory=dict)
-    """By notebook, the numbers of the cells that passed."""
     begun: set[Path] = field(default_factory=set)
-    labs: dict[Language, str] = field(default_factory=dict)
-    executed: dict[str, list[str]] = field(default_factory=dict)
-    """By lab, the chapters that were executed on it since it was new, or put at the start of the first of them."""
+    lab: CourseLab | None = None
 
-
-ON_THEIR_OWN = {*map(str, range(18, 25)), "90"}
-"""They are taken in any order, so each starts as in ``workshop run``."""
 
 PROGRESS = pytest.StashKey[Progress]()
 
@@ -76,9 +67,11 @@ def course_language(path: Path) -> Language | None:
     return None
 
 
-def pytest_ignore_collect(collection_path: Path) -> bool | None:
-    is_papermills = course_language(collection_path) and not turns.is_for("nbval", collection_path.name)
-    return True if is_papermills else None
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    if collection_path.suffix != ".ipynb" or not course_language(collection_path):
+        return None
+    of_other_shards = {file.name for file in chapter_files()} - {file.name for file in selected_chapters(config)}
+    return collection_path.stem in of_other_shards or None
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -101,42 +94,11 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.path not in progress.begun:
         os.environ["WORKSHOP_LANGUAGE"] = language
         progress.begun.add(item.path)
-        os.environ["WORKSHOP_LAB"] = _lab_at_its_start(item, language, progress)
-
-
-def _lab_at_its_start(item: pytest.Item, language: Language, progress: Progress) -> str:
-    """The language's lab, where the notebook starts from: as the chapters before left it, or put there."""
-    ensure_kernels()  # nbval may be the first that asks for them
-    lab, chapter = progress.labs.get(language), item.path.name[:2]
-    needed = course_foundations().get(chapter, frozenset())
-    if lab is None:
-        lab = progress.labs[language] = course_labs.lab_of(language)
-        if needed:
-            course_labs.make_up(lab)
-        else:
-            course_labs.make_fresh(lab)
-    if chapter in ON_THEIR_OWN or not follows(chapter, needed, progress.executed.get(lab, [])):
-        _put_at_start(item, lab, chapter)
-        progress.executed[lab] = sorted(needed)
-    progress.executed.setdefault(lab, []).append(chapter)
-    return lab
-
-
-def _put_at_start(item: pytest.Item, lab: str, chapter: str) -> None:
-    """As ``workshop run`` does before a chapter: what was there is the tests' own, and not kept."""
-    reporter = item.config.pluginmanager.get_plugin("terminalreporter")
-
-    def say(step: str, nodes: Mapping[str, str]) -> None:
-        if reporter is not None and step != said[-1]:
-            reporter.write_line(step)
-            said.append(step)
-
-    said = [""]
-    opened = open_lab(lab)
-    try:
-        start_states.prepare(opened, chapter, progress=say, keep=False)
-    finally:
-        opened.close()
+        progress.failed[item.path] = "the preparation"  # until it has succeeded
+        progress.lab = progress.lab or CourseLab(session_lab("test-nb"))
+        progress.lab.prepare(item.path.name[:2])
+        del progress.failed[item.path]
+        os.environ["WORKSHOP_LAB"] = progress.lab.name
 
 
 @pytest.hookimpl(wrapper=True)
@@ -157,15 +119,9 @@ def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
-    if is_notebook_cell(item):
+    if is_notebook_cell(item) and report.failed:
         progress = item.config.stash[PROGRESS]
-        if report.failed:
-            progress.failed.setdefault(item.path, item.name)
-        elif report.when == "call" and report.passed:
-            progress.passed.setdefault(item.path, set()).add(item.cell_num)  # type: ignore[attr-defined]
+        progress.failed.setdefault(item.path, item.name)
+        if progress.lab:
+            progress.lab.forget()
     return report
-
-
-def pytest_sessionfinish(session: pytest.Session) -> None:
-    for lab in session.config.stash[PROGRESS].labs.values():
-        course_labs.leave(lab)

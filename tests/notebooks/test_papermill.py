@@ -1,4 +1,4 @@
-"""The course with papermill, chapter by chapter, on a fresh lab: what ``workshop run`` does."""
+"""The course with papermill, chapter by chapter, on a new lab. ``--language`` and ``--shard`` choose the notebooks."""
 
 from __future__ import annotations
 
@@ -16,32 +16,30 @@ import nbformat
 import pytest
 from playwright.sync_api import sync_playwright
 
+from labhelpers.common.i18n import Language
 from labhelpers.common.paths import LabPaths
-from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files, clone_root
+from labhelpers.course.authoring.chapter_index import ChapterFile, clone_root
 from labhelpers.course.execution import start_states
 from labhelpers.course.execution.execute import execute_notebook
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 from labhelpers.jupyter.magics.blocks import FOLD_ABOVE
 from labhelpers.lab.lab import open_lab
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.trainer.batch import runner
 from labhelpers.trainer.batch.report import write_report
 from labhelpers.trainer.batch.versions import versions
 from labhelpers.trainer.book import build_book
-from tests.support import course_labs, turns
+from tests.notebooks.selection import selected_chapters
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading
-from tests.support.chapter_order import course_foundations
+from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.jupyterlab import launch, settled
+from tests.support.labs import session_lab
 from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
 from tests.support.portrait import Portrait, changes, portrait
 from tests.support.screen import open_lines
 from tests.support.small_notebooks import write_notebook
 from tests.support.tasks import complaint
-
-LANGUAGE = turns.papermills_language()
-CHAPTERS = [file for file in chapter_files() if turns.is_for("papermill", file.name)]
 
 BUILT_FROM = {"03": ("03", "04"), "04": ("04", "05"), "07": ("05", "11"), "09": ("05", "10")}
 """The chapters that build, each with the chapters whose starts lie before and after it."""
@@ -55,7 +53,8 @@ pytestmark = [pytest.mark.live, pytest.mark.filterwarnings("ignore")]
 class Course:
     """The chapters executed so far, in this run."""
 
-    lab: str
+    lab: CourseLab
+    language: Language
     output: Path
     begun: float = field(default_factory=time.monotonic)
     records: list[ChapterRecord] = field(default_factory=list)
@@ -64,8 +63,8 @@ class Course:
 
     def record(self) -> RunRecord:
         return RunRecord(
-            lab=self.lab,
-            language=LANGUAGE,
+            lab=self.lab.name,
+            language=self.language,
             started_at=datetime.datetime.now().astimezone().isoformat(timespec="seconds"),
             seconds=time.monotonic() - self.begun,
             chapters=tuple(self.records),
@@ -79,66 +78,50 @@ def portrait_of(name: str) -> Portrait:
 
 
 @pytest.fixture(scope="module")
-def course() -> Iterator[Course]:
-    lab = course_labs.lab_of(LANGUAGE)
-    course_labs.make_fresh(lab)
-    begun = Course(lab, clone_root() / "runs" / lab)
-    yield begun
-    write_report(begun.record(), begun.output)
-    course_labs.leave(lab)
+def course(pytestconfig: pytest.Config) -> Iterator[Course]:
+    lab, language = CourseLab(session_lab("test-mill")), pytestconfig.getoption("language")
+    shard, _ = pytestconfig.getoption("shard")
+    course = Course(lab, language, clone_root() / "runs" / f"test-{language}-{shard}")
+    yield course
+    write_report(course.record(), course.output)
 
 
-@pytest.mark.parametrize("file", CHAPTERS, ids=lambda file: file.name)
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if "file" in metafunc.fixturenames:
+        metafunc.parametrize("file", selected_chapters(metafunc.config), ids=lambda file: file.name)
+
+
 def test_chapter(course: Course, file: ChapterFile) -> None:
-    done = {record.number: record.outcome for record in course.records}
-    needed = course_foundations()[file.number] & {each.number for each in CHAPTERS}
-    broken = [number for number in needed if done.get(number) != "passed"]
-    if broken:
+    failed = {record.number for record in course.records if record.outcome != "passed"}
+    if broken := failed & course_foundations()[file.number]:
         pytest.skip(f"it builds on {', '.join(sorted(broken))}, which did not pass")
-    log = course.output / f"{file.name}.log"
-    log.unlink(missing_ok=True)
-    runner.ensure_kernels()
-    before = portrait_of(course.lab) if file.number in BUILT_FROM else {}
-    record = execute_notebook(
-        file.notebook(LANGUAGE),
-        course.output / f"{file.name}.ipynb",
-        lab=course.lab,
-        language=LANGUAGE,
-        number=file.number,
-        title=file.name,
-        log=log,
-    )
+    course.lab.prepare(file.number)
+    before = portrait_of(course.lab.name) if file.number in BUILT_FROM else {}
+    record = course.lab.execute(file, course.language, course.output)
     course.records.append(record)
-    if record.outcome == "interrupted":
-        raise KeyboardInterrupt
-    assert record.outcome == "passed", log.read_text(encoding="utf-8")
+    assert record.outcome == "passed", (course.output / f"{file.name}.log").read_text(encoding="utf-8")
+    for cell in nbformat.read(course.output / f"{file.name}.ipynb", as_version=4).cells:
+        if cell.cell_type == "code" and cell.source.strip():
+            assert cell.execution_count is not None, cell.source
     if file.number in BUILT_FROM:
-        course.built[file.number] = changes(before, portrait_of(course.lab))
+        course.built[file.number] = changes(before, portrait_of(course.lab.name))
 
 
-@pytest.mark.by_turns("fr")
 def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) -> None:
     """``goto`` executes them alone."""
-    with closing(open_lab(course.lab)) as lab:
+    if not course.built:
+        pytest.skip("no chapter of this shard builds anything")
+    with closing(open_lab(course.lab.name)) as lab:
         here = operations.keep_to_return(lab)
         alone = {}
-        for start in dict.fromkeys(start for pair in BUILT_FROM.values() for start in pair):
+        for start in dict.fromkeys(start for number in course.built for start in BUILT_FROM[number]):
             start_states.goto(lab, start, keep=False)
             alone[start] = portrait(lab)
         operations.goto(lab, here.id)
-    for number, (before, after) in BUILT_FROM.items():
-        differences = sorted(course.built[number].items() ^ changes(alone[before], alone[after]).items())
+    for number, built in course.built.items():
+        before, after = BUILT_FROM[number]
+        differences = sorted(built.items() ^ changes(alone[before], alone[after]).items())
         assert not differences, f"{number}: {differences}"
-
-
-def test_every_notebook_in_the_directory_was_executed(course: Course) -> None:
-    directory = CHAPTERS[0].notebook(LANGUAGE).parent
-    there = sorted(path.name for path in directory.glob("*.ipynb") if turns.is_for("papermill", path.name))
-    assert there == sorted(f"{record.name}.ipynb" for record in course.records)
-    for name in there:
-        for cell in nbformat.read(course.output / name, as_version=4).cells:
-            if cell.cell_type == "code" and cell.source.strip():
-                assert cell.execution_count is not None, f"{name}: {cell.source}"
 
 
 def executed(course: Course) -> list[tuple[Path, Any]]:
@@ -170,7 +153,7 @@ def test_the_output_of_each_cell_fits_a_screen_or_is_folded(course: Course) -> N
 
 def test_no_secret_of_the_lab_is_in_a_notebook_a_log_or_git(course: Course, tmp_path: Path) -> None:
     """Debian's documented password of the replication role is none of the lab's: the chapter has it changed."""
-    paths = LabPaths(course.lab)
+    paths = LabPaths(course.lab.name)
     secrets = secrets_of(paths.keys)
     assert "app.secret" in secrets and "id_ed25519, line 0" in secrets and "host/pg-1, line 0" in secrets
     for number, value in enumerate(secrets.values()):  # the positive control: each would be seen
@@ -186,16 +169,17 @@ def book(course: Course, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return build_book([course.output], tmp_path_factory.mktemp("reading") / "book").directory
 
 
-@pytest.mark.by_turns("en")
 def test_the_book_of_this_run_is_whole_and_fetches_nothing(book: Path) -> None:
     assert broken(book) == []
 
 
-@pytest.mark.by_turns("en")
-def test_pages_of_this_run_have_no_serious_barrier_and_fit_a_phone(book: Path) -> None:
+def test_pages_of_this_run_have_no_serious_barrier_and_fit_a_phone(course: Course, book: Path) -> None:
+    names = [record.name for record in course.records if record.number in ("04", "07")]
+    if not names:
+        pytest.skip("chapters 04 and 07 belong to another shard")
     with sync_playwright() as playwright, closing(launch(playwright)) as browser:
-        for name in ("04_patroni", "07_loss_of_the_primary"):
-            address = (book / LANGUAGE / f"{name}.html").as_uri()
+        for name in names:
+            address = (book / course.language / f"{name}.html").as_uri()
             for scheme in ("light", "dark"):
                 with reading(browser, address, color_scheme=scheme) as page:
                     page.evaluate("document.querySelectorAll('details').forEach((one) => { one.open = true; })")
@@ -206,8 +190,10 @@ def test_pages_of_this_run_have_no_serious_barrier_and_fit_a_phone(book: Path) -
 
 
 def test_a_wrong_command_makes_the_run_fail(course: Course, tmp_path: Path) -> None:
-    wrong = write_notebook(tmp_path / "wrong.ipynb", LANGUAGE, "%%on pg-1\npatronictl lisst", "print('too late')")
-    record = execute_notebook(wrong, tmp_path / "out.ipynb", lab=course.lab, language=LANGUAGE)
+    wrong = write_notebook(
+        tmp_path / "wrong.ipynb", course.language, "%%on pg-1\npatronictl lisst", "print('too late')"
+    )
+    record = execute_notebook(wrong, tmp_path / "out.ipynb", lab=course.lab.name, language=course.language)
     assert record.outcome == "failed"
     assert [cell.outcome for cell in record.cells] == ["passed", "failed", "not run"]
     assert "pg-1" in (record.reason or "")

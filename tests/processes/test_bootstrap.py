@@ -107,7 +107,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     link.symlink_to(clone / "workshop")
     assert typed(link, "--version").stdout == f"workshop {PYPROJECT['project']['version']}\n"
     assert "Construire le lab" in typed(link, "--help", WORKSHOP_LANGUAGE="fr").stdout
-    assert "papermill runs the English course" in " ".join(typed(link, "test", "--help").stdout.split())
+    assert "needs neither root nor a lab" in " ".join(typed(link, "test", "--help").stdout.split())
     assert typed(link).stdout == typed(link, "--help").stdout
     assert typed(link, _WORKSHOP_COMPLETE="bash_source").stdout == ""
     assert re.search(r"^[✓→] root ", typed(link, "doctor").stdout, re.MULTILINE)

@@ -10,8 +10,7 @@ import nbformat
 import pytest
 
 from labhelpers.course.authoring.chapter_index import clone_root
-from tests.support import course_labs
-from tests.support.chapter_order import follows
+from tests.support.course_lab import follows
 
 
 def nbval(directory: Path, *cells: str) -> subprocess.CompletedProcess[str]:
@@ -44,16 +43,6 @@ def test_a_sound_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
 def test_a_wrong_command_fails(tmp_path: Path, magic: str) -> None:
     done = nbval(tmp_path, "%load_ext labhelpers", magic, "1")
     assert "1 failed, 1 passed, 1 skipped" in done.stdout, done.stdout
-
-
-def test_a_lab_of_a_persons_is_never_taken(state: Path) -> None:
-    assert course_labs.lab_of("en") == "test-en"
-    theirs = state / "labs" / "test-en" / "saves"
-    theirs.mkdir(parents=True)
-    assert course_labs.lab_of("en") == "test-en-2"
-    (state / "labs" / "test-fr").mkdir()
-    (state / "labs" / "test-fr" / "made-by-tests").touch()
-    assert course_labs.lab_of("fr") == "test-fr"
 
 
 @pytest.mark.parametrize(

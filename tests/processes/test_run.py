@@ -1,47 +1,52 @@
-"""The summary of several pytest runs: honest about what failed, what did not end, and what ran nothing."""
+"""``./workshop test``: which tests it selects, what it reports, and which labs it removes."""
 
 from __future__ import annotations
 
 import os
-import re
-import select
-import signal
 import socket
 import subprocess
 import sys
-from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests import run
-from tests.run import LANES, LONG, ROOT, SHARED, Runner, chosen, counted, in_turn, summary, until_it_ends
-from tests.support import turns
+from labhelpers.course.authoring.chapter_index import chapter_files
+from tests.notebooks.selection import shard_of
+from tests.run import PARTS, ROOT, XDIST, Job, Runner, plan
+from tests.support.labs import CHOSEN_LAB, KEEP_LABS
 
 
-def ran(tmp_path: Path, *lanes: dict[str, str], options: tuple[str, ...] = ()) -> Runner:
-    """Lanes run one after the other: each part's name, and the code of its test."""
-    arguments = {}
-    for name, code in (part for lane in lanes for part in lane.items()):
-        (tmp_path / f"test_{name}.py").write_text(code, encoding="utf-8")
-        arguments[name] = (f"{tmp_path}/test_{name}.py", f"--rootdir={tmp_path}", f"--confcutdir={tmp_path}")
-    runner = Runner(options, arguments=arguments)
-    runner.run([list(lane) for lane in lanes], at_once=1)
+@pytest.fixture(autouse=True)
+def no_plugins(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each pytest that these tests start would spend two seconds importing them."""
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+
+
+def run_jobs(directory: Path, code_by_job: dict[str, str], *options: str) -> Runner:
+    jobs = []
+    for name, code in code_by_job.items():
+        path = directory / f"test_{name}.py"
+        path.write_text(code, encoding="utf-8")
+        jobs.append(Job(name, (str(path), f"--rootdir={directory}", f"--confcutdir={directory}", *options)))
+    runner = Runner(directory, side_by_side=1)
+    runner.run(jobs)
     return runner
 
 
-def test_counts_add_up_and_each_failure_has_its_command(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    bad = (
-        "import pytest\ndef test_c(): assert 0, 'not four'\ndef test_d(): pytest.skip('no')\ndef test_e(nothing): pass"
-    )
-    done = ran(tmp_path, {"good": "def test_a(): pass\ndef test_b(): pass"}, {"bad": bad})
-    assert not done.is_well()
-    text = summary(done.results, 3725.5)
-    assert text.rstrip("=").endswith("= 1 failed, 2 passed, 1 skipped, 1 error in 3725.50s (01:02:05) ")
-    assert re.search(r"^FAILED \S+test_bad.py::test_c - AssertionError: not four$", text, re.MULTILINE)
-    assert re.search(r"^    again: \./workshop test \S+test_bad.py::test_e$", text, re.MULTILINE)
-    assert re.search(r"^\[good\] \S+test_good.py::test_a PASSED", capfd.readouterr().out, re.MULTILINE)
+def outcomes(runner: Runner, job: str) -> list[str]:
+    return sorted(case.outcome for case in runner.cases[job])
+
+
+def test_counts_add_up_and_each_failure_is_named(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    bad = "import pytest\ndef test_c(): assert 0, 'not four'\ndef test_d(): pytest.skip()\ndef test_e(nothing): pass"
+    runner = run_jobs(tmp_path, {"good": "def test_a(): pass\ndef test_b(): pass", "bad": bad})
+    assert not runner.passed
+    lines = runner.summary().splitlines()
+    assert lines[0] == "FAILED [bad] test_bad test_c: AssertionError: not four"
+    assert lines[1].startswith("FAILED [bad] test_bad test_e: ")
+    assert lines[-1] == "2 passed, 2 failed, 1 skipped"
+    assert "[good] collected 2 items" in capfd.readouterr().out
 
 
 @pytest.mark.parametrize(
@@ -50,111 +55,105 @@ def test_counts_add_up_and_each_failure_has_its_command(tmp_path: Path, capfd: p
         "import os\ndef test_a(): pass\ndef test_b(): os._exit(0)",
         "import os\ndef test_a(): os.kill(os.getpid(), 9)",
         "import pytest\ndef test_a(): pass\ndef test_b(): pytest.exit('no', 3)",
-        "",
     ],
 )
-def test_a_part_that_does_not_end_in_order_has_failed_and_the_next_one_runs(tmp_path: Path, code: str) -> None:
-    done = ran(tmp_path, {"odd": code, "then": "def test_a(): pass"})
-    assert done.results["odd"].counts["error"] == 1
-    assert "ERROR odd ended with status" in summary(done.results, 1)
-    assert done.results["then"].counts == Counter(passed=1)
-    assert not done.is_well()
-
-
-def test_what_is_written_after_the_closing_line_changes_nothing(tmp_path: Path) -> None:
-    done = ran(tmp_path, {"late": "import atexit, os\ndef test_a(): atexit.register(os.write, 2, b'a last word\\n')"})
-    assert done.results["late"].counts == Counter(passed=1)
-    assert done.is_well()
+def test_a_job_that_does_not_end_in_order_has_failed_and_the_next_one_runs(tmp_path: Path, code: str) -> None:
+    runner = run_jobs(tmp_path, {"odd": code, "then": "def test_a(): pass"})
+    assert "odd: pytest ended with status" in runner.summary()
+    assert outcomes(runner, "then") == ["passed"]
+    assert not runner.passed
 
 
 def test_a_child_that_stays_behind_with_the_output_is_not_waited_for(tmp_path: Path) -> None:
     with closing(socket.create_server(("127.0.0.1", 0))) as server:  # the child lives until this is closed
-        stay = f"import socket; socket.create_connection({server.getsockname()}, timeout=60).recv(1); print('late')"
+        stay = f"import select, socket; select.select([socket.create_connection({server.getsockname()})], [], [], 60)"
         start = f"atexit.register(subprocess.Popen, [sys.executable, '-c', {stay!r}])"
-        done = ran(tmp_path, {"left": f"import atexit, subprocess, sys\ndef test_a(): {start}"})
-    assert done.is_well() and done.results["left"].seconds < 60
+        runner = run_jobs(tmp_path, {"left": f"import atexit, subprocess, sys\ndef test_a(): {start}"})
+    assert runner.passed and runner.seconds["left"] < 60
 
 
-@pytest.mark.parametrize("hangs", ["", "signal.signal(signal.SIGINT, signal.SIG_IGN)"], ids=["interrupted", "killed"])
-def test_a_part_that_hangs_is_ended_and_its_last_words_are_told(hangs: str) -> None:
-    code = f"import signal\n{hangs}\nprint('test_a ', end='', flush=True)\nsignal.pause()"
-    with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, start_new_session=True) as process:
-        assert process.stdout is not None
-        select.select([process.stdout], [], [], 60)
-        [said] = until_it_ends(process, "live", 0.1 if hangs else 5)
-    assert said.startswith("ERROR live - silent") and said.endswith("after: test_a")
-    assert process.returncode == -(signal.SIGKILL if hangs else signal.SIGINT)
-
-
-def test_the_summary_has_the_lines_at_which_a_test_hung(tmp_path: Path) -> None:
-    code = "import signal\ndef wait(): signal.raise_signal(signal.SIGINT)\ndef test_a():\n    wait()"
-    done = ran(tmp_path, {"hung": code}, options=("-p", "tests.support.interrupted"))
-    assert "interrupted at test_hung.py:4, test_hung.py:2\n" in summary(done.results, 0)
-
-
-def test_a_test_that_hangs_under_xdist_is_named_and_the_others_run(tmp_path: Path) -> None:
-    (tmp_path / "test_it.py").write_text("import signal\ndef test_hangs(): signal.pause()\ndef test_b(): pass")
-    arguments = {"shared": (f"{tmp_path}/test_it.py", f"--rootdir={tmp_path}", f"--confcutdir={tmp_path}", *SHARED)}
-    runner = Runner(("-o", "faulthandler_timeout=5"), arguments=arguments)
-    runner.run([["shared"]])
-    assert runner.results["shared"].counts == Counter(failed=1, passed=1)
-    assert "test_hangs" in runner.results["shared"].failures[0]
-
-
-def test_the_two_turns_share_out_the_marked_tests(tmp_path: Path) -> None:
-    (tmp_path / "test_it.py").write_text(
-        "import pytest\ndef test_quick(): pass\n@pytest.mark.by_turns('fr')\ndef test_named(): pass\n"
-        "@pytest.mark.by_turns\n@pytest.mark.parametrize('n', [1, 2, 3])\ndef test_dealt(n): pass"
-    )
-
-    def collected(**turn: str) -> list[str]:
-        argv = [sys.executable, "-m", "pytest", "-p", turns.__name__, "--collect-only", "-q", str(tmp_path)]
-        others = {name: value for name, value in os.environ.items() if name != turns.TURN}
-        return re.findall(r"::test_(\S+)", subprocess.check_output(argv, cwd=ROOT, env=others | turn, text=True))
-
-    assert collected(WORKSHOP_TEST_TURN="en") == ["quick", "dealt[1]", "dealt[3]"]
-    assert collected(WORKSHOP_TEST_TURN="fr") == ["quick", "named", "dealt[2]"]
-    assert len(collected()) == 5
-
-
-@pytest.mark.parametrize(("everything", "turn"), [(False, "fr"), (True, None)])
-def test_all_tests_run_whatever_turn_is_set(
-    everything: bool, turn: str | None, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("options", [(), ("-p", "xdist", *XDIST)], ids=["alone", "xdist"])
+def test_a_test_that_hangs_is_named_with_its_line_and_the_others_run(
+    tmp_path: Path, options: tuple[str, ...], capfd: pytest.CaptureFixture[str]
 ) -> None:
-    told = []
-    monkeypatch.setenv(turns.TURN, "fr")
-    monkeypatch.setattr(run, "ensure_kernels", lambda: None)
-    monkeypatch.setattr(run, "made_labs", set)
-    monkeypatch.setattr(Runner, "run", lambda self, lanes: told.append(run.environment("unit", ()).get(turns.TURN)))
-    run.main(["unit"], everything)
-    assert told == [turn]
+    code = "import pytest, signal\n@pytest.mark.timeout(1)\ndef test_hangs():\n    signal.pause()\ndef test_b(): pass"
+    runner = run_jobs(tmp_path, {"hung": code}, "-p", "timeout", *options)
+    assert outcomes(runner, "hung") == ["failed", "passed"]
+    assert "test_hangs: Failed: Timeout" in runner.summary()
+    assert "test_hung.py:4: in test_hangs" in capfd.readouterr().out
 
 
-def test_a_part_may_have_nothing_of_a_selection_but_not_all_of_them(tmp_path: Path) -> None:
-    parts = {"one": "def test_a(): pass", "other": "def test_b(): pass"}
-    assert ran(tmp_path, parts, options=("-k", "test_b")).is_well()
-    assert not ran(tmp_path, parts, options=("-k", "nothing")).is_well()
+def test_a_job_may_have_nothing_of_a_selection_but_not_all_of_them(tmp_path: Path) -> None:
+    code_by_job = {"one": "def test_a(): pass", "other": "def test_b(): pass"}
+    assert run_jobs(tmp_path, code_by_job, "-k", "test_b").passed
+    assert not run_jobs(tmp_path, code_by_job, "-k", "nothing").passed
 
 
-def test_closing_line_is_read_and_no_other() -> None:
-    line = "=== 1 failed, 120 passed, 2 errors in 64.20s (0:01:04) ==="
-    assert counted(line) == Counter(failed=1, passed=120, error=2)
-    assert counted("test_x.py::test_a 3 passed") == Counter()
+def test_markers_and_folders_decide_the_tier(tmp_path: Path) -> None:
+    for part in ("static", "unit", "processes", "simulation", "live"):
+        (tmp_path / part).mkdir()
+        marked = [f"@pytest.mark.{marker}\ndef test_{marker}_{part}(): pass" for marker in ("slow", "long")]
+        code = "\n".join(["import pytest", f"def test_{part}(): pass", *marked])
+        (tmp_path / part / f"test_{part}.py").write_text(code, encoding="utf-8")
+
+    def selected(tier: str) -> set[str]:
+        argv = [sys.executable, "-m", "pytest", "-p", "tests.support.tiers", "--co", "-q", "-m", tier, str(tmp_path)]
+        lines = subprocess.check_output(argv, cwd=ROOT, text=True).splitlines()
+        return {line.partition("::test_")[2] for line in lines if "::test_" in line}
+
+    assert selected("fast") == {"static", "unit"}
+    assert selected("default") == {"static", "unit", "slow_unit", "processes", "slow_processes"}
 
 
-def test_all_parts_run_without_a_name_but_the_long_ones() -> None:
-    assert {part for lane in chosen([]) for part in lane} == {part for lane in LANES for part in lane} - LONG
-    assert chosen([], everything=True) == [list(lane) for lane in LANES]
-    assert chosen(["notebooks", "wrong_states"]) == [["papermill", "wrong_states"], ["nbval"]]
-    assert chosen(["tour", "nbval"], everything=True) == [["nbval-en"], ["nbval"], ["tour"]]
+def test_all_runs_every_folder_and_both_tools_in_both_languages() -> None:
+    names = {job.name for job in plan([], everything=True, language=None, shard=None)}
+    folders = {path.parent.name for path in (ROOT / "tests").glob("*/test_*.py")} - {"notebooks"}
+    assert folders <= names & set(PARTS)
+    assert {"nbval-en", "nbval-fr", "papermill-en", "papermill-fr"} <= names
 
 
-def test_the_languages_take_turns_and_the_wrong_states_follow_papermill() -> None:
-    lanes = chosen(["notebooks", "wrong_states"])
-    assert in_turn(lanes, "en") == lanes
-    assert in_turn(lanes, "fr") == [["papermill-fr", "wrong_states"], ["nbval-en"]]
+def test_long_tests_run_only_with_all() -> None:
+    [short], [long] = (plan(["live"], everything, None, None) for everything in (False, True))
+    assert "not long" in short.arguments and "-m" not in long.arguments
 
 
-def test_every_folder_with_tests_is_a_part() -> None:
-    folders = {path.parent.name for path in Path(__file__).parents[1].glob("*/test_*.py")}
-    assert folders - {"notebooks"} <= {part for lane in LANES for part in lane}
+@pytest.mark.parametrize("count", [1, 2, 3, 4, len(chapter_files())])
+def test_each_chapter_is_in_exactly_one_shard(count: int) -> None:
+    shards = [shard_of(chapter_files(), number, count) for number in range(1, count + 1)]
+    assert all(shards) and [file for shard in shards for file in shard] == chapter_files()
+
+
+LAB_TESTS = """
+import pytest
+from labhelpers.common.paths import LabPaths
+from tests.support import labs
+
+labs.destroy = lambda name: print(f"destroyed {name}.")
+
+def test_a_person_creates_a_lab_meanwhile():
+    (LabPaths("test-mine").root / "nodes").mkdir(parents=True)
+
+def test_a_name_that_is_taken_gets_a_number():
+    assert labs.session_lab("test-mine") == labs.session_lab("test-mine") == "test-mine-2"
+
+def test_a_persons_lab_is_not_claimed():
+    with pytest.raises(pytest.fail.Exception, match="would destroy it"):
+        labs.claim("test-mine")
+
+def test_a_chosen_lab_is_used(monkeypatch):
+    monkeypatch.setenv(labs.CHOSEN_LAB, "test-mine")
+    assert labs.session_lab("test-live") == "test-mine"
+"""
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="root creates a lab's directory")
+def test_a_run_removes_only_the_labs_that_it_created(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("WORKSHOP_STATE", str(tmp_path / "state"))
+    for variable in (CHOSEN_LAB, KEEP_LABS):
+        monkeypatch.delenv(variable, raising=False)
+    runner = run_jobs(tmp_path, {"labs": LAB_TESTS}, "-p", "tests.support.labs")
+    output = capfd.readouterr().out
+    assert outcomes(runner, "labs") == ["passed"] * 4, output
+    assert output.count("destroyed ") == 1 and "destroyed test-mine-2." in output

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 from functools import partial
 
@@ -12,10 +11,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.up import ensure_up
-
-LAB = os.environ.get("WORKSHOP_TEST_LAB", "test-inc")
-"""Two clones on one machine need a lab each."""
-
+from tests.support.labs import session_lab
 
 FREEZING = tuple(name for name, kind in CATALOGUE.items() if kind.freezes)
 """The incidents that do nothing but freeze nodes: one test is enough for all of them."""
@@ -58,8 +54,9 @@ psql -qc "create role rewind login password 'rewind-pass';
 """
 
 
-def cluster_lab(name: str = LAB) -> Lab:
-    """The lab, up, with a leader and two streaming replicas: built if necessary."""
+def cluster_lab(name: str | None = None) -> Lab:
+    """The lab, up, with a leader and two streaming replicas: built if necessary. By default the session's lab."""
+    name = name or session_lab("test-live")
     ensure_up(name)
     lab = open_lab(name)
     if lab.nodes["pg-1"].try_run("systemctl is-enabled -q patroni@17-main").ok:
@@ -79,7 +76,7 @@ def cluster_lab(name: str = LAB) -> Lab:
     return lab
 
 
-def trial_lab(name: str = LAB) -> Lab:
+def trial_lab(name: str | None = None) -> Lab:
     """The lab as chapter 07 leaves it, healed, with a table for the writers.
 
     Without the role for pg_rewind, a former leader that has diverged never follows by itself.

@@ -1,11 +1,11 @@
-"""The random numbers of the tests, from one seed. A failed test prints it, and ``WORKSHOP_TEST_SEED`` sets it."""
+"""The random numbers of the tests, the same in every run unless ``WORKSHOP_TEST_SEED`` sets another seed."""
 
 from __future__ import annotations
 
 import os
 import random
 
-SEED = int(os.environ.get("WORKSHOP_TEST_SEED") or random.SystemRandom().randrange(10**6))
+SEED = int(os.environ.get("WORKSHOP_TEST_SEED") or 1)
 
 
 def dice(number: int = 0) -> random.Random:

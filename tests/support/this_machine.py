@@ -12,6 +12,7 @@ from pathlib import Path
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.lifecycle.down import destroy
+from tests.support.labs import claim
 
 WORKSHOP = [sys.executable, "-m", "labhelpers.cli"]
 
@@ -30,7 +31,7 @@ def output_of(*argv: str) -> str:
 @contextmanager
 def leaving_nothing(lab: str) -> Iterator[None]:
     """Remove the lab before and after the test, and check that nothing is left."""
-    destroy(lab)
+    destroy(claim(lab))
     yield
     destroy(lab)
     assert residues(lab) == []

@@ -32,28 +32,25 @@ from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.records import Snapshot, read_position, read_snapshots
-from tests.support import course_labs
+from labhelpers.lifecycle.up import ensure_up
 from tests.support.dice import dice
+from tests.support.labs import claim
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
 
 LAB = "test-tour"
 RUN_SECONDS = 2400
 VISITS = 2
 
-pytestmark = pytest.mark.live
+pytestmark = [pytest.mark.live, pytest.mark.timeout(3 * 3600)]
 
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     """A new lab: what a chapter needs is prepared on the way, and kept for the next test."""
-    course_labs.make_fresh(LAB)
+    ensure_up(claim(LAB))
     opened = open_lab(LAB)
     yield opened
     opened.close()
-    if not os.environ.get(course_labs.KEEP):
-        for save in read_snapshots(opened.paths):
-            operations.delete(LAB, save.name)
-    course_labs.leave(LAB)
 
 
 def shuffled(times: int) -> list[str]:

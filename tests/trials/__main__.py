@@ -8,7 +8,7 @@ import sys
 import time
 from pathlib import Path
 
-from tests.support.cluster_lab import LAB, trial_lab
+from tests.support.cluster_lab import trial_lab
 from tests.support.dice import SEED
 from tests.support.options import lab_to_break
 from tests.trials.report import report
@@ -19,7 +19,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.trials", description=__doc__)
     parser.add_argument("--trials", type=int, default=50)
     parser.add_argument(
-        "--lab", type=lab_to_break, default=LAB, help="a lab for tests; a cluster is built in it where there is none"
+        "--lab", type=lab_to_break, default="test-trials", help="a lab for tests; a cluster is built in it if necessary"
     )
     parser.add_argument("--seed", type=int, default=SEED)
     parser.add_argument("--report", type=Path, help="write the report there too")

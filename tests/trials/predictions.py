@@ -24,7 +24,7 @@ from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.lease_settings import LEAST_TTL_SECONDS, Lease, set_lease
-from tests.support.cluster_lab import LAB, trial_lab
+from tests.support.cluster_lab import trial_lab
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import Verdict, Writers, judge
 
@@ -234,7 +234,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.trials.predictions", description=__doc__)
     parser.add_argument("--trials", type=int, default=120)
     parser.add_argument(
-        "--lab", type=lab_to_break, default=LAB, help="a lab for tests; a cluster is built in it where there is none"
+        "--lab", type=lab_to_break, default="test-trials", help="a lab for tests; a cluster is built in it if necessary"
     )
     parser.add_argument("--seed", type=int, default=12)
     parser.add_argument("--results", type=Path, default=Path("predictions.jsonl"), help="what is done, and goes on")

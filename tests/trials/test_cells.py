@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 
 import pytest
 
 from labhelpers.lab.lab import Lab, open_lab
-from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.labs import session_lab
 from tests.trials.cells import (
     CELL_SECONDS,
     Kernel,
@@ -22,8 +23,6 @@ from tests.trials.cells import (
     report,
     run_sequence,
 )
-
-LAB = "test-seq"
 
 
 @pytest.fixture(scope="module")
@@ -70,14 +69,12 @@ def test_fewer_sequences_than_asked_for_are_told() -> None:
 
 @pytest.fixture
 def fresh_lab() -> Iterator[Lab]:
-    ensure_up(LAB)
-    lab = open_lab(LAB)
-    yield lab
-    lab.close()
-    destroy(LAB)
+    name = session_lab("test-seq")
+    ensure_up(name)
+    with closing(open_lab(name)) as lab:
+        yield lab
 
 
-@pytest.mark.by_turns("en")
 @pytest.mark.live
 def test_a_sequence_of_cells_out_of_order_leaves_a_lab_that_goto_brings_back(fresh_lab: Lab) -> None:
     """Before there is an etcd: its restart and its checks. Then its packages, a stop in the middle, and its members."""

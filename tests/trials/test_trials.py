@@ -22,14 +22,12 @@ def test_check_finds_a_residue_that_is_left_on_purpose(lab: Lab) -> None:
     assert left_behind(lab) == []
 
 
-@pytest.mark.by_turns
 @pytest.mark.parametrize("number", range(1, 6))
 def test_lab_comes_back(lab: Lab, number: int) -> None:
     outcome = run_trial(lab, number, dice(number))
     assert outcome.passed, outcome
 
 
-@pytest.mark.by_turns("en")
 def test_leader_that_had_not_sent_its_last_wal_comes_back_by_itself(lab: Lab) -> None:
     """Any trial with a power cut may meet this by chance: PostgreSQL writes some WAL without a client."""
     old = lab.patroni.wait_for_leader(timeout=60)

@@ -10,7 +10,7 @@ from benchmarks.truth import Case, Cut, Line, try_cut
 from labhelpers.lab.lab import Lab
 from tests.trials.predictions import settings
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns]
+pytestmark = pytest.mark.live
 
 FROM_ETCD, FROM_REPLICAS, ALONE = (Cut(("leader", other)) for other in ("etcd", "replicas", "rest"))
 

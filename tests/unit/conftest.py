@@ -5,9 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from hypothesis import settings
 
 from labhelpers.incidents.engine import Engine
 from tests.support.scripted_driver import ScriptedDriver
+
+# The same examples in every run.
+settings.register_profile("repeatable", derandomize=True, database=None)
+settings.load_profile("repeatable")
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from labhelpers.course.challenges.case_studies import CASE_STUDIES
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns("en")]
+pytestmark = pytest.mark.live
 
 SHORT = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
 SYNCHRONOUS, QUORUM = {"synchronous_mode": True}, {"synchronous_mode": "quorum"}

@@ -14,7 +14,7 @@ from tests.wrong_states.challenge_cases import CASES
 from tests.wrong_states.incident_cases import REWIND
 from tests.wrong_states.terminal import terminal, type_scripts
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns("en")]
+pytestmark = pytest.mark.live
 
 BEGUN_SECONDS = 180
 PROVED_SECONDS = 300

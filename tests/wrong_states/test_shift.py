@@ -18,7 +18,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 from tests.wrong_states.terminal import terminal
 
-pytestmark = [pytest.mark.live, pytest.mark.by_turns("fr")]
+pytestmark = pytest.mark.live
 
 SEED = next(seed for seed in itertools.count() if draw(seed, 1, ["07"])[0][0].name == "primary-frozen")
 PATIENCE_SECONDS = 400

@@ -13,7 +13,7 @@ from tests.wrong_states.runner import try_case
 @pytest.mark.live
 @pytest.mark.parametrize(
     "case",
-    [pytest.param(case, id=case.name, marks=pytest.mark.by_turns if case.fast else pytest.mark.long) for case in CASES],
+    [pytest.param(case, id=case.name, marks=() if case.fast else pytest.mark.long) for case in CASES],
 )
 def test_state_is_judged_rightly(lab: Lab, case: Case) -> None:
     outcome = try_case(lab, case)

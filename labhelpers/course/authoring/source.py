@@ -33,6 +33,7 @@ import hashlib
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Literal
 
@@ -107,6 +108,7 @@ def read_chapter(path: Path) -> Chapter:
     return parse_chapter(path, path.read_text(encoding="utf-8"))
 
 
+@lru_cache(maxsize=64)  # parsing the whole course takes more than a second
 def parse_chapter(path: Path, text: str) -> Chapter:
     """The chapter in that text; ``path`` gives its number and the place of its errors.
 

@@ -1,0 +1,30 @@
+"""After all shards of papermill or nbval: their JUnit files show that no notebook was left out."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import nbformat
+import pytest
+
+from labhelpers.course.authoring.chapter_index import notebooks_directory
+from tests.support.junit import read_cases
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    notebooks = sorted((notebooks_directory() / metafunc.config.getoption("language")).glob("*.ipynb"))
+    metafunc.parametrize("notebook", notebooks, ids=lambda path: f"{path.parent.name}/{path.stem}")
+
+
+def test_every_notebook_in_the_directory_was_executed(notebook: Path, pytestconfig: pytest.Config) -> None:
+    tool, language = pytestconfig.getoption("executed_by"), notebook.parent.name
+    if not tool:
+        pytest.skip("it follows ./workshop test nbval and ./workshop test papermill")
+    junit_files = Path(pytestconfig.getoption("xmlpath")).parent.glob(f"{tool}-{language}-*.xml")
+    passed = {(case.module, case.name) for path in junit_files for case in read_cases(path) if case.outcome == "passed"}
+    if tool == "papermill":
+        expected = {("tests.notebooks.test_papermill", f"test_chapter[{notebook.stem}]")}
+    else:
+        cells = [cell for cell in nbformat.read(notebook, as_version=4).cells if cell.cell_type == "code"]
+        expected = {(f"notebooks.{language}.{notebook.name}", f"Cell {number}") for number in range(len(cells))}
+    assert expected <= passed

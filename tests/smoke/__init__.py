@@ -1,0 +1,1 @@
+"""The part of the default tier that runs on a real lab."""

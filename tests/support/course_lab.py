@@ -1,0 +1,76 @@
+"""Executes chapters one after the other on a lab, as a trainee takes them."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Collection, Sequence
+from contextlib import closing
+from pathlib import Path
+
+from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.chapter_index import ChapterFile, foundations, read_course
+from labhelpers.course.execution import start_states
+from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.kernels import ensure_kernels
+from labhelpers.course.execution.results import ChapterRecord
+from labhelpers.lab.lab import open_lab
+from labhelpers.lifecycle.up import ensure_up
+
+INDEPENDENT_CHAPTERS = {*map(str, range(18, 25)), "90"}
+"""They are taken in any order, so each starts as in ``workshop run``."""
+
+
+@functools.cache  # every cell asks
+def course_foundations() -> dict[str, frozenset[str]]:
+    """For each chapter's number, the chapters that it builds on."""
+    return foundations(read_course())
+
+
+def follows(chapter: str, needed: Collection[str], done: Sequence[str]) -> bool:
+    """Whether a chapter can continue on a new lab on which the chapters ``done`` were executed, in this order.
+
+    These must include all that it needs, and none that comes after it in the course.
+    """
+    return set(needed) <= set(done) and [*done, chapter] == sorted({*done, chapter})
+
+
+class CourseLab:
+    """A lab that is started, and remembers which chapters were executed on it."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self._done: list[str] = []
+        ensure_kernels()
+        ensure_up(name)
+
+    def prepare(self, chapter: str) -> None:
+        """Leave the lab as the previous chapters left it if the chapter can continue there, else go to its start."""
+        needed = course_foundations()[chapter]
+        if not self._done or chapter in INDEPENDENT_CHAPTERS or not follows(chapter, needed, self._done):
+            with closing(open_lab(self.name)) as lab:
+                start_states.prepare(lab, chapter, keep=False)
+            self._done = sorted(needed)
+        self._done.append(chapter)
+
+    def forget(self) -> None:
+        """After a failure: the next chapter goes to its start."""
+        self._done = []
+
+    def execute(self, file: ChapterFile, language: Language, output: Path) -> ChapterRecord:
+        """Execute a prepared chapter with papermill. The notebook and the log of a failure go into ``output``."""
+        log = output / f"{file.name}.log"
+        log.unlink(missing_ok=True)
+        record = execute_notebook(
+            file.notebook(language),
+            output / f"{file.name}.ipynb",
+            lab=self.name,
+            language=language,
+            number=file.number,
+            title=file.name,
+            log=log,
+        )
+        if record.outcome == "interrupted":
+            raise KeyboardInterrupt
+        if record.outcome != "passed":
+            self.forget()
+        return record
