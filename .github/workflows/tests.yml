@@ -1,0 +1,109 @@
+# Each step is a command that runs the same way in a clone: CONTRIBUTING.md, "Tests".
+name: Tests
+
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  default:
+    name: Default tier
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/test
+
+  parts:
+    name: ${{ matrix.part }}
+    if: github.event_name == 'pull_request'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part:
+          - fast
+          - static unit processes fuzz
+          - simulation
+          - smoke
+          - lab
+          - live
+          - browser
+          - wrong_states
+          - trials
+          - image
+          - fresh_machine
+          - tour
+          - nbval --language en --shard 1/2
+          - nbval --language en --shard 2/2
+          - papermill --language fr --shard 1/2
+          - papermill --language fr --shard 2/2
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/test
+        with:
+          arguments: ${{ matrix.part }}
+
+  nightly:
+    name: Everything
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/test
+        with:
+          arguments: --all
+          seed: ${{ github.run_number }}
+
+  simulator:
+    name: Simulator, ${{ matrix.os }}, Python ${{ matrix.python }}, ${{ matrix.patroni }}
+    if: github.event_name != 'push'
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { os: ubuntu-24.04, python: "3.11", patroni: locked }
+          - { os: ubuntu-24.04, python: "3.12", patroni: locked }
+          - { os: ubuntu-24.04, python: "3.13", patroni: locked }
+          - { os: ubuntu-24.04, python: "3.14", patroni: locked }
+          - { os: ubuntu-24.04, python: "3.13", patroni: newest }
+          - { os: macos-latest, python: "3.13", patroni: locked }
+          - { os: windows-latest, python: "3.13", patroni: locked }
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: ${{ matrix.python }}
+      - run: python -m pip install --require-hashes -r labhelpers/requirements-simulate.lock
+      # The upper bound on Python is that of the whole course's lock, not the simulator's.
+      - run: python -m pip install --no-deps --ignore-requires-python .
+      - run: python -m pip install pytest pytest-timeout
+      - run: python -m pip install --upgrade patroni
+        if: matrix.patroni == 'newest'
+      - run: workshop simulate tests/simulation/patroni.yml
+      - run: >-
+          python -m pytest --noconftest tests/simulation/test_each_fault.py tests/simulation/test_decisions.py
+          tests/simulation/test_initial_states.py
