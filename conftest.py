@@ -6,6 +6,6 @@ pytest_plugins = (
     "tests.support.tiers",
     "tests.support.labs",
     "tests.support.state",
-    "tests.notebooks.selection",
+    "tests.support.notebook_selection",
     "tests.notebooks.nbval_rules",
 )

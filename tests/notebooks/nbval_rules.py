@@ -22,9 +22,9 @@ import pytest
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import chapter_files, notebooks_directory
 from labhelpers.course.execution.execute import OUTPUT_SECONDS
-from tests.notebooks.selection import selected_chapters
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.labs import session_lab
+from tests.support.notebook_selection import selected_chapters
 from tests.support.tasks import complaint
 
 

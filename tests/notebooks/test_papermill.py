@@ -28,7 +28,6 @@ from labhelpers.lifecycle.snapshots import operations
 from labhelpers.trainer.batch.report import write_report
 from labhelpers.trainer.batch.versions import versions
 from labhelpers.trainer.book import build_book
-from tests.notebooks.selection import selected_chapters
 from tests.support.axe import serious_findings
 from tests.support.book_links import broken
 from tests.support.book_page import PHONE, reading
@@ -36,6 +35,7 @@ from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.jupyterlab import launch, settled
 from tests.support.labs import session_lab
 from tests.support.leaked_secrets import leaks, leaks_in_git, secrets_of
+from tests.support.notebook_selection import selected_chapters
 from tests.support.portrait import Portrait, changes, portrait
 from tests.support.screen import open_lines
 from tests.support.small_notebooks import write_notebook
