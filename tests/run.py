@@ -18,6 +18,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -41,13 +42,14 @@ PARTS = ("fast", *NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB)
 
 SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))
 """How many pytest sessions run at a time, and into how many shards the notebooks are divided."""
+NICENESS = 10
 XDIST = ("-n", "auto", "--dist", "worksteal")
 NBVAL = ("--nbval-lax", "--nbval-current-env", "--nbval-cell-timeout=1200")
 
 
 @dataclass(frozen=True)
 class Job:
-    """One pytest session. It starts when all jobs that are not ``last`` have ended, if it is ``last``."""
+    """One pytest session. With ``last``, it starts when the jobs without it have ended."""
 
     name: str
     arguments: tuple[str, ...]
@@ -58,16 +60,14 @@ class Job:
 def plan(parts: Sequence[str], everything: bool, language: str | None, shard: str | None) -> list[Job]:
     """The jobs for these parts. Without a part: the default tier, or with ``everything`` all parts."""
     if not parts and not everything:
-        return [
-            Job("smoke", ("tests/smoke", "-v"), needs_lab=True),
-            Job("default", ("-m", "default and not live", *XDIST)),
-        ]
+        remaining = Job("default", ("tests/unit", "tests/processes", "-m", "default and not fast", *XDIST))
+        return [*plan(["smoke", "fast"], everything, language, shard), remaining]
     languages = [language] if language else LANGUAGES if everything else ["en"]
     selection = () if everything else ("-m", "not long")
     jobs = []
     for part in dict.fromkeys(parts or PARTS[1:]):
         if part == "fast":
-            jobs.append(Job(part, ("-m", "fast", *XDIST)))
+            jobs.append(Job(part, ("-m", "fast", "--cov", "--cov-report=", *XDIST)))
         elif part in NOTEBOOK_TOOLS:
             jobs += [job for language in languages for job in _notebook_jobs(part, language, shard)]
         elif part in PARTS_WITH_LAB:
@@ -116,10 +116,8 @@ class Runner:
         if self._interrupted:
             return
         junit_file, start = self.results / f"{job.name}.xml", time.monotonic()
-        # A lab's timeouts run on the clock, so it gets the processor first.
-        priority = () if job.needs_lab else ("nice",)
         process = subprocess.Popen(
-            [*priority, sys.executable, "-m", "pytest", "--tb=short", f"--junitxml={junit_file}", *job.arguments],
+            [sys.executable, "-m", "pytest", "--tb=short", f"--junitxml={junit_file}", *job.arguments],
             cwd=ROOT,
             env=_environment(job),
             stdin=subprocess.DEVNULL,
@@ -129,6 +127,8 @@ class Runner:
             start_new_session=True,
         )
         self._processes.append(process)
+        if not job.needs_lab:
+            _lower_priority(process.pid)
         echo = threading.Thread(target=_echo, args=(job.name, process.stdout), daemon=True)
         echo.start()
         status = process.wait()
@@ -150,6 +150,13 @@ class Runner:
         lines = [f"FAILED [{name}] {case}" for name, cases in self.cases.items() for case in cases if case.failed]
         lines += [f"{name:>16} {self.seconds[name]:5.0f} s  {_counts(cases)}" for name, cases in self.cases.items()]
         return "\n".join([*lines, _counts(itertools.chain(*self.cases.values()))])
+
+
+def _lower_priority(pid: int) -> None:
+    """Let the labs have the processor first, because their timeouts run on the clock."""
+    os.setpriority(os.PRIO_PGRP, pid, max(NICENESS, os.nice(0)))
+    with suppress(OSError):  # only kernels that share the processor by session have this file: sched(7)
+        Path(f"/proc/{pid}/autogroup").write_text(str(NICENESS))
 
 
 def _counts(cases: Iterable[Case]) -> str:
@@ -186,8 +193,8 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
     parts = list(itertools.takewhile(lambda argument: not argument.startswith("-"), arguments))
     if any(part.startswith(("tests/", "notebooks/")) for part in parts):
         os.chdir(ROOT)
-        options = [f"--{name}={value}" for name, value in (("language", language), ("shard", shard)) if value]
-        os.execv(sys.executable, [sys.executable, "-m", "pytest", *arguments, *options])
+        selection = [f"--{name}={value}" for name, value in (("language", language), ("shard", shard)) if value]
+        os.execv(sys.executable, [sys.executable, "-m", "pytest", *arguments, *selection])
     if unknown := [part for part in parts if part not in PARTS]:
         raise click.UsageError(f"There is no part {unknown[0]!r}. Give a file below tests/, or: {', '.join(PARTS)}.")
     jobs = plan(parts, everything, language, shard)
@@ -197,8 +204,11 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
     results = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=RESULTS))
     results.chmod(0o755)
     runner = Runner(results, side_by_side=1 if os.environ.get(CHOSEN_LAB) else SIDE_BY_SIDE)
+    if options := arguments[len(parts) :]:
+        # They may select some tests, and these alone do not reach the coverage floor.
+        jobs = [replace(job, arguments=(*job.arguments, "--no-cov", *options)) for job in jobs]
     try:
-        runner.run([replace(job, arguments=(*job.arguments, *arguments[len(parts) :])) for job in jobs])
+        runner.run(jobs)
     finally:
         print(f"\nJUnit files: {results}\n{runner.summary()}", flush=True)
     return 0 if runner.passed else 1
