@@ -76,7 +76,7 @@ def test_two_recordings_of_one_fault_are_told_apart_by_name(monkeypatch: pytest.
 
 
 def test_nothing_to_compare_is_one_sentence() -> None:
-    with pytest.raises(UsageError, match=r"client_ways\.compare\(switchover, freeze\)"):
+    with pytest.raises(UsageError, match=r"client_routing\.compare\(switchover, freeze\)"):
         compare()
 
 
