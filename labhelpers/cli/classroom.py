@@ -232,7 +232,7 @@ def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
     names = ", ".join(seat.name for seat in classroom.chosen(seats))
     if not yes and sys.stdin.isatty():
         click.echo(
-            tr("The labs on these machines will be removed: {names}. Named saves and reports stay.", names=names)
+            tr("The labs on these machines will be removed: {names}. Named snapshots and reports stay.", names=names)
         )
         if not agreed(tr("Destroy them?")):
             click.echo(tr("Nothing was changed."))

@@ -103,14 +103,14 @@ def _what_is_lost(lab: str, purge: bool) -> str:
     made = len(saves) - len(named)
     said = tr("All data on the nodes of the lab {lab!r} will be lost", lab=lab)
     if made:
-        automatic = plural("{count} save that the workshop made", "{count} saves that the workshop made", made)
+        automatic = plural("{count} snapshot that the workshop made", "{count} snapshots that the workshop made", made)
         said += tr(", and {automatic}", automatic=automatic)
     if not named:
         return f"{said}."
     listed = ", ".join(named)
     if purge:
-        return said + tr(". Your own saves too: {listed}.", listed=listed)
-    return said + tr(". Your own saves stay: {listed}.", listed=listed)
+        return said + tr(". Your own snapshots too: {listed}.", listed=listed)
+    return said + tr(". Your own snapshots stay: {listed}.", listed=listed)
 
 
 def _no_such_lab(lab: str, purge: bool) -> str:
@@ -177,7 +177,7 @@ def packages(lab: str, names: tuple[str, ...]) -> None:
     for name in names or RELEASES:
         click.echo(f"… {name}", err=True)
         size = bytes_text(provide(opened, name))
-        click.echo(tr("{place} is on the databases ({size}).", place=f"{DIRECTORY}/{name}", size=size))
+        click.echo(tr("{place} is on the PostgreSQL nodes ({size}).", place=f"{DIRECTORY}/{name}", size=size))
 
 
 @click.command()

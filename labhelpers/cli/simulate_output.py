@@ -17,8 +17,8 @@ from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.effects import OutcomeSummary, ScenarioResult, differ, surprises
 
-NAME, WHO, OUTAGE = 25, 23, 8
-"""Characters for the fault, who writes, and the outage. With what is lost, a row has less than 80."""
+NAME, OUTAGE = 25, 8
+"""Column widths of the fault and the outage, in characters. A row fits into 80."""
 BAD = "bold red"
 
 
@@ -26,7 +26,8 @@ class Sheet:
     """The terminal, or a file in which nothing is coloured or cut."""
 
     def __init__(self, described: ClusterSpec) -> None:
-        self._who = max(WHO, 2 * max(map(len, described.cluster.members)) + len(tr(" and ")))
+        nobody = tr("nobody, after {span}", span="10–24 s")
+        self._who = max(len(nobody), 2 * max(map(len, described.cluster.members)) + len(tr(" and ")))
         self._console = Console(highlight=False, soft_wrap=True, emoji=False)
         self.width = self._console.width
         self._outage = OUTAGE

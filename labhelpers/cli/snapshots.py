@@ -66,7 +66,7 @@ def save(lab: str, name: str, force: bool) -> None:
     took, back = duration(arrival.ready_seconds), command_hint(f"goto {name}", lab)
     click.echo(
         tr(
-            "Saved as {name!r}; the lab is running again ({took}). Return to this save: {back}",
+            "The snapshot {name!r} is taken; the lab is running again ({took}). Return to this snapshot: {back}",
             name=name,
             took=took,
             back=back,
@@ -110,15 +110,17 @@ def list_saves(
     if deleted:
         operations.find_in(paths, deleted)
         with steps() as report:
-            report(tr("Removing what only this save needs"), {})
+            report(tr("Removing what only this snapshot needs"), {})
             operations.delete(lab, deleted)
-        click.echo(tr("The save {deleted!r} is deleted.", deleted=deleted), err=as_json)
+        click.echo(tr("The snapshot {deleted!r} is deleted.", deleted=deleted), err=as_json)
     if exported:
         with steps() as report:
             chosen = operations.find_in(paths, exported[0])
             file = archive.export(chosen, paths, Path(exported[1]), progress=report)
         size = megabytes(file.stat().st_size)
-        click.echo(tr("{file}: the save {chosen!r} ({size}).", file=file, chosen=chosen.name, size=size), err=as_json)
+        click.echo(
+            tr("{file}: the snapshot {chosen!r} ({size}).", file=file, chosen=chosen.name, size=size), err=as_json
+        )
         done["exported"] = str(file)
     if imported:
         from labhelpers.lab.lab import open_lab
@@ -126,7 +128,7 @@ def list_saves(
         with steps() as report:
             taken = archive.take(open_lab(lab), imported, progress=report)
         go = command_hint(f"goto {taken.name}", lab)
-        click.echo(tr("The save {taken!r} is imported. Go to it: {go}", taken=taken.name, go=go), err=as_json)
+        click.echo(tr("The snapshot {taken!r} is imported. Go to it: {go}", taken=taken.name, go=go), err=as_json)
         done["imported"] = taken.name
     if (deleted or exported or imported) and not as_json:
         return
@@ -144,7 +146,7 @@ def list_saves(
 def _print(rows: list[json_output.SnapshotJson]) -> None:
     if not rows:
         keep = command_hint(tr("save NAME"))
-        click.echo(tr("There are no saves yet. Keep the present state: {keep}", keep=keep))
+        click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=keep))
         return
     kinds = {
         "named": tr("named"),

@@ -202,7 +202,7 @@ _KINDS = (
     IncidentSpec(
         "primary-cut-from-replicas",
         LazyText("Cut off from the replicas"),
-        LazyText("{nodes} still holds the key; nobody streams from it."),
+        LazyText("{nodes} still holds the leader key; nobody streams from it."),
         LazyText("Cut {nodes} off"), _JOIN,
         "leader", _cut_from_replicas, ("lag", "members", "client"),
     ),
@@ -216,7 +216,7 @@ _KINDS = (
     IncidentSpec(
         "primary-shutdown",
         LazyText("Clean shutdown"),
-        LazyText("systemctl poweroff on {nodes}: the key is released."),
+        LazyText("systemctl poweroff on {nodes}: the leader key is released."),
         LazyText("Power {nodes} off"), _RESTORE_POWER,
         "leader", _on_node(actions.Shutdown), ("leader-key", "leader", "timeline", "client"),
     ),
@@ -230,7 +230,7 @@ _KINDS = (
     IncidentSpec(
         "wal-writer",
         LazyText("WAL writer"),
-        LazyText("A job on {nodes} writes a WAL file a second, without end."),
+        LazyText("A job on {nodes} writes a WAL file a second, until it is stopped."),
         LazyText("Start the job"), LazyText("Stop the job"),
         "leader", _on_node(actions.WriteWal), ("lag", "client"),
     ),

@@ -111,7 +111,7 @@ KINDS: Mapping[str, LeftoverKind] = {
         LazyText("small disk for the WAL"), _undoing(SmallDisk), f'grep -q "^{SMALL_DISK} " /proc/mounts'
     ),
     "wal-writer": LeftoverKind(
-        LazyText("job that writes WAL without end"), _undoing(WriteWal), f"systemctl is-active -q {WAL_WRITER}"
+        LazyText("job that writes WAL continuously"), _undoing(WriteWal), f"systemctl is-active -q {WAL_WRITER}"
     ),
     "replay-paused": LeftoverKind(LazyText("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
     "etcd-removed": LeftoverKind(

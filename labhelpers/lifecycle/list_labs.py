@@ -32,7 +32,7 @@ class LabOnMachine:
             "running": tr("running"),
             "partly running": tr("partly running"),
             "stopped": tr("stopped"),
-            "only saves": tr("taken down, its saves are kept"),
+            "only saves": tr("taken down, its snapshots are kept"),
         }[self.state]
 
 

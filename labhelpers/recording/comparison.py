@@ -151,7 +151,7 @@ def _row(session: Session, stage: Stage) -> dict[str, Any]:
         tr("who writes"): ", ".join(_writers_at(session.recording, stage.end)) or tr("nobody"),
         tr("writes went on"): _seconds(went_on),
         tr("no commit for"): waited,
-        tr("waiting for the key"): _seconds(gone),
+        tr("waiting for the leader key"): _seconds(gone),
         tr("then promotion"): _seconds(promoted),
         "leader": _change(before, after),
         "timeline": _change(outage.old_timeline, outage.new_timeline) if outage else NOTHING,

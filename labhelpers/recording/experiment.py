@@ -150,7 +150,7 @@ def predict(lab: Lab, work: Kind, *nodes: str) -> None:
     """
     fault = Fault(work, tuple(lab.topology.expand(nodes)))
     told = cache.predict(incidents.engine(lab).lab_state().as_predicted_from().ask(fault))
-    print(tr("A forecast, not a measurement: {told}", told=told.short()))
+    print(tr("A prediction, not a measurement: {told}", told=told.short()))
 
 
 def finish(session: Session) -> Cost:

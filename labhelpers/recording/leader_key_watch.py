@@ -177,4 +177,4 @@ class KeyLog:
         if event.holder is None:
             say(self._log_directory, tr("leader key gone"))
         else:
-            say(self._log_directory, tr("{holder} takes the key", holder=event.holder))
+            say(self._log_directory, tr("{holder} takes the leader key", holder=event.holder))

@@ -60,7 +60,7 @@ class Layer:
 
     @property
     def explained_title(self) -> str:
-        return tr("detect: the key expires after its ttl") if self.name == "detect" else self.title
+        return tr("detect: the leader key expires after its ttl") if self.name == "detect" else self.title
 
 
 @dataclass(frozen=True, slots=True)

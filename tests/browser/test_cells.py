@@ -119,7 +119,7 @@ def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page:
         expect(card).not_to_contain_text("lxc-unfreeze")
         card.get_by_role("button", name="Hint").click()
         expect(card).to_contain_text("lxc-unfreeze")
-    expect(card).to_contain_text("✓ No arbiter is frozen")
+    expect(card).to_contain_text("✓ No etcd member is frozen")
 
 
 def test_a_question_takes_the_right_answer_only(page: Page) -> None:

@@ -144,7 +144,7 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
     ran(recording)
     expect(recording.locator(".jp-OutputArea")).to_contain_text("the chart is in the side panel")
     chart = page.locator(".workshop-panel .js-plotly-plot")
-    expect(chart.locator(".gtitle, .annotation-text", has_text="pg-1 holds the key")).to_be_visible()
+    expect(chart.locator(".gtitle, .annotation-text", has_text="pg-1 holds the leader key")).to_be_visible()
     for width, height in ((1280, 800), (1600, 1000)):
         page.set_viewport_size({"width": width, "height": height})
         cell_with(page, RECORDING_ENDS)  # far below: the cell that has the recording is out of sight
@@ -155,14 +155,14 @@ def test_frozen_primary_is_followed_on_the_chart_healed_and_read_later(lab: Lab,
 
     button(page, "Freeze the primary").click()
     expect(tile(page, "pg-1")).to_have_class(re.compile("frozen"))
-    new_leader = re.compile("pg-[23] holds the key")
+    new_leader = re.compile("pg-[23] holds the leader key")
     expect(chart.locator(".gtitle, .annotation-text", has_text=new_leader)).to_be_visible(timeout=FAILOVER_MILLISECONDS)
     page.locator("button.workshop-heal").click()
     foot = page.locator(".workshop-foot")
     expect(foot).to_contain_text("Cluster healthy", timeout=FAILOVER_MILLISECONDS)
     expect(foot).to_contain_text(re.compile(r"Clients waited .* s, now served by pg-[23]\."))
     expect(foot).to_contain_text("Predicted: pg-2 or pg-3 leads after 23–33 s.")
-    expect(page.locator(".workshop-log")).to_contain_text("takes the key")
+    expect(page.locator(".workshop-log")).to_contain_text("takes the leader key")
     nothing_runs(lab)
     lab.patroni.wait_for_healthy(timeout=30)
 

@@ -23,7 +23,7 @@ def test_drawn_cut_is_predicted_made_and_compared(lab: Lab, page: Page, jupyterl
     open_notebook(page, jupyterlab, jupyterlab.write_notebook("partition", MAP))
     page.set_viewport_size({"width": 1280, "height": 800})
     shown = run_cell(page, MAP).locator(".jp-OutputArea")
-    cut = shown.get_by_role("button", name="Cut and compare")
+    cut = shown.get_by_role("button", name="Partition and compare")
     expect(cut).to_be_disabled()
 
     leader = lab.patroni.leader()

@@ -44,7 +44,7 @@ live.widget"""
     with closing(RecordingWriter(path)) as writer:
         for record in frozen_primary():
             writer.write(record)
-    expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the key")
+    expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the leader key")
 
     save(page)
     for _ in range(RELOADS):
@@ -53,4 +53,4 @@ live.widget"""
         expect(chart.or_(page.get_by_text(NOT_RESTORED))).to_be_visible()
         if chart.is_visible():
             break
-    expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the key")
+    expect(chart.locator(".gtitle")).to_contain_text("pg-2 holds the leader key")

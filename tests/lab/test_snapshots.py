@@ -336,7 +336,7 @@ def test_save_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, s
 
 
 def test_name_is_taken_once(lab: Lab, two: tuple[str, str]) -> None:
-    with pytest.raises(UsageError, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a snapshot"):
         operations.save(lab, "a")
 
 
@@ -370,7 +370,7 @@ def test_save_of_another_machine_is_taken_and_its_files_are_the_nodes(
     """Its image was built from another mirror, and its nodes' users have other ids. It was an automatic save there."""
     file = tmp_path / "theirs.save"
     mine = operations.find(lab, "b")
-    with pytest.raises(LabError, match="The save may need"):
+    with pytest.raises(LabError, match="The snapshot may need"):
         archive.export(mine, lab.paths, file, free=lambda directory: 0)
     with pytest.raises(LabError, match="mkdir -p"):
         archive.export(mine, lab.paths, tmp_path / "none" / "theirs.save")
@@ -399,7 +399,7 @@ def test_who_has_a_part_is_sent_the_rest(lab: Lab, two: tuple[str, str], tmp_pat
     assert marks(lab) == {"b"}
     operations.goto(lab, FRESH, keep=False)
     forget_all(lab)
-    with pytest.raises(BadArchiveError, match="builds on another save"):
+    with pytest.raises(BadArchiveError, match="builds on another snapshot"):
         archive.take(lab, rest)
 
 
@@ -434,7 +434,7 @@ def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, s
     assert marks(lab) == {"b"}
     assert secret != ""
     assert workshop("ssh", "--lab", LAB, "e1", "cat", MARK).stdout == "b\n"
-    with pytest.raises(UsageError, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a snapshot"):
         archive.take(lab, file)
 
 

@@ -193,7 +193,7 @@ def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -
     assert "workshop up" not in hints[0] + hints[1] and "workshop up" in hints[2]
     noted = read_under_way(lab.paths)
     assert noted and noted.hints == {"node-absent": 4}
-    assert "4 hints" in engine.status(lab) and "arbiter" in engine.status(lab)
+    assert "4 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
 
 
 def test_who_looks_at_the_lab_is_reminded_of_it(lab: Lab) -> None:

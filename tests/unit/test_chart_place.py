@@ -24,7 +24,7 @@ def test_key_that_goes_and_is_taken_is_told(tmp_path: Path) -> None:
         KeyEvent(1.0, "held", "pg-1", exact=False), KeyEvent(2.0, "absent"), KeyEvent(3.0, "held", "pg-2"),
     ):  # fmt: skip
         log.add(event)
-    assert told(tmp_path) == ["leader key gone", "pg-2 takes the key"]
+    assert told(tmp_path) == ["leader key gone", "pg-2 takes the leader key"]
 
 
 def test_key_that_nobody_could_read_for_a_while_is_no_event(tmp_path: Path) -> None:

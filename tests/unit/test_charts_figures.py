@@ -171,8 +171,8 @@ def test_french_figure_speaks_french(recording: Recording, outage: Outage, monke
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
     figure = incident_figure(recording, outage)
     assert "les clients ont attendu 32,2 s" in figure.layout.title.text
-    assert {"secondaire · TL 3", "jeton : pg-1"} <= set(lanes(figure)["text"])
-    assert "jeton perdu 28,5 s" in [note.text for note in figure.layout.annotations]
+    assert {"secondaire · TL 3", "clé : pg-1"} <= set(lanes(figure)["text"])
+    assert "clé perdue 28,5 s" in [note.text for note in figure.layout.annotations]
 
 
 def test_layers_say_who_was_predicted_to_lead(recording: Recording) -> None:
@@ -392,7 +392,7 @@ def test_live_title_says_how_long_clients_have_been_waiting() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
     scene = sorted(scenes.frozen_primary(), key=lambda r: getattr(r, "finished", r.at))
     live.chart_data.feed(record for record in scene if getattr(record, "finished", record.at) <= Z + 45)
-    assert status(live.chart_data) == "pg-1 holds the key; clients have been waiting for 25.0 s"
+    assert status(live.chart_data) == "pg-1 holds the leader key; clients have been waiting for 25.0 s"
 
 
 def test_live_title_says_that_two_accept_writes() -> None:

@@ -131,9 +131,9 @@ def test_what_ansible_did_not_finish_is_no_success(tmp_path: Path) -> None:
 
 
 def test_a_failed_command_gives_its_own_sentence() -> None:
-    said = "Starting the nodes … 3 s\nworkshop: There is no save 'x'."
+    said = "Starting the nodes … 3 s\nworkshop: There is no snapshot 'x'."
     answer = answer_of(ADA, event("failed", stderr=said, msg="non-zero return code", rc=2))
-    assert answer == HostResult(ok=False, reachable=True, problem="There is no save 'x'.")
+    assert answer == HostResult(ok=False, reachable=True, problem="There is no snapshot 'x'.")
 
 
 def test_what_ssh_says_at_the_end_of_a_step_does_not_hide_why_it_failed() -> None:

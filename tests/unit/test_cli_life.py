@@ -117,9 +117,9 @@ def paths(state: Path) -> LabPaths:
 
 def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
     said = lab_commands._what_is_lost(paths.lab, purge=False)
-    assert "2 saves that the workshop made" in said
-    assert said.endswith("Your own saves stay: mine.")
-    assert lab_commands._what_is_lost(paths.lab, purge=True).endswith("Your own saves too: mine.")
+    assert "2 snapshots that the workshop made" in said
+    assert said.endswith("Your own snapshots stay: mine.")
+    assert lab_commands._what_is_lost(paths.lab, purge=True).endswith("Your own snapshots too: mine.")
 
 
 def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> None:

@@ -63,11 +63,11 @@ def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
     story = scenes.frozen_primary()
     table = compare(cast(Session, Scripted(story)), cast(Session, Scripted(story)))
     assert list(table.columns) == [
-        "incident", "recording", "no commit for", "waiting for the key", "then promotion", "leader", "timeline",
+        "incident", "recording", "no commit for", "waiting for the leader key", "then promotion", "leader", "timeline",
     ]  # fmt: skip
     row = table.iloc[0]
     assert row["incident"] == "Freeze the primary"
-    assert row["waiting for the key"] == "28.5 s"
+    assert row["waiting for the leader key"] == "28.5 s"
     assert (row["leader"], row["timeline"]) == ("pg-1 → pg-2", "3 → 4")
     assert "<th></th>" not in table._repr_html_()
 
@@ -76,7 +76,7 @@ def test_writes_that_went_on_are_told_from_a_wait_for_the_key() -> None:
     rec = session(Mark(Z + 10, "all", "dcs-lost", scenes.ETCD), *commits("pg-1", 0, 30), *commits("pg-1", 50, 51))
     row = compare(rec).iloc[0]
     assert (row["incident"], row["writes went on"], row["no commit for"]) == ("Lose the whole DCS", "19.8 s", "20.2 s")
-    assert "waiting for the key" not in row
+    assert "waiting for the leader key" not in row
 
 
 def test_two_nodes_that_wrote_at_once_are_told() -> None:
@@ -87,7 +87,7 @@ def test_two_nodes_that_wrote_at_once_are_told() -> None:
 
 def test_table_speaks_french(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "fr")
-    assert column("attente du jeton", cast(Session, Scripted(scenes.frozen_primary()))) == ["28,5 s"]
+    assert column("attente de la clé de leader", cast(Session, Scripted(scenes.frozen_primary()))) == ["28,5 s"]
 
 
 def test_same_fault_under_opposite_settings_has_a_column_for_the_setting() -> None:

@@ -52,7 +52,7 @@ def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
 @pytest.mark.parametrize("other", [{"command": "save other"}, {"command": "goto mine"}, {"leaving": True}])
 def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dict[str, Any]) -> None:
     write_position(lab.paths, replace(SAVING, **other))
-    with pytest.raises(UsageError, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a snapshot"):
         operations.save(lab, "mine")
 
 
@@ -60,7 +60,7 @@ def test_a_save_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(operations, "is_up", lambda *_: False)
-    with pytest.raises(UsageError, match="There is a save"):
+    with pytest.raises(UsageError, match="There is a snapshot"):
         operations.save(lab, "mine")
 
 

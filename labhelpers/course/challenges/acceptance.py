@@ -173,7 +173,9 @@ def _await_renewal(lab: Lab) -> None:
         return (lab.patroni.node_status(leader) or {}).get("dcs_last_seen")
 
     before = last_round()
-    wait_until(lambda: last_round() != before, what=tr("the leader's next round"), timeout=READY_SECONDS, every=0.2)
+    wait_until(
+        lambda: last_round() != before, what=tr("the leader's next HA loop cycle"), timeout=READY_SECONDS, every=0.2
+    )
 
 
 def _longest_outage(session: Session, trial: AcceptanceTest) -> float:

@@ -60,14 +60,14 @@ CASE_STUDIES = {
         True, _each(30, "primary-frozen"), _each(30, "primary-power-cut", "postgres-crash", "replica-power-cut"),
     ),
     "08": CaseStudy(
-        LazyText("An extension of ours crashes PostgreSQL now and then. That must not cost more than ten "
-                "seconds, and neither may the loss of a replica or of an arbiter."),
+        LazyText("An extension of ours crashes PostgreSQL now and then. That must not cost more than ten seconds, and "
+                "neither may the loss of a replica or of an etcd member."),
         True, _each(10, "postgres-crash"), _each(10, "replica-frozen", "replica-power-cut", "etcd-node-lost"),
         needs=("04.client",),
     ),
     "11": CaseStudy(
-        LazyText("No acknowledged order may be lost. One database may die, or be cut off from the other nodes, at "
-                "any time. An outage of half a minute is acceptable."),
+        LazyText("No acknowledged order may be lost. One PostgreSQL node may die, or be cut off from the other nodes, "
+                "at any time. An outage of half a minute is acceptable."),
         False, (_unplugged(30),),
         (*_each(30, "primary-frozen", "primary-power-cut"), AcceptanceTest("replica-frozen", 30, "{replica}")),
     ),
@@ -104,7 +104,7 @@ def find(chapter: str) -> CaseStudy:
     """The commission of that chapter. Raises :class:`UsageError`."""
     if (found := CASE_STUDIES.get(f"{chapter:0>2}")) is None:
         raise UsageError(
-            tr("Chapter {chapter!r} has no commission. These have one: {listed}.", chapter=chapter,
+            tr("Chapter {chapter!r} has no case study. These have one: {listed}.", chapter=chapter,
                listed=", ".join(CASE_STUDIES))
         )  # fmt: skip
     return found

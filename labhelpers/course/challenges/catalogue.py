@@ -28,8 +28,8 @@ _ALL = (
     ),
     Challenge(
         "locked-out", "04",
-        LazyText("Since somebody tidied up last night, the application cannot connect to any of the three databases. "
-                "On the nodes themselves, psql works."),
+        LazyText("Since somebody tidied up last night, the application cannot connect to any of the three PostgreSQL "
+                "nodes. On the nodes themselves, psql works."),
         (faults.ANOTHER_NETWORK,), ("04.client", "04.cluster"), SWITCHOVERS,
     ),
     Challenge(
@@ -50,14 +50,14 @@ _ALL = (
     ),
     Challenge(
         "noon-reboot", "06",
-        LazyText("An arbiter is to be rebooted at noon, which was harmless last week. Today the monitoring warns that "
-                "it would make every database read-only."),
+        LazyText("An etcd member is to be rebooted at noon, which was harmless last week. Today the monitoring warns "
+                "that it would make every PostgreSQL node read-only."),
         (faults.ASLEEP,), ("06.arbiters", "06.cluster"), SWITCHOVERS,
     ),
     Challenge(
         "carved-in-stone", "06",
         LazyText(
-            "The arbiters agree, there is a leader, and both replicas stream. Yet every switchover fails, and so "
+            "The etcd members agree, there is a leader, and both replicas stream. Yet every switchover fails, and so "
             "does every change of the configuration."
         ),
         (faults.NO_SPACE,), ("06.arbiters", "06.cluster"), SWITCHOVERS,
@@ -85,14 +85,14 @@ _ALL = (
     ),
     Challenge(
         "one-of-three", "08",
-        LazyText("The same query sorts on disk on one node, and in memory on the two others. The shared configuration "
+        LazyText("The same query sorts on disk on one node, and in memory on the two others. The dynamic configuration "
                 "is the same for the three."),
         (faults.ALTERED_SYSTEM,), ("08.one-source", "04.cluster"), SWITCHOVERS,
     ),
     Challenge(
         "busy-arbiters", "08",
-        LazyText("Since Monday the arbiters have had several times as many requests as before. Nodes and clients are "
-                "still the same."),
+        LazyText("Since Monday the etcd members have had several times as many requests as before. Nodes and clients "
+                "are still the same."),
         (faults.SHORT_LEASE,), ("08.timeouts", "04.cluster"), SWITCHOVERS,
     ),
     Challenge(
@@ -140,8 +140,8 @@ _ALL = (
     Challenge(
         "sold-twice", "11",
         LazyText(
-            "The shop has sold its last chair twice within a minute. Both orders were confirmed, each in a different "
-            "database."
+            "The shop has sold its last chair twice within a minute. Both orders were confirmed, each on a different "
+            "PostgreSQL node."
         ),
         (faults.TWO_PRIMARIES,), ("06.writers", "11.cluster"), SWITCHOVERS,
     ),
@@ -171,14 +171,14 @@ _ALL = (
     ),
     Challenge(
         "monthly-drill", "14",
-        LazyText("Each month somebody cuts the leader off from the arbiters, and a replica takes over. This month "
+        LazyText("Each month somebody cuts the leader off from the etcd members, and a replica takes over. This month "
                 "nobody took over, and the application noticed nothing."),
         (faults.FAILSAFE,), ("14.settings", "14.cluster"), SWITCHOVERS,
     ),
     Challenge(
         "long-weekend", "14",
-        LazyText("A colleague changed two settings, so that the application could write over a weekend without "
-                "arbiters. On Saturday it could not, and now both changes have to be undone."),
+        LazyText("A colleague changed two settings, so that the application could write over a weekend without etcd. "
+                "On Saturday it could not, and now both changes have to be undone."),
         (faults.PROTECTED_API, faults.FAILSAFE), ("14.settings", "14.cluster"), SWITCHOVERS,
     ),
     Challenge(
@@ -224,8 +224,8 @@ _ALL = (
     ),
     Challenge(
         "early-riser", "18",
-        LazyText("The move to Patroni went well. An auditor says that after its next boot, {node} may run a "
-                "database that has asked nobody."),
+        LazyText("The move to Patroni went well. An auditor says that after its next boot, {node} may start PostgreSQL "
+                "outside Patroni's control."),
         (faults.STARTS_AT_BOOT,), ("04.disabled", "18.cluster"), SWITCHOVERS,
     ),
     Challenge(
@@ -240,7 +240,8 @@ _ALL = (
     ),
     Challenge(
         "closed-ticket", "20",
-        LazyText("A security update is installed on all three databases. The scanner still reports one of them."),
+        LazyText("A security update is installed on all three PostgreSQL nodes. The scanner still reports one of "
+                 "them."),
         (faults.NOT_RESTARTED,), ("20.running", "20.cluster"), SWITCHOVERS,
     ),
     Challenge(
@@ -251,7 +252,7 @@ _ALL = (
     ),
     Challenge(
         "after-the-exercise", "21",
-        LazyText("The disaster drill is over, and the second site is switched off. Every database answers, and "
+        LazyText("The disaster drill is over, and the second site is switched off. Every PostgreSQL node answers, and "
                 "none takes an order."),
         (faults.STANDBY_CLUSTER,), ("21.writes", "21.cluster"), SWITCHOVERS,
     ),
@@ -262,25 +263,25 @@ _ALL = (
     ),
     Challenge(
         "fourth-chair", "22",
-        LazyText("Somebody began to replace an arbiter, then gave up. All three are healthy, yet etcd no longer "
+        LazyText("Somebody began to replace an etcd member, then gave up. All three are healthy, yet etcd no longer "
                 "survives the loss of one."),
         (faults.FOURTH_ETCD_MEMBER,), ("22.members", "22.cluster"), RESTARTS,
     ),
     Challenge(
         "six-months", "22",
-        LazyText("An arbiter was set up again from an old recipe. Whenever it is etcd's leader, etcd's data only "
+        LazyText("An etcd member was set up again from an old recipe. Whenever it is etcd's leader, etcd's data only "
                 "grows."),
         (faults.NO_COMPACTION,), ("03.compaction", "22.cluster"), RESTARTS,
     ),
     Challenge(
         "all-green", "23",
-        LazyText("No alarm has rung for months. But in the last drill, {node} was the only database left, and did "
-                "not take over."),
+        LazyText("No alert has fired for months. But in the last drill, {node} was the only PostgreSQL node left, and "
+                "did not take over."),
         (faults.NEVER_LEADS,), ("23.candidates", "23.cluster"), SWITCHOVERS,
     ),
     Challenge(
         "yesterdays-report", "23",
-        LazyText("Reports on the replicas lack today's orders. Both stream, and no alarm rings."),
+        LazyText("Reports on the replicas lack today's orders. Both stream, and no alert fires."),
         (faults.DELAYED_REPLAY,), ("23.replay", "23.cluster"), SWITCHOVERS,
     ),
     Challenge(

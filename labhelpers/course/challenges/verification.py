@@ -74,4 +74,4 @@ def _each_has_the_slot(lab: Lab) -> None:
 SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _each_has_the_slot)
 SWITCHOVERS = Proof(LazyText("a switchover to each node"), _each_leads)
 ARCHIVE = Proof(LazyText("each node becomes leader once, and archives"), _each_archives)
-RESTARTS = Proof(LazyText("each arbiter restarts"), _each_etcd_member_restarts)
+RESTARTS = Proof(LazyText("each etcd member restarts"), _each_etcd_member_restarts)

@@ -40,7 +40,7 @@ ETCD_ADVERTISE_CLIENT_URLS='http://{{ address }}:2379'
 """
 
 
-@check("03.packages", title=LazyText("etcd is installed on the three arbiters"))
+@check("03.packages", title=LazyText("etcd is installed on the three etcd nodes"))
 def packages(lab: Lab) -> Iterator[Finding]:
     found = "for c in " + " ".join(COMMANDS) + "; do command -v $c >/dev/null && echo $c; done"
     facts, silent = run_probes(lab, lab.topology.etcd, {"commands": found, "unit": "systemctl cat etcd"})
@@ -270,7 +270,7 @@ def _together(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[Finding]:
             yield Finding(
                 "cluster-members",
                 node,
-                tr("a member that is not one of the three arbiters: {listed}", listed=listed),
+                tr("a member that is not one of the three etcd nodes: {listed}", listed=listed),
                 ", ".join(lab.topology.etcd),
                 tr("Which member does not belong there? etcdctl member list -w table"),
                 tr("Remove it: it counts towards the majority but never votes."),
@@ -289,7 +289,7 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 node,
                 f"systemctl is-enabled etcd: {fact['enabled'] or '?'}",
                 "enabled",
-                tr("What happens to this arbiter when its node restarts?"),
+                tr("What happens to this etcd member when its node restarts?"),
                 tr("Enable the service."),
                 on_cell(node, "systemctl enable etcd"),
             )

@@ -101,7 +101,7 @@ def disabled(lab: Lab) -> Iterator[Finding]:
             )
 
 
-@check("04.dcs", title=LazyText("Patroni knows the three arbiters"))
+@check("04.dcs", title=LazyText("Patroni knows the three etcd members"))
 def dcs(lab: Lab) -> Iterator[Finding]:
     facts, silent = run_probes(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
     yield from silent

@@ -120,7 +120,7 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
                 tr("Patroni runs but is not listed"),
                 tr("a member of the cluster"),
                 tr("What does its Patroni say in its log?"),
-                tr("It must reach the arbiters and have the same scope."),
+                tr("It must reach the etcd members and have the same scope."),
                 on_cell(node, f"journalctl -u {lab.topology.patroni_unit} -n 20 --no-pager"),
             )
     if leader is None:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("06.arbiters", title=LazyText("The three arbiters run and agree"))
+@check("06.arbiters", title=LazyText("The three etcd members run and agree"))
 def etcd_members(lab: Lab) -> Iterator[Finding]:
     stopped = list(all_running(lab, lab.topology.etcd))
     yield from stopped
@@ -36,7 +36,7 @@ def etcd_members(lab: Lab) -> Iterator[Finding]:
         yield Finding(
             "no-majority",
             without[0],
-            tr("the arbiters do not name the same etcd leader"),
+            tr("the etcd members do not name the same leader"),
             tr("one etcd leader, the same for all"),
             tr("An election may be going on: look again in a few seconds."),
             tr("Ask each of them who is the leader."),
@@ -63,7 +63,7 @@ def _silent(lab: Lab, node: str, error: EtcdUnreachableError, trouble: Problem |
 alias_check("06.cluster", of="04.cluster")
 
 
-@check("06.writers", title=LazyText("One database accepts writes, and it is the leader"))
+@check("06.writers", title=LazyText("One PostgreSQL node accepts writes, and it is the leader"))
 def writers(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader()
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]
@@ -77,8 +77,8 @@ def writers(lab: Lab) -> Iterator[Finding]:
         tr("the leader, and it alone"),
         tr("What does each Patroni say of its own instance?"),
         tr(
-            "After a thaw, wait until a member holds the key again. A node that accepts writes without being the "
-            "leader has lost its Patroni."
+            "After a thaw, wait until a member holds the leader key again. A node that accepts writes without being "
+            "the leader has lost its Patroni."
         ),
         on_cell(
             "postgres",

@@ -171,7 +171,7 @@ def _open_pg_hba() -> str:
     )
 
 
-@check("07.one-history", title=LazyText("The three databases hold the same data"))
+@check("07.one-history", title=LazyText("The three PostgreSQL nodes hold the same data"))
 def one_history(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader() or HOME
     try:

@@ -109,7 +109,7 @@ def _judge_config(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping
             node,
             f"pg1-path={path or '—'}",
             f"pg1-path={data}",
-            tr("Does this directory exist on the database nodes? The handout's PostgreSQL is older than yours."),
+            tr("Does this directory exist on the PostgreSQL nodes? The handout's PostgreSQL is older than yours."),
             tr("pg1-path is the instance's data directory: show data_directory."),
             write,
         )
@@ -139,7 +139,7 @@ def _repo_host(node: str, host: str, expected: str, write: str) -> Finding:
         f"repo1-host={host or '—'}",
         expected,
         tr("Where is the repository, seen from this node?"),
-        tr("The database nodes name the backup server; the backup server names no host."),
+        tr("The PostgreSQL nodes name the backup server; the backup server names no host."),
         write,
     )
 
@@ -213,7 +213,7 @@ def _not_installed(node: str) -> Finding:
         tr("pgBackRest is not installed"),
         "pgbackrest",
         tr("Which of the seven nodes need it?"),
-        tr("The three databases and the backup server."),
+        tr("The three PostgreSQL nodes and the backup server."),
         on_cell(node, "apt-get install -y pgbackrest", "--timeout 300"),
     )
 
@@ -363,7 +363,7 @@ def leader_script(lab: Lab) -> Iterator[Finding]:
                 node,
                 tr("{script} is not there", script=SCRIPT),
                 SCRIPT,
-                tr("Use the script of the database nodes, with a fixed scope."),
+                tr("Use the script of the PostgreSQL nodes, with a fixed scope."),
                 tr("Ask etcd by its v3 API, or Patroni's /cluster."),
                 write,
             )

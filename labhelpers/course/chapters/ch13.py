@@ -22,7 +22,7 @@ done
 wait"""
 
 
-@check("13.network", title=LazyText("Every database reaches the arbiters and the other databases"))
+@check("13.network", title=LazyText("Every PostgreSQL node reaches etcd and the other PostgreSQL nodes"))
 def network(lab: Lab) -> Iterator[Finding]:
     """A cut of one link is in no list of Patroni's or etcd's, so each node tries each way itself."""
     arbiters, databases = lab.topology.etcd, lab.topology.postgres
@@ -37,7 +37,10 @@ def network(lab: Lab) -> Iterator[Finding]:
                 node,
                 tr("{way} does not answer this node", way=way),
                 tr("{way} answers", way=way),
-                tr("Does {way} answer other nodes? Then the service runs, and the way to it is cut.", way=way),
+                tr(
+                    "Does {way} answer other nodes? Then the service runs, and the network path to it is blocked.",
+                    way=way,
+                ),
                 tr("Look at both ends: at the routes of this node, and at the firewalls."),
                 on_cell(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset"),
             )

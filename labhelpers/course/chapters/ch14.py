@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("14.writer", title=LazyText("One database accepts writes"))
+@check("14.writer", title=LazyText("One PostgreSQL node accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
     """Nodes that do not answer are no matter here: the cluster may do without them."""
     states = lab.containers.states()
@@ -29,9 +29,9 @@ def writer(lab: Lab) -> Iterator[Finding]:
             "no-writer" if not writable else "several-writers",
             (writable or lab.topology.postgres)[0],
             tr("accepting writes: {listed}", listed=", ".join(writable) or tr("none")),
-            tr("one database, the leader"),
+            tr("one PostgreSQL node, the leader"),
             tr("What does Patroni need before it may promote a PostgreSQL?"),
-            tr("It needs the leader key. Is there a majority of arbiters that can grant it?"),
+            tr("It needs the leader key. Is there a majority of etcd members that can grant it?"),
             command_hint("status", lab.topology.lab),
         )
 

@@ -24,7 +24,7 @@ _LAG = "maximum_lag_on_failover"
 _UNUSED = "select string_agg(slot_name, ', ' order by slot_name) from pg_replication_slots where not active"
 
 
-@check("16.writer", title=LazyText("A database accepts writes"))
+@check("16.writer", title=LazyText("A PostgreSQL node accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
     """Nodes that do not run do not matter here: the cluster may do without them."""
     states = lab.containers.states()
@@ -33,7 +33,7 @@ def writer(lab: Lab) -> Iterator[Finding]:
         yield Finding(
             "no-writer",
             (running or lab.topology.postgres)[0],
-            tr("no database accepts writes"),
+            tr("no PostgreSQL node accepts writes"),
             tr("a leader that accepts writes"),
             tr("What does Patroni's log on a running replica say about its WAL position?"),
             tr("If Patroni promotes nobody by itself, a person may: patronictl has a command for it."),

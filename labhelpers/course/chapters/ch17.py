@@ -48,7 +48,7 @@ def haproxy(lab: Lab) -> Iterator[Finding]:
             yield Finding(
                 "haproxy-silent",
                 node,
-                tr("HAProxy lists no database"),
+                tr("HAProxy lists no PostgreSQL node"),
                 tr("its statistics page answers on port 7000"),
                 tr("Does the service run, and is its file as in the chapter?"),
                 tr("Let HAProxy check its file, then start it."),

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 LEAVES_NO_TRACE = True
 
 
-@check("22.members", title=LazyText("etcd has no member besides the three arbiters"))
+@check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
 def members(lab: Lab) -> Iterator[Finding]:
     node = lab.topology.etcd[0]
     for member in lab.etcd.members():
@@ -24,7 +24,7 @@ def members(lab: Lab) -> Iterator[Finding]:
             yield Finding(
                 "member-too-many",
                 node,
-                tr("the member {id} is none of the arbiters", id=member.id),
+                tr("the member {id} is none of the etcd nodes", id=member.id),
                 ", ".join(lab.topology.etcd),
                 tr("How many members does etcd list, and how many are a majority?"),
                 tr("Remove the member that never came."),

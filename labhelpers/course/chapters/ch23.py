@@ -42,7 +42,7 @@ def replay(lab: Lab) -> Iterator[Finding]:
             f"recovery_min_apply_delay: {delay}",
             "0",
             tr("Compare what the replica has received with what it has replayed."),
-            tr("Remove the delay from the shared configuration."),
+            tr("Remove the delay from the dynamic configuration."),
             on_cell(
                 node,
                 "patronictl edit-config --force -s postgresql.recovery_conf.recovery_min_apply_delay=null",

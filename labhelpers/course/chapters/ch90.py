@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 TAG = "nofailover"
 
 
-@check("90.never-leads", title=LazyText("The last database never becomes leader"))
+@check("90.never-leads", title=LazyText("The last PostgreSQL node never becomes leader"))
 def never_leads(lab: Lab) -> Iterator[Finding]:
     node, path = lab.topology.postgres[-1], lab.topology.patroni_config
     facts, silent = run_probes(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})

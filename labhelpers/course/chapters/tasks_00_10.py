@@ -35,7 +35,7 @@ question(
 )
 task(
     "etcd-installed",
-    LazyText("etcd is installed on the three arbiters"),
+    LazyText("etcd is installed on the three etcd nodes"),
     on("etcd", "installed etcd-server etcd-client"),
     LazyText("In a cell, apt-get can't ask you: give it -y."),
     "%%on e1 e2 e3, apt-get install -y",
@@ -55,7 +55,7 @@ task(
 )
 task(
     "etcd-wiped",
-    LazyText("No arbiter remembers a cluster of its own"),
+    LazyText("No etcd member has the data of a single-member cluster"),
     on("etcd", "! grep -qs localhost:2380 ~etcd/default/member/snap/db"),
     LazyText("ETCD_DATA_DIR says where the data is."),
     "rm -r /var/lib/etcd/default/…",
@@ -87,7 +87,7 @@ task(
 )
 task(
     "app-rule",
-    LazyText("The shared configuration has the rule for app"),
+    LazyText("The dynamic configuration has the rule for app"),
     on("pg-1", "api cluster . && api config '.postgresql.pg_hba | any(test(\"^host +app +app \"))'"),
     LazyText("As postgres on pg-1: edit-config can apply a file."),
     "patronictl edit-config --apply … --force",
@@ -122,14 +122,14 @@ question(
 )
 task(
     "arbiters-run",
-    LazyText("No arbiter is frozen"),
+    LazyText("No etcd member is frozen"),
     state("e1 e2 e3", "running"),
     LazyText("Click the card's button again, or type on this machine, not on a node."),
     "sudo lxc-ls -f; sudo lxc-unfreeze -n …",
 )
 task(
     "arbiters-frozen",
-    LazyText("The three arbiters are frozen"),
+    LazyText("The three etcd members are frozen"),
     state("e1 e2 e3", "frozen"),
     LazyText("Type it on this machine, not on a node. In a cell, begin with %%host."),
     "sudo lxc-freeze -n …",
@@ -138,7 +138,7 @@ question(
     "ttl",
     LazyText("Find the length of the lease, in seconds"),
     LookupTask("pg-2", "api config .ttl"),
-    LazyText("The setting is ttl, in the configuration that all members share."),
+    LazyText("The setting is ttl, in the dynamic configuration."),
     "sudo -iu postgres patronictl show-config",
 )
 task(
@@ -178,14 +178,14 @@ task(
 )
 task(
     "rewind-rule",
-    LazyText("The shared configuration has the rule for rewind"),
+    LazyText("The dynamic configuration has the rule for rewind"),
     on("pg-1", "api cluster . && api config '.postgresql.pg_hba | any(test(\"^host +(postgres|all) +rewind \"))'"),
     LazyText("In a terminal, edit-config opens an editor. Add a line below pg_hba."),
     "sudo -iu postgres patronictl edit-config",
 )
 task(
     "connections-stored",
-    LazyText("max_connections is 123 in the shared configuration"),
+    LazyText("max_connections is 123 in the dynamic configuration"),
     on("pg-2", "api config '.postgresql.parameters.max_connections | tostring == \"123\"'"),
     LazyText("PostgreSQL's settings are below postgresql.parameters."),
     "patronictl edit-config --force -p …=…",
@@ -206,14 +206,14 @@ task(
 )
 question(
     "leader-key",
-    LazyText("Read the leader's name in the key"),
+    LazyText("Read the leader's name in the leader key"),
     LookupTask("pg-1", "api cluster '.members[] | select(.role == \"leader\").name | ., @base64'"),
     LazyText("The field value is encoded."),
     "echo … | base64 -d",
 )
 task(
     "archiving-stored",
-    LazyText("Archiving is in the shared configuration"),
+    LazyText("Archiving is in the dynamic configuration"),
     on(
         "pg-1",
         "api cluster . && api config '.postgresql.parameters | (.archive_mode | . == true or . =="

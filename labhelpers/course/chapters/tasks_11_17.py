@@ -9,7 +9,7 @@ task(
     "synchronous",
     LazyText("The cluster has a synchronous standby"),
     on("pg-2", "api cluster '.members | any(.role == \"sync_standby\")'"),
-    LazyText("The setting is synchronous_mode, at the top of the shared configuration."),
+    LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=true",
 )
 question(
@@ -37,7 +37,7 @@ task(
     "failsafe",
     LazyText("Failsafe mode is on"),
     on("pg-1", "api config .failsafe_mode && api failsafe 'length == 3'"),
-    LazyText("The setting is failsafe_mode, at the top of the shared configuration."),
+    LazyText("The setting is failsafe_mode, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=true",
 )
 question(
@@ -55,14 +55,14 @@ task(
     "quorum",
     LazyText("Both replicas are quorum standbys"),
     on("pg-1", "api cluster '.members | map(select(.role == \"quorum_standby\")) | length == 2'"),
-    LazyText("The setting is synchronous_mode, at the top of the shared configuration."),
+    LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=quorum",
 )
 task(
     "new-leader",
     LazyText("The last replica is the leader"),
     on("e1", "curl -sf -m 2 pg-2:8008/primary || curl -sf -m 2 pg-3:8008/primary"),
-    LazyText("Type it on the one database that runs."),
+    LazyText("Type it on the one PostgreSQL node that runs."),
     "patronictl failover --candidate … --force",
 )
 question(
@@ -83,7 +83,7 @@ task(
     "no-second-start",
     LazyText("primary_start_timeout is 0"),
     on("pg-1", "api config '.primary_start_timeout | tostring == \"0\"'"),
-    LazyText("It is a setting of Patroni, at the top of the shared configuration."),
+    LazyText("It is a setting of Patroni, at the top of the dynamic configuration."),
     "patronictl edit-config --force -s …=…",
 )
 task(

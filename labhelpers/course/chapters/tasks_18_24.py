@@ -196,7 +196,7 @@ task(
 )
 task(
     "arbiter-replaced",
-    LazyText("Three healthy arbiters form one cluster"),
+    LazyText("Three healthy etcd members form one cluster"),
     on("etcd", "[ \"$(etcdctl member list | grep -c ', started,')\" = 3 ] && etcdctl endpoint health --cluster"),
     LazyText("Talk to e1. When you add the member, etcdctl prints the settings that e3 needs."),
     "etcdctl member list, remove, add --peer-urls=…",
@@ -249,7 +249,7 @@ question(
 )
 task(
     "etcd-alarm",
-    LazyText("The alarm is quiet now, and rings without arbiters"),
+    LazyText("The alert is silent now, and fires when etcd is unreachable"),
     on("backup", "timeout 5 /etc/alarms/etcd && ! unshare --net timeout 8 /etc/alarms/etcd"),
     LazyText("The script must be executable. A frozen node never answers, so set a time limit."),
     "curl -sf -m 3 http://e1:2379/health",
@@ -280,7 +280,7 @@ task(
         "shows sync_replication_slots on && shows hot_standby_feedback on && api config "
         '\'.ignore_slots | any((.name // "warehouse") == "warehouse")\'',
     ),
-    LazyText("ignore_slots is a list at the top of the shared configuration."),
+    LazyText("ignore_slots is a list at the top of the dynamic configuration."),
     "patronictl edit-config -p … -s 'ignore_slots=[{name: …}]'",
 )
 task(

@@ -317,7 +317,7 @@ def _unknown_target(name: str, chapters: Iterable[str], saves: Iterable[str], ti
     names = ", ".join(saves) or tr("none")
     return UsageError(
         tr(
-            "There is no chapter and no save {name!r}. Chapters: {numbers}. Saves: {names}.",
+            "There is no chapter and no snapshot {name!r}. Chapters: {numbers}. Snapshots: {names}.",
             name=name,
             numbers=numbers,
             names=names,

@@ -62,7 +62,7 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
     def ringing() -> str:
         return " ".join(monitor.run(_EACH.format(script=_NOW)).stdout.split())
 
-    quiet = tr("all alarms in /etc/alarms to be quiet")
+    quiet = tr("all alerts in /etc/alarms to stop firing")
     wait_until(lambda: not ringing(), what=quiet, timeout=QUIET_WITHIN_SECONDS, every=1.0, seen=ringing)
     with recording.record(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]) as session:
         await_commit(session)

@@ -94,7 +94,7 @@ def _require_no_remains(paths: LabPaths) -> None:
     book = None if exam_mode.holder(paths) else state.last(paths)
     if book and not book.is_over:
         raise LabError(
-            tr("The shift was cut off (see {log}). Put the lab back: {back}", log=paths.log / LOG,
+            tr("The shift was interrupted (see {log}). Put the lab back: {back}", log=paths.log / LOG,
                back=command_hint("shift --give-up"))
         )  # fmt: skip
 

@@ -14,7 +14,7 @@ CAUSES = {
     "network": LazyText("a route or a firewall"),
     "etcd": LazyText("etcd: its process, its members or its settings"),
     "patroni": LazyText("one node's Patroni: its process or its own file"),
-    "configuration": LazyText("the configuration that all members share"),
+    "configuration": LazyText("the dynamic configuration"),
     "postgresql": LazyText("PostgreSQL: its processes, its own settings, its roles or its data"),
     "backup": LazyText("pgBackRest or its script"),
     "proxy": LazyText("HAProxy or PgBouncer"),

@@ -36,9 +36,9 @@ FOLLOW_FOR_SECONDS = 3 * 3600.0
 def group_titles() -> dict[str, tuple[str, str]]:
     """Each role's title and what it is for."""
     return {
-        "etcd": (tr("Arbiters"), tr("etcd: who is leader?")),
+        "etcd": (tr("etcd members"), tr("etcd: who is leader?")),
         "postgres": (
-            tr("Databases"),
+            tr("PostgreSQL nodes"),
             tr("PostgreSQL and Patroni"),
         ),
         "backup": (tr("Backups"), tr("pgBackRest: copies")),

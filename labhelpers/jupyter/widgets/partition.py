@@ -123,7 +123,7 @@ class Cut:
     def row(self) -> dict[str, str]:
         outage = self.session.outage()
         return {
-            tr("cut"): self.where,
+            tr("partition"): self.where,
             tr("replication"): self.setting,
             "leader": {"same": tr("the same"), "another": tr("another"), "nobody": tr("nobody")}[self.seen.leadership],
             tr("clients can write"): tr("yes") if self.is_writable else tr("no"),
@@ -212,7 +212,7 @@ class Explorer:
         the lab is not healthy afterwards.
         """
         if not self._running.acquire(blocking=False):
-            raise LabError(tr("A cut is already running. Wait until it is healed."))
+            raise LabError(tr("A network partition is already in place. Wait until it is healed."))
         try:
             require_no_challenge(self.lab)
             return self._run(sides, one_way)
@@ -242,7 +242,7 @@ class Explorer:
     def table(self) -> Comparison:
         """The truth table: one row for each cut. Raises :class:`UsageError` if there was none."""
         if not self.cuts:
-            raise UsageError(tr("There was no cut yet: run one first."))
+            raise UsageError(tr("There has been no network partition yet: run one first."))
         return Comparison([cut.row() for cut in self.cuts])
 
     def show(self) -> None:
@@ -284,7 +284,7 @@ def _wait_for_effect(session: Session, prediction: Prediction) -> Outage:
         outage = measure_outage(session.recording, prediction=prediction)
         return outage if outage is not None and is_certain(outage, lasts) else None
 
-    return wait_until(effect, what=tr("the effect of the cut"), timeout=lasts + SLACK_SECONDS, every=0.5)
+    return wait_until(effect, what=tr("the effect of the network partition"), timeout=lasts + SLACK_SECONDS, every=0.5)
 
 
 # What it looks like
@@ -344,7 +344,7 @@ class _Map:
         self._cell = contextvars.copy_context()  # a click has a context of its own, whose output JupyterLab drops
         self._buttons = {node: w.Button(layout=w.Layout(width="6.5em")) for node in self._side}
         self._one_way = w.Checkbox(description=tr("only from A to B"), indent=False, layout=w.Layout(width="auto"))
-        self._cut = w.Button(description=tr("Cut and compare"), button_style="primary", disabled=True)
+        self._cut = w.Button(description=tr("Partition and compare"), button_style="primary", disabled=True)
         self._said, self._leader = w.HTML(), w.HTML()
         rows = [
             w.HBox([w.HTML(f"<b>{group_titles()[role][0]}</b>", layout=w.Layout(width="7em")),
@@ -386,7 +386,7 @@ class _Map:
     def _start_prediction(self) -> None:
         self._cut.disabled = len(self.sides) < 2
         if self._cut.disabled:
-            self._tell(tr("A cut needs two sides."))
+            self._tell(tr("A network partition needs two sides."))
             return
         self._tell(tr("Simulating …"))
         run = self._cell.copy().run

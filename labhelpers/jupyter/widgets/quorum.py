@@ -59,7 +59,7 @@ class Quorum:
             needed=self.needed,
         )
         if not self.decides:
-            return counts + tr(": no decision is possible. Databases become read-only.")
+            return counts + tr(": no decision is possible. The PostgreSQL nodes become read-only.")
         left = self.alive - self.needed
         return counts + (
             tr(": the group decides. {left} more may fail.", left=left)

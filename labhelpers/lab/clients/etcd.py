@@ -215,7 +215,8 @@ class Etcd:
                 raise LabError(
                     tr(
                         "etcd still has no room: its keys alone fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
-                        "/etc/default/etcd on each arbiter and restart its etcd, or delete keys that are not Patroni's"
+                        "/etc/default/etcd on each etcd node and restart its etcd, or delete keys that are not "
+                        "Patroni's"
                     )
                 ) from error
             raise

@@ -98,8 +98,8 @@ def _no_majority(answering: Sequence[str], topology: Topology) -> Problem:
     total = len(topology.etcd)
     return Problem(
         "etcd-no-majority", None,
-        tr("etcd has no majority: {answering} of {total} arbiters answer. Patroni's leader gives up when its lease "
-           "ends, and nobody can write until a majority is back", answering=len(answering), total=total),
+        tr("etcd has no majority: {answering} of {total} members answer. Patroni's leader demotes itself when its "
+           "lease expires, and nobody can write until a majority is back", answering=len(answering), total=total),
         remedy=command_hint("heal", topology.lab), endangers=True,
     )  # fmt: skip
 
@@ -120,7 +120,8 @@ def _refuses(node: str | None, reason: str, topology: Topology) -> Problem:
         "etcd-refuses", node,
         tr("etcd runs, but refuses its clients"),
         "etcd", reason,
-        tr("compare etcd3 in {file} on the databases (protocol, cert, username) with {etcd_file} on the arbiters",
+        tr("compare etcd3 in {file} on the PostgreSQL nodes (protocol, cert, username) with {etcd_file} on the etcd "
+           "nodes",
            file=topology.patroni_config, etcd_file=FILE),
         endangers=True, lasts=True,
     )  # fmt: skip
@@ -206,7 +207,7 @@ def _silent(node: str, report: ServiceReport, members: Sequence[EtcdMember], top
     if report.active in ("active", "reloading"):
         text = tr("etcd runs but does not answer")
     elif report.active == "activating":
-        text = tr("etcd starts again and again, or waits for the other arbiters")
+        text = tr("etcd starts again and again, or waits for the other members")
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
     return Problem("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers=True)

@@ -84,7 +84,7 @@ KNOWN = (
     Known(
         "etcd-unreached", re.compile("Failed to get list of machines from"),
         LazyText("Patroni does not reach etcd"),
-        LazyText("compare hosts and protocol below etcd3 in {file} with ETCD_ADVERTISE_CLIENT_URLS on the arbiters"),
+        LazyText("compare hosts and protocol below etcd3 in {file} with ETCD_ADVERTISE_CLIENT_URLS on the etcd nodes"),
     ),
     Known(
         "own-login",

@@ -28,8 +28,8 @@ class NodesRefusedError(HostError):
         saves, fresh = command_hint("saves", lab), command_hint("goto fresh", lab)
         super().__init__(
             tr(
-                "Can't start {names}: {words}. If you can't repair that, go to another save (see {saves}) or to new "
-                "nodes: {fresh}", names=names, words=words, saves=saves, fresh=fresh)
+                "Can't start {names}: {words}. If you can't repair that, go to another snapshot (see {snapshots}) or "
+                "to new nodes: {fresh}", names=names, words=words, snapshots=saves, fresh=fresh)
         )  # fmt: skip
 
 

@@ -97,7 +97,7 @@ def export(
     if available < needed:
         raise LabError(
             tr(
-                "The save may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a "
+                "The snapshot may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a "
                 "file on another disk.",
                 needed=needed >> 20,
                 free=available >> 20,
@@ -167,7 +167,7 @@ def _move(layer: Path, to: Path, file: Path) -> None:
     try:
         as_root(["mv", str(layer), str(to)])
     except RootCommandFailedError as problem:
-        raise BadArchiveError(file, tr("it builds on another save, which this lab does not have")) from problem
+        raise BadArchiveError(file, tr("it builds on another snapshot, which this lab does not have")) from problem
 
 
 def _unpack(file: Path, part: Path, paths: LabPaths, save: Snapshot, owners: int) -> None:
@@ -230,13 +230,13 @@ def _readable(file: Path) -> Iterator[tarfile.TarFile]:
         with _Stream(file) as stream, tarfile.open(fileobj=stream, mode="r:") as archive:
             yield archive
     except (tarfile.TarError, OSError, EOFError, ValueError, TypeError, KeyError, AttributeError) as error:
-        raise BadArchiveError(file, tr("it is not a save ({error})", error=error)) from error
+        raise BadArchiveError(file, tr("it is not a snapshot ({error})", error=error)) from error
 
 
 def _why_not(member: tarfile.TarInfo, save: Snapshot) -> str | None:
     parts = Path(member.name).parts
     if len(parts) < 2 or parts[0] != "layers" or parts[1] not in save.layers or ".." in parts:
-        return tr("outside the save's layers")
+        return tr("outside the snapshot's layers")
     if member.size < 0:  # otherwise the same header would be read again endlessly
         return tr("a negative size")
     return None

@@ -165,10 +165,10 @@ def require_usable(lab: Lab, save: Snapshot) -> None:
         saves = command_hint("saves", lab.name)
         raise LabError(
             tr(
-                "The save {name!r} can't be used here: {why}. See the others: {saves}",
+                "The snapshot {name!r} can't be used here: {why}. See the others: {snapshots}",
                 name=save.name,
                 why=why,
-                saves=saves,
+                snapshots=saves,
             )
         )
 

@@ -19,7 +19,7 @@ class UnknownSnapshotError(UsageError):
         self.name, self.snapshots = name, tuple(saves)
         names = ", ".join(self.snapshots) or tr("none")
         super().__init__(
-            tr("There is no save {name!r}. Saves: {names}.", name=name, names=names)
+            tr("There is no snapshot {name!r}. Snapshots: {names}.", name=name, names=names)
             + did_you_mean(name, self.snapshots)
         )
 

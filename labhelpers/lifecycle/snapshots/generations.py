@@ -40,7 +40,7 @@ def below(lab_dir: Path) -> tuple[tuple[str, ...], str]:
     listed = [Path(os.fsdecode(line)) for line in file.read_bytes().splitlines()] if file.is_file() else []
     if not listed or listed[-1].name != "root":
         said = tr(
-            "{file} is damaged. Remove the lab, whose named saves stay: {down}",
+            "{file} is damaged. Remove the lab, whose named snapshots stay: {down}",
             file=file,
             down=command_hint("down", lab_dir.name),
         )

@@ -169,19 +169,19 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
     if reserved:
         raise UsageError(
             tr(
-                "Names that begin with {reserved!r} are reserved for the workshop's own saves. You can use this"
-                " one: {save}",
+                "Names that begin with {reserved!r} are reserved for the workshop's own snapshots. You can use this "
+                "one: {snapshot}",
                 reserved=reserved,
-                save=save,
+                snapshot=save,
             )
         )
     if not NAME.fullmatch(name):
         raise UsageError(
             tr(
-                "{name!r} can't be a save's name: a lower-case letter, then lower-case letters, digits, '.', "
-                "'_' or '-', at most 40 characters. This one can: {save}",
+                "{name!r} can't be a snapshot's name: a lower-case letter, then lower-case letters, digits, '.', '_' "
+                "or '-', at most 40 characters. This one can: {snapshot}",
                 name=name,
-                save=save,
+                snapshot=save,
             )
         )
     if not replace and any(save.name == name for save in existing):
@@ -207,4 +207,4 @@ def outdated(saves: Iterable[Snapshot], stands_at: str | None = None) -> list[Sn
 
 def name_is_taken(name: str, way_on: str) -> UsageError:
     """The name is taken. ``way_on`` is the sentence that says what to do."""
-    return UsageError(tr("There is a save {name!r} already. {way_on}", name=name, way_on=way_on))
+    return UsageError(tr("There is a snapshot {name!r} already. {way_on}", name=name, way_on=way_on))

@@ -120,7 +120,7 @@ class Transition:
             self.resume()
             require_room(lab, self._free)
             new = new_snapshot(lab, name, kind, expectations(lab), state=state)
-            self._stop(what, new.expected, partial(self._shut_down, tr("Saving {name}", name=name)))
+            self._stop(what, new.expected, partial(self._shut_down, tr("Taking the snapshot {name}", name=name)))
             try:
                 generation = self._build(what, new, new)
             except LabError:

@@ -37,7 +37,7 @@ class RestoreResult:
         if self.save is None:
             return tr("This chapter starts from any state: the lab stays as it is.")
         took = in_seconds(self.ready_seconds)
-        said = tr("The lab is at {save!r} ({took}).", save=self.save.name, took=took)
+        said = tr("The lab is at {snapshot!r} ({took}).", snapshot=self.save.name, took=took)
         if self.automatic is None:
             return said
         return f"{said} {_kept_text(self.automatic)}"

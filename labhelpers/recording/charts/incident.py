@@ -98,7 +98,7 @@ def headline(
     elif outage is not None and not recording.attempts and recording.keys:
         leader = recording.keys[-1].holder
         begins_with_node |= leader is not None
-        said.append(tr("{leader} holds the key", leader=leader or tr("nobody")))
+        said.append(tr("{leader} holds the leader key", leader=leader or tr("nobody")))
     elif outage is not None and recording.attempts:
         said.append(
             tr("clients noticed nothing")

@@ -150,9 +150,9 @@ def status(digest: ChartData) -> str:
         lane = digest.lanes.get(key.note)
         last = lane.stretches.last if lane else None
         timeline = f" (TL {last.timeline})" if last is not None and last.timeline is not None else ""
-        said = tr("{note} holds the key{timeline}", note=key.note, timeline=timeline)
+        said = tr("{note} holds the leader key{timeline}", note=key.note, timeline=timeline)
     elif key.what == "absent":
-        said = tr("Nobody holds the key")
+        said = tr("Nobody holds the leader key")
     else:
         said = tr("etcd has no majority")
     leaders = [

@@ -32,7 +32,7 @@ def _any_of(names: list[str]) -> str:
 def outage_text(effect: OutcomeSummary) -> str:
     """``21–32 s``; ``–`` if nobody noticed anything."""
     if effect.outage is None:
-        return tr("no end")
+        return tr("until an operator intervenes")
     return span_text(effect.outage) if effect.outage[1] else "–"
 
 

@@ -68,7 +68,7 @@ def require_in_range(given: Mapping[str, Any]) -> None:
         listed = ", ".join(arbiters)
         raise UsageError(
             tr(
-                "{name} is {value!r}, which is not an arbiter. The arbiters are: {listed}.",
+                "{name} is {value!r}, which is not an etcd node. The etcd nodes are: {listed}.",
                 name="target",
                 value=target,
                 listed=listed,

@@ -55,7 +55,12 @@ def controls(language: Language) -> dict[str, Any]:
             "text": kind.explanation.translate(language, nodes=named(*groups)),
             "fault": asdict(kind.act(topology, *groups).fault),
         }
-    return {"members": topology.postgres, "arbiters": topology.etcd, "colours": MEMBER_COLOURS, "incidents": incidents}
+    return {
+        "members": topology.postgres,
+        "etcd_members": topology.etcd,
+        "colours": MEMBER_COLOURS,
+        "incidents": incidents,
+    }
 
 
 def write_tables(assets: Path) -> None:

@@ -53,12 +53,12 @@ def _stretches(times: Sequence[float]) -> list[list[float]]:
 
 def sketches(
     tags: Mapping[str, Mapping[str, Any]],
-    arbiters: Sequence[str],
+    etcd_members: Sequence[str],
     settings: Mapping[str, Any],
     fault: Mapping[str, Any],
 ) -> Iterator[dict[str, Any]]:
     """A better one after each run. ``tags``: of each member, the leader first. Raises what ``simulate`` raises."""
-    state = healthy(list(tags), arbiters, Settings.from_config({**DEBIANS.written, **settings}))
+    state = healthy(list(tags), etcd_members, Settings.from_config({**DEBIANS.written, **settings}))
     members = tuple(replace(member, tags=tags[member.node]) for member in state.cluster.members)
     question = replace(state, cluster=replace(state.cluster, members=members)).ask(Fault(**fault))
     assert question is not None

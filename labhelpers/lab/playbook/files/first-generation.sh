@@ -7,7 +7,7 @@ umask 022
 here="$(cd "$(dirname "$0")" && pwd)"
 cd "$1"
 if [ -e plan.json ]; then
-  echo "An earlier version of the workshop was interrupted in a goto or a save: let that version finish it." >&2
+  echo "An earlier version of the workshop was interrupted in a goto or a snapshot: let that version finish it." >&2
   exit 1
 fi
 install -m 755 "$here/mount-node.sh" mount-node

@@ -187,7 +187,7 @@ remove_cgroups() {
   done
 }
 
-# Only the named saves stay.
+# Only the named snapshots stay.
 forget() {
   rm -f "$playbook_lock"
   [ -d "$lab_dir" ] || return 0

@@ -46,14 +46,14 @@ def judge(document: dict[str, Any]) -> dict[str, Any]:
                 linked[about.st_ino] = (name, about.st_nlink)
     for inode, (name, links) in linked.items():
         if names[inode] != links:
-            raise DiskError(f"{name}: " + tr("a link that leads out of the save"))
+            raise DiskError(f"{name}: " + tr("a link that leads out of the snapshot"))
     return {}
 
 
 def _why_not(path: Path, parts: tuple[str, ...], about: os.stat_result, wanted: dict[str, Any]) -> str | None:
     allowed = (("save.json", "layers"), wanted["layers"], wanted["nodes"])
     if len(parts) <= len(allowed) and parts[-1] not in allowed[len(parts) - 1]:
-        return tr("outside the save's layers")
+        return tr("outside the snapshot's layers")
     if len(parts) <= len(allowed) and parts != ("save.json",) and not stat.S_ISDIR(about.st_mode):
         return tr("not a directory")
     if stat.S_ISBLK(about.st_mode) or (stat.S_ISCHR(about.st_mode) and about.st_rdev != 0):

@@ -77,7 +77,9 @@ def _checked_layers(order: Order) -> list[Path]:
     layers = [Path(order["lab_dir"], "saves", "layers", layer) for layer in order["layers"]]
     for layer in layers:
         if not all(is_directory(layer / node) for node in order["nodes"]):
-            raise DiskError(tr("The save's layer {layer} is missing, so the save can't be used.", layer=layer.name))
+            raise DiskError(
+                tr("The snapshot's layer {layer} is missing, so the snapshot can't be used.", layer=layer.name)
+            )
     return layers
 
 

@@ -2,7 +2,7 @@
 (() => {
   const one = (selector) => document.querySelector(`.simulator ${selector}`);
   const form = one("form");
-  const { members, arbiters, colours, incidents } = JSON.parse(form.dataset.controls);
+  const { members, etcd_members, colours, incidents } = JSON.parse(form.dataset.controls);
   const words = JSON.parse(form.dataset.words);
   const language = document.documentElement.lang;
   const TAGS = { "": {}, nofailover: { nofailover: true }, nosync: { nosync: true }, priority: { failover_priority: 2 } };
@@ -30,7 +30,7 @@
     const row = window.simulated.find((each) => each.fault === fault && spelled(each.settings) === spelled(settings()));
     worker?.postMessage({ number });
     if (row && Object.values(tags).every((each) => each === TAGS[""])) show(row);
-    else simulate({ tags, arbiters, settings: settings(), fault: incidents[fault].fault });
+    else simulate({ tags, etcd_members, settings: settings(), fault: incidents[fault].fault });
   }
 
   function simulate(question) {
