@@ -16,6 +16,7 @@ engine         begin, look, hint, give up, wait for the end
 conversation   the common part of the command and the magic
 commissions    what customers ask for, and the faults that test it
 acceptance     tests the trainee's settings against a commission
+verdict        when a trial is over, and whether the cluster has passed it
 """
 
 from __future__ import annotations

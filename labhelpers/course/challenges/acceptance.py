@@ -6,13 +6,13 @@ import secrets
 import statistics
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
+from labhelpers.challenges.verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import decimal, seconds, tr
+from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.case_studies import CASE_STUDIES, TRIALS, AcceptanceTest, CaseStudy, find
 from labhelpers.course.challenges.state import require_no_challenge
@@ -30,48 +30,12 @@ if TYPE_CHECKING:
 Say = Callable[[str], None]
 
 READY_SECONDS = 90.0
-CALM_SECONDS = 3.0
-"""A longer pause is an outage, and the outage is over once the client has written for so long."""
 FOR_EVER_SECONDS = 3600.0
 CHOICES = (
     "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "primary_start_timeout",
     "pause",
 )  # fmt: skip
 """What a commission may make one set, besides the lease. The chapters expect none of it."""
-
-
-@dataclass(frozen=True, slots=True)
-class Verdict:
-    """``outage_seconds``: the longest, until the trial was ended. ``commit_seconds``: the median before the fault."""
-
-    trial: AcceptanceTest
-    outage_seconds: float
-    lost: tuple[Attempt, ...]
-    commit_seconds: float
-    may_lose: bool
-
-    @property
-    def is_late(self) -> bool:
-        return self.outage_seconds > self.trial.longest_seconds
-
-    @property
-    def passed(self) -> bool:
-        return not self.is_late and (self.may_lose or not self.lost)
-
-    def __str__(self) -> str:
-        said = tr(
-            "Longest outage: {outage}. Commits lost: {lost}. A commit takes {price} ms.",
-            outage=f"> {seconds(self.trial.longest_seconds)}" if self.is_late else seconds(self.outage_seconds),
-            lost=len(self.lost),
-            price=decimal(1000 * self.commit_seconds),
-        )
-        for order in self.lost[:1]:
-            said += " " + tr(
-                "{node} had confirmed order {number}, and the leader does not have it.",
-                node=order.node,
-                number=order.sequence,
-            )
-        return f"{'✓' if self.passed else '✗'} {said}"
 
 
 def answer(
@@ -186,11 +150,9 @@ def _longest_outage(session: Session, trial: AcceptanceTest) -> float:
         nonlocal longest
         session.check()
         now = time.monotonic()
-        ends = {at + lasted: lasted for at, lasted in pauses_of(session, now).items() if at + lasted > began}
-        longest = max(ends.values(), default=0.0)
-        is_calm = now - max(ends, default=began) > CALM_SECONDS
-        has_shown = longest > CALM_SECONDS or now - began > trial.shows_within
-        return longest > trial.longest_seconds or (is_calm and has_shown)
+        pauses = pauses_of(session, now)
+        longest = longest_pause(pauses, began)
+        return is_trial_over(trial, pauses, began, now)
 
     timeout = trial.shows_within + trial.longest_seconds + READY_SECONDS
     wait_until(is_decided, what=tr("a commit after the fault"), timeout=timeout, every=0.5)

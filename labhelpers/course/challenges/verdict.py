@@ -1,0 +1,67 @@
+"""Decides when a trial of a case study is over, and whether the cluster has passed it. It needs no lab.
+
+``pauses`` are the seconds of each pause between a client's commits, by its beginning. Times are monotonic seconds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from labhelpers.common.i18n import decimal, seconds, tr
+from labhelpers.course.challenges.case_studies import AcceptanceTest
+from labhelpers.recording.events import Attempt
+
+CALM_SECONDS = 3.0
+"""A longer pause is an outage, and the outage is over once the client has written for so long."""
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """``outage_seconds``: the longest, until the trial was ended. ``commit_seconds``: the median before the fault."""
+
+    trial: AcceptanceTest
+    outage_seconds: float
+    lost: tuple[Attempt, ...]
+    commit_seconds: float
+    may_lose: bool
+
+    @property
+    def is_late(self) -> bool:
+        return self.outage_seconds > self.trial.longest_seconds
+
+    @property
+    def passed(self) -> bool:
+        return not self.is_late and (self.may_lose or not self.lost)
+
+    def __str__(self) -> str:
+        said = tr(
+            "Longest outage: {outage}. Commits lost: {lost}. A commit takes {price} ms.",
+            outage=f"> {seconds(self.trial.longest_seconds)}" if self.is_late else seconds(self.outage_seconds),
+            lost=len(self.lost),
+            price=decimal(1000 * self.commit_seconds),
+        )
+        for order in self.lost[:1]:
+            said += " " + tr(
+                "{node} had confirmed order {number}, and the leader does not have it.",
+                node=order.node,
+                number=order.sequence,
+            )
+        return f"{'✓' if self.passed else '✗'} {said}"
+
+
+def longest_pause(pauses: Mapping[float, float], fault_at: float) -> float:
+    """The seconds of the longest pause that ended after the fault; 0 if there is none."""
+    return max(_pauses_by_end(pauses, fault_at).values(), default=0.0)
+
+
+def is_trial_over(trial: AcceptanceTest, pauses: Mapping[float, float], fault_at: float, now: float) -> bool:
+    """Whether the outage has ended, has lasted too long, or has not come."""
+    longest = longest_pause(pauses, fault_at)
+    is_calm = now - max(_pauses_by_end(pauses, fault_at), default=fault_at) > CALM_SECONDS
+    has_shown = longest > CALM_SECONDS or now - fault_at > trial.shows_within
+    return longest > trial.longest_seconds or (is_calm and has_shown)
+
+
+def _pauses_by_end(pauses: Mapping[float, float], fault_at: float) -> dict[float, float]:
+    return {at + length: length for at, length in pauses.items() if at + length > fault_at}
