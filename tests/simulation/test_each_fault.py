@@ -1,4 +1,4 @@
-"""One simulated run of each kind of fault. These are the simulation's tests in the fast tier."""
+"""One simulated run of each kind of fault. These tests are in the fast tier."""
 
 from __future__ import annotations
 

@@ -1,0 +1,112 @@
+"""The score of a shift: the points of each call, and whether the fault or the repair did the harm."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from labhelpers.common.errors import LabError
+from labhelpers.common.paths import LabPaths
+from labhelpers.common.state_files import write
+from labhelpers.course.oncall.attribution import Count, divide
+from labhelpers.course.oncall.report import verdict
+from labhelpers.course.oncall.state import Call, Harm, Logbook, changing, last, path_of, read
+from labhelpers.recording.events import Attempt
+
+pytestmark = pytest.mark.usefixtures("english")
+
+PERFECT_CALL = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
+COUNT_AT_PAGE = Count(lost=frozenset({8}), last=10, timeline=3, leader="pg-2")
+
+
+def logbook_with(*calls: Call) -> Logbook:
+    return Logbook(1, 45, ("07",), False, "", "before", planned=3, calls=list(calls))
+
+
+@pytest.mark.parametrize(
+    ("changes", "points"),
+    [
+        pytest.param({"noticed_at": 170}, 10, id="noticed after exactly two minutes"),
+        pytest.param({"noticed_at": 170.5}, 9, id="noticed later"),
+        pytest.param({"by_repair": Harm(15, 0)}, 10, id="the repair needed a switchover"),
+        pytest.param({"by_repair": Harm(0, 1)}, 8, id="the repair lost a commit"),
+        pytest.param({"by_fault": Harm(200, 50)}, 10, id="the fault did the harm"),
+    ],
+)
+def test_points_depend_only_on_what_the_trainee_did(changes: dict[str, Any], points: int) -> None:
+    assert replace(PERFECT_CALL, **changes).earned() == points
+
+
+@pytest.mark.parametrize(
+    ("begin", "seconds", "fault_seconds", "repair_seconds"),
+    [(59, 5, 5, 0), (60, 5, 0, 5), (109, 5, 0, 5), (110, 5, 5, 0), (70, 1.5, 0, 1.5), (70, 1.4, 0, 0)],
+)
+def test_outage_is_the_repairs_if_it_begins_between_noticing_and_closing(
+    begin: float, seconds: float, fault_seconds: float, repair_seconds: float
+) -> None:
+    assert divide(PERFECT_CALL, {begin: seconds}, [], Count()) == (Harm(fault_seconds), Harm(repair_seconds))
+
+
+def test_outage_during_an_open_call_is_the_repairs() -> None:
+    assert divide(replace(PERFECT_CALL, closed_at=None), {500: 5}, None, Count()) == (Harm(0, None), Harm(5, None))
+
+
+@pytest.mark.parametrize(
+    ("sequence", "node", "timeline", "is_by_fault"),
+    [
+        pytest.param(8, "pg-1", 2, True, id="already missing at the page"),
+        pytest.param(10, "pg-1", 2, False, id="the leader had it at the page"),
+        pytest.param(11, "pg-1", 2, True, id="acknowledged later by the former leader"),
+        pytest.param(11, "pg-1", None, True, id="the same, timeline unknown"),
+        pytest.param(11, "pg-2", 3, False, id="acknowledged later by the leader"),
+        pytest.param(11, "pg-3", 4, False, id="acknowledged by a later leader"),
+    ],
+)
+def test_lost_commit_is_the_faults_if_no_repair_could_have_kept_it(
+    sequence: int, node: str, timeline: int | None, is_by_fault: bool
+) -> None:
+    commit = Attempt(0, 0, "app", sequence, 1, "acknowledged", node, timeline)
+    by_fault, by_repair = divide(PERFECT_CALL, {}, [commit], COUNT_AT_PAGE)
+    assert (by_fault.lost, by_repair.lost) == ((1, 0) if is_by_fault else (0, 1))
+    assert divide(replace(PERFECT_CALL, noticed_at=None), {}, [commit], COUNT_AT_PAGE) == (Harm(0, 1), Harm(0, 0))
+
+
+@pytest.mark.parametrize(("repair_seconds", "budget"), [(100, "kept"), (101, "spent")])
+def test_shift_adds_up_points_and_outages_against_five_minutes(repair_seconds: float, budget: str) -> None:
+    logbook = logbook_with(
+        replace(PERFECT_CALL, points=10, by_fault=Harm(200)),
+        replace(PERFECT_CALL, points=7, by_repair=Harm(repair_seconds)),
+    )
+    assert (logbook.points, logbook.outage_seconds) == (17, 200 + repair_seconds)
+    assert "17 of 30" in verdict(logbook) and budget in verdict(logbook)
+
+
+def test_only_a_call_that_is_not_closed_is_open() -> None:
+    open_call = replace(PERFECT_CALL, closed_at=None)
+    assert logbook_with(PERFECT_CALL, open_call).open_call is open_call
+    assert logbook_with(PERFECT_CALL).open_call is None
+
+
+def test_times_count_from_the_beginning_of_the_shift() -> None:
+    assert replace(logbook_with(), began=time.time() - 600).now == pytest.approx(600, abs=60)
+
+
+@pytest.mark.usefixtures("state")
+def test_points_are_kept_in_the_labs_logbook() -> None:
+    paths = LabPaths("test-score")
+    write(path_of(paths), logbook_with(PERFECT_CALL))
+    with changing(paths) as logbook:
+        logbook.calls[0].points = 10
+        assert (paths.root / "shift.json.lock").exists()
+    assert read(paths).points == 10
+    assert (paths.root / "shift.json").exists()
+
+
+@pytest.mark.usefixtures("state")
+def test_lab_without_a_shift_has_no_score() -> None:
+    assert last(LabPaths("test-score")) is None
+    with pytest.raises(LabError, match=r"^No shift is under way\. .*workshop shift"):
+        read(LabPaths("test-score"))

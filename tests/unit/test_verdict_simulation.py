@@ -1,0 +1,142 @@
+"""How simulated runs are summed up, and which results are marked as bad, different or surprising."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from labhelpers.simulation.model import Fault
+from labhelpers.simulation.report.effects import OutcomeSummary, ScenarioResult, Surprise, differ, effects, surprises
+from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.trace import Line, Outcome, Trace
+
+pytestmark = pytest.mark.usefixtures("english")
+
+FAILOVER = OutcomeSummary("another", 1.0, ("pg-2",), outage=(25, 35), stops_after=None, lost_seconds=0, twice_seconds=0)
+READ_ONLY = OutcomeSummary("read-only", 1.0, (), outage=None, stops_after=(10, 20), lost_seconds=0, twice_seconds=0)
+FAILOVER_RUN = Outcome("another", ("pg-2",), seconds=30.2, outage_seconds=30.2, lost=0, twice_seconds=0)
+READ_ONLY_RUN = Outcome("read-only", (), seconds=12.2, outage_seconds=None, lost=0, twice_seconds=0)
+
+
+@pytest.mark.parametrize(("lost_seconds", "is_bad"), [(0, False), (0.25, True), (1, True)])
+def test_synchronous_cluster_may_lose_no_commit(lost_seconds: float, is_bad: bool) -> None:
+    assert replace(FAILOVER, lost_seconds=lost_seconds).is_bad(synchronous=True) is is_bad
+
+
+@pytest.mark.parametrize(("lost_seconds", "is_bad"), [(0, False), (1, False), (1.25, True)])
+def test_asynchronous_cluster_may_lose_one_second_of_commits(lost_seconds: float, is_bad: bool) -> None:
+    assert replace(FAILOVER, lost_seconds=lost_seconds).is_bad(synchronous=False) is is_bad
+
+
+@pytest.mark.parametrize("synchronous", [False, True])
+def test_endless_outage_and_split_brain_are_bad_in_every_mode(synchronous: bool) -> None:
+    assert READ_ONLY.is_bad(synchronous)
+    assert replace(FAILOVER, twice_seconds=1).is_bad(synchronous)
+    assert not replace(FAILOVER, twice_seconds=0.75).is_bad(synchronous)
+
+
+def test_runs_are_summed_up_by_kind_with_the_worst_loss() -> None:
+    """The simulated client commits four times a second. Intervals are rounded outwards to whole seconds."""
+    outcomes = [
+        READ_ONLY_RUN,
+        replace(FAILOVER_RUN, outage_seconds=25.4, lost=8),
+        replace(FAILOVER_RUN, writers=("pg-3",), twice_seconds=3),
+        replace(FAILOVER_RUN, writers=("pg-3",), lost=2),
+    ]
+    assert effects(outcomes) == (
+        OutcomeSummary(
+            "another", 0.75, ("pg-3", "pg-2"), outage=(25, 31), stops_after=None, lost_seconds=2, twice_seconds=3
+        ),
+        OutcomeSummary("read-only", 0.25, (), outage=None, stops_after=(12, 13), lost_seconds=0, twice_seconds=0),
+    )
+
+
+def test_equally_frequent_writers_are_sorted_by_name() -> None:
+    [effect] = effects([replace(FAILOVER_RUN, writers=("pg-3",)), FAILOVER_RUN])
+    assert effect.writers == ("pg-2", "pg-3")
+
+
+@pytest.mark.parametrize(
+    ("outages", "interval"),
+    [((0.25, 0.75), (0, 0)), ((0.25, 1), (0, 2)), ((0.25, None), None), ((30, None), None)],
+    ids=["unnoticed", "noticed in one run", "endless in one run", "long or endless"],
+)
+def test_outage_is_that_of_the_worst_run(outages: tuple[float | None, ...], interval: tuple[int, int] | None) -> None:
+    [effect] = effects([replace(FAILOVER_RUN, outage_seconds=seconds) for seconds in outages])
+    assert effect.outage == interval
+
+
+@pytest.mark.parametrize(("seconds", "interval"), [(None, None), (0.75, None), (1, (1, 2))])
+def test_writes_that_stop_at_once_have_no_delay(seconds: float | None, interval: tuple[int, int] | None) -> None:
+    [effect] = effects([replace(READ_ONLY_RUN, seconds=seconds)])
+    assert effect.stops_after == interval
+
+
+@pytest.mark.parametrize(
+    ("effect", "changes", "is_different"),
+    [
+        (FAILOVER, {}, False),
+        (FAILOVER, {"writers": ("pg-3",)}, False),
+        (FAILOVER, {"kind": "resumed"}, True),
+        (FAILOVER, {"outage": (26, 36)}, False),
+        (FAILOVER, {"outage": (25, 37)}, True),
+        (FAILOVER, {"outage": None}, True),
+        (FAILOVER, {"lost_seconds": 0.25}, True),
+        (replace(FAILOVER, lost_seconds=0.25), {"lost_seconds": 2}, False),
+        (replace(FAILOVER, lost_seconds=0.25), {"lost_seconds": 2.25}, True),
+        (FAILOVER, {"twice_seconds": 2}, True),
+        (READ_ONLY, {"stops_after": (11, 21)}, False),
+        (READ_ONLY, {"stops_after": (8, 20)}, True),
+    ],
+)
+def test_results_differ_by_kind_by_any_loss_or_by_two_seconds(
+    effect: OutcomeSummary, changes: dict[str, Any], is_different: bool
+) -> None:
+    other = replace(effect, **changes)
+    assert differ([effect], [other]) is is_different
+    assert differ([other], [effect]) is is_different
+
+
+def result_of(
+    name: str, *run_effects: OutcomeSummary, fault_count: int = 1, trace: Trace | None = None
+) -> ScenarioResult:
+    return ScenarioResult(Scenario(name, name, (Fault("freeze", ("pg-1",)),) * fault_count), (), run_effects, trace)
+
+
+def test_expected_results_are_no_surprise() -> None:
+    results = [
+        result_of("one-loss", READ_ONLY),
+        result_of("two-losses", FAILOVER, fault_count=2),
+        result_of("asynchronous-loss", replace(FAILOVER, lost_seconds=1, twice_seconds=0.75)),
+        result_of("simulation-failed"),
+    ]
+    assert list(surprises(results, synchronous=False)) == []
+    assert list(surprises(results[:2], synchronous=True)) == []
+
+
+def test_split_brain_and_synchronous_loss_name_their_scenarios() -> None:
+    results = [
+        result_of("harmless", FAILOVER),
+        result_of("split", FAILOVER, replace(FAILOVER, twice_seconds=1)),
+        result_of("loss", FAILOVER, replace(FAILOVER, lost_seconds=0.25)),
+    ]
+    assert list(surprises(results, synchronous=True)) == [
+        Surprise(
+            "two-writers",
+            "Two nodes accept writes at once, and what one of them acknowledges will be lost.",
+            ("split",),
+        ),
+        Surprise("synchronous-loss", "Acknowledged commits are lost, although the cluster is synchronous.", ("loss",)),
+    ]
+
+
+@pytest.mark.parametrize("has_trace", [False, True])
+def test_no_leader_after_two_losses_is_a_surprise_with_patronis_reason(has_trace: bool) -> None:
+    line = Line(40, "pg-3", "following a different leader because i am not the healthiest node", "ha.py:1")
+    trace = Trace(0, "pg-1", replace(READ_ONLY_RUN, kind="nobody"), {}, (), (), (line,), (), 90)
+    result = result_of("two-losses", FAILOVER, READ_ONLY, fault_count=2, trace=trace if has_trace else None)
+    text = "Nobody leads after two losses." + (f" pg-3 says: “{line.text}”" if has_trace else "")
+    assert list(surprises([result], synchronous=False)) == [Surprise("nobody-leads", text, ("two-losses",))]
+    assert result.told == ([line] if has_trace else [])
