@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from labhelpers.challenges.verdict import Verdict, is_trial_over, longest_pause
 
 from labhelpers.course.challenges.case_studies import AcceptanceTest
+from labhelpers.course.challenges.verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.recording.events import Attempt
 
 pytestmark = pytest.mark.usefixtures("english")
