@@ -93,7 +93,7 @@ def test_layers_are_titled_by_name_and_detection_is_explained() -> None:
     layers = [*replace(FAILOVER, last_commit_at=15).layers, *RESTART.layers]
     assert [layer.title for layer in layers] == [layer.name for layer in layers]
     explanations = [layer.explained_title for layer in layers if layer.explained_title != layer.title]
-    assert explanations == ["detect: the key expires after its ttl"]
+    assert explanations == ["detect: the leader key expires after its ttl"]
 
 
 def test_outage_without_an_end_or_a_key_change_has_no_layers() -> None:
