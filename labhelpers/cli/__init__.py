@@ -1,1 +1,1 @@
-"""The command line, ``workshop COMMAND``; this file imports nothing, so that the help works before installation."""
+"""The command line, ``workshop COMMAND``. Each command declares its help; ``main`` lists the commands."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import sources_option
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, tr
@@ -16,7 +17,17 @@ if TYPE_CHECKING:
     from labhelpers.trainer.book import Book
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Make the reading edition: HTML pages in both languages."),
+        tr(
+            "A browser opens it without a network. For each chapter in each language, it takes the newest "
+            "notebook that was executed completely. If there is none, it takes one that was executed in part or "
+            "not at all, and the page says so."
+        ),
+        examples={"run --language en": "", "run --language fr": "", "book": ""},
+    )
+)
 @sources_option
 @click.option(
     "--output",

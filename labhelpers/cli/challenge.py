@@ -6,6 +6,7 @@ import sys
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import program
@@ -18,7 +19,21 @@ def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: 
     return [name for name in CHALLENGES if name.startswith(incomplete)]
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Find and repair a fault from its symptom."),
+        tr(
+            "A snapshot is taken first. Find the cause and repair it in another terminal; the challenge ends once "
+            "the lab stays healthy. After an interruption, the same command continues it."
+        ),
+        examples={
+            "challenge": tr("list them"),
+            "challenge noon-reboot": tr("begin one"),
+            "challenge --hint": tr("a hint for the present one"),
+            "challenge --give-up": tr("put the lab back"),
+        },
+    )
+)
 @lab_option
 @seed_option
 @click.option(
@@ -60,13 +75,27 @@ def challenge(
     return 0 if ended_well else 1
 
 
-@click.command()
+@click.command(
+    "case-study",
+    help=command_help(
+        tr("Configure the cluster for a customer, and have it tested."),
+        tr(
+            "You choose the settings. The lab then injects three faults, and measures the outage and the lost "
+            "commits. That takes up to five minutes."
+        ),
+        examples={
+            "case-study 11": tr("what the customer asks"),
+            "case-study 11 --test": tr("have your settings tested"),
+            "case-study --reset": tr("back to the course's settings"),
+        },
+    ),
+)
 @lab_option
-@click.option("--test", is_flag=True, help=tr("Break the cluster in three ways, and judge it."))
+@click.option("--test", is_flag=True, help=tr("Inject three faults, and evaluate the result."))
 @seed_option
 @click.option("--reset", is_flag=True, help=tr("Give Patroni the course's settings again."))
-@click.argument("chapter", required=False, help=tr("A chapter's number; without it, the commissions are listed."))
-def commission(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
+@click.argument("chapter", required=False, help=tr("A chapter's number; without it, the case studies are listed."))
+def case_study(lab: str, test: bool, seed: int | None, reset: bool, chapter: str | None) -> int:
     from labhelpers.course.challenges.acceptance import answer
     from labhelpers.lab.lab import open_lab
 

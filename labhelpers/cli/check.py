@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option, tell_what_was_cut_off
 from labhelpers.common import json_output
 from labhelpers.common.command_hints import command_hint
@@ -27,7 +28,20 @@ def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: st
     return [number for number in chapters() if number.startswith(incomplete)]
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Check the steps of a chapter."),
+        tr(
+            "Without a number, it goes through the chapters up to the first step that is not done. The exit "
+            "status is 1 if something is not as it should be."
+        ),
+        examples={
+            "check 03": "",
+            "check 03 --hint": tr("with the next hint"),
+            "check 03 --solution": tr("with the command to type"),
+        },
+    )
+)
 @lab_option
 @json_option
 @click.option("--hint", is_flag=True, help=tr("Show the next hint too."))

@@ -83,7 +83,7 @@ def _names(ctx: click.Context, param: click.Parameter, value: str | None) -> lis
 hosts_option = click.option(
     "--only",
     "seats",
-    metavar="SEATS",
+    metavar="HOSTS",
     callback=_names,
     shell_complete=complete_hosts,
     help=tr("Only these machines, such as ada,bob."),
@@ -91,10 +91,10 @@ hosts_option = click.option(
 
 
 def hosts_argument(*, required: bool = True) -> Callable[[Callable[..., Any]], Any]:
-    """``SEATS``: the names of machines, with commas, or ``all``; the command gets a list, which is empty for all."""
+    """``HOSTS``: the names of machines, with commas, or ``all``; the command gets a list, which is empty for all."""
     return click.argument(
         "seats",
-        metavar="SEATS" if required else "[SEATS]",
+        metavar="HOSTS" if required else "[HOSTS]",
         required=required,
         callback=_names,
         shell_complete=complete_hosts,

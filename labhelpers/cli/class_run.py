@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_options import class_option, host_steps, hosts_option, log_line, print_problems
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common.i18n import Language, duration, language, tr
@@ -27,7 +28,20 @@ SILENT_SECONDS = 180
 the network away for a moment."""
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Run chapters as a batch on each machine, and write one report."),
+        tr(
+            "The batches run on the machines themselves, so a lost connection or Ctrl-C here does not stop them. "
+            "--resume looks at them again, and continues those that were interrupted."
+        ),
+        examples={
+            "class run 06 07": "",
+            "class run 06 07 --repeat 20": tr("twenty runs on each machine"),
+            "class run --resume": tr("the last one, continued"),
+        },
+    )
+)
 @class_option
 @hosts_option
 @chapters_argument

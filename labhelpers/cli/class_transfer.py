@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_options import class_option, complete_hosts, host_steps, print_answers, print_problems
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import command_hint
@@ -19,7 +20,16 @@ if TYPE_CHECKING:
 host_argument = click.argument("seat", shell_complete=complete_hosts, help=tr("A machine of the class, such as ada."))
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Open a trainee's lab here, as it stands."),
+        tr(
+            "The lab is copied as a snapshot and replaces your own, which `class return` restores. The trainee's "
+            "lab keeps running."
+        ),
+        examples={"class fetch ada": "", "class return ada": tr("send it back, repaired")},
+    )
+)
 @class_option
 @lab_option
 @host_argument
@@ -54,7 +64,14 @@ def fetch(classroom: Classroom, seat: str, lab: str) -> int:
     return 0
 
 
-@click.command("return")
+@click.command(
+    "return",
+    help=command_help(
+        tr("Send a lab that was fetched back to its trainee."),
+        tr("An automatic snapshot of the trainee's lab is taken first."),
+        examples={"class return ada": ""},
+    ),
+)
 @class_option
 @lab_option
 @host_argument

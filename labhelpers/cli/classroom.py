@@ -20,9 +20,11 @@ from labhelpers.cli.class_options import (
     print_answers,
     print_problems,
 )
-from labhelpers.cli.help_texts import CLASS_COMMANDS
+from labhelpers.cli.help_format import command_help, summary
+from labhelpers.cli.options import ALIASES
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.cli.shift import shift_options
+from labhelpers.common.command_hints import program
 from labhelpers.common.i18n import duration, megabytes, tr
 
 if TYPE_CHECKING:
@@ -30,27 +32,61 @@ if TYPE_CHECKING:
     from labhelpers.trainer.classroom.status import HostStatus
 
 WATCH_SECONDS = 10
+COMMAND_ORDER = (
+    "check",
+    "setup",
+    "cards",
+    "status",
+    "goto",
+    "heal",
+    "snapshot",
+    "challenge",
+    "shift",
+    "run",
+    "fetch",
+    "return",
+    "cloud-init",
+    "down",
+)
 
 
 class ClassGroup(click.Group):
-    """Its commands have their help in ``labhelpers/cli/help_texts.py``, as all others."""
+    """The commands of ``workshop class``, listed in the order in which a trainer needs them."""
 
-    def add_command(self, cmd: click.Command, name: str | None = None) -> None:
-        known = name or str(cmd.name)
-        cmd.help = CLASS_COMMANDS[known].help
-        cmd.short_help = CLASS_COMMANDS[known].summary
-        super().add_command(cmd, name)
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        return super().get_command(ctx, ALIASES.get(cmd_name, cmd_name))
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(CLASS_COMMANDS)
+        return sorted(self.commands, key=COMMAND_ORDER.index)
+
+    def add_command(self, cmd: click.Command, name: str | None = None) -> None:
+        cmd.short_help = summary(cmd)
+        super().add_command(cmd, name)
 
 
-@click.group(cls=ClassGroup)
+@click.group(
+    cls=ClassGroup,
+    help=command_help(
+        tr("Teach a class, with a machine for each trainee."),
+        tr("The machines are in an Ansible inventory, class.yml. docs/trainers.md goes through a whole class."),
+        examples={
+            "class check": tr("will these machines do?"),
+            "class setup": tr("the course and a lab on each"),
+            "class status --watch": tr("who is where, who is stuck"),
+            "class goto all 07": "",
+            "class fetch ada": tr("a trainee's lab, opened here"),
+        },
+    ),
+)
 def class_() -> None:
     pass
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Check whether the machines will do, before anything is installed."), examples={"class check": ""}
+    )
+)
 @class_option
 @hosts_argument(required=False)
 def check(classroom: Classroom, seats: list[str]) -> int:
@@ -72,7 +108,16 @@ def check(classroom: Classroom, seats: list[str]) -> int:
     return print_problems(unfit(answers))
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Put this course and a running lab on each machine."),
+        tr(
+            "The nodes' image is built once, here, and copied. What is done already is not done again, so the "
+            "same command continues after an interruption."
+        ),
+        examples={"class setup": "", "class setup ada,bob": tr("only these")},
+    )
+)
 @class_option
 @hosts_argument(required=False)
 def setup(classroom: Classroom, seats: list[str]) -> int:
@@ -92,7 +137,13 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
     return print_answers(answers) | print_problems(left_out)
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Show each lab, how far its trainee is, and who is stuck."),
+        tr("It also writes class.html, a page with charts that needs no server."),
+        examples={"class status": "", "class status --watch": tr("all day; the page renews itself")},
+    )
+)
 @class_option
 @hosts_argument(required=False)
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
@@ -143,7 +194,9 @@ def _print_status(seen: list[HostStatus]) -> int:
     return print_problems({each.seat.name: each.problem for each in standings if each.problem})
 
 
-@class_.command()
+@class_.command(
+    help=command_help(tr("Make a page of login cards to print, one for each trainee."), examples={"class cards": ""})
+)
 @class_option
 def cards(classroom: Classroom) -> None:
     from labhelpers.common.state_files import write_text
@@ -164,31 +217,48 @@ def _everywhere(classroom: Classroom, seats: list[str], *words: str) -> int:
     return print_answers(answers)
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Put labs in the state that a chapter starts from."),
+        tr("An automatic snapshot of each lab is taken first."),
+        examples={"class goto all 07": "", "class goto ada,bob 05": ""},
+    )
+)
 @class_option
 @hosts_argument()
-@click.argument("target", metavar="CHAPTER|SAVE", help=tr("A chapter's number, a save's name, or fresh."))
+@click.argument("target", metavar="CHAPTER|SNAPSHOT", help=tr("A chapter's number, a snapshot's name, or fresh."))
 def goto(classroom: Classroom, seats: list[str], target: str) -> int:
     return _everywhere(classroom, seats, "goto", target)
 
 
-@class_.command()
+@class_.command(help=command_help(tr("Undo all incidents on these machines."), examples={"class heal ada": ""}))
 @class_option
 @hosts_argument()
 def heal(classroom: Classroom, seats: list[str]) -> int:
     return _everywhere(classroom, seats, "heal")
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Take a named snapshot of these labs."),
+        examples={"class snapshot all before-lunch": "", "class goto all before-lunch": tr("return to it")},
+    )
+)
 @class_option
 @hosts_argument()
-@click.option("--force", is_flag=True, help=tr("Replace a save of that name."))
-@click.argument("name", metavar="NAME", help=tr("Its name."))
-def save(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
-    return _everywhere(classroom, seats, "save", *(["--force"] if force else []), name)
+@click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
+@click.argument("name", metavar="NAME", help=tr("The snapshot's name."))
+def snapshot(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
+    return _everywhere(classroom, seats, "snapshot", *(["--force"] if force else []), name)
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Start the same challenge in these labs."),
+        tr("Each trainee reads the symptom and goes on with `{program} challenge`.", program=program()),
+        examples={"class challenge all noon-reboot": ""},
+    )
+)
 @class_option
 @hosts_argument()
 @click.option(
@@ -207,7 +277,16 @@ def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> i
     return _everywhere(classroom, seats, "challenge", "--no-wait", "--seed", str(seed), name)
 
 
-@class_.command()
+@class_.command(
+    help=command_help(
+        tr("Begin the same shift on call in these labs."),
+        tr(
+            "Each trainee gets the pages with `{program} shift`. The results are on the page of `class status`.",
+            program=program(),
+        ),
+        examples={"class shift all --exam --chapters 03-09": ""},
+    )
+)
 @class_option
 @hosts_argument()
 @shift_options
@@ -222,7 +301,9 @@ def shift(
     return _everywhere(classroom, seats, "shift", "--no-wait", *options.split())
 
 
-@class_.command()
+@class_.command(
+    help=command_help(tr("Remove the labs; named snapshots and reports are kept."), examples={"class down all": ""})
+)
 @class_option
 @hosts_argument()
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
@@ -240,7 +321,13 @@ def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
     return _everywhere(classroom, seats, "down", "--yes")
 
 
-@class_.command("cloud-init")
+@class_.command(
+    "cloud-init",
+    help=command_help(
+        tr("Print user data for machines that set themselves up."),
+        examples={"class cloud-init --repository URL --key ~/.ssh/id_ed25519.pub > user-data": ""},
+    ),
+)
 @click.option("--repository", metavar="URL", required=True, help=tr("Where the machines clone the course from."))
 @click.option(
     "--key",

@@ -4,10 +4,18 @@ from __future__ import annotations
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
+from labhelpers.common.i18n import tr
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Check this machine, and say how to fix what is missing."),
+        tr("Nothing is installed or changed."),
+        examples={"doctor": ""},
+    )
+)
 @lab_option
 @json_option
 def doctor(lab: str, as_json: bool) -> int:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, tell_what_was_cut_off
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command_hint
+from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.i18n import tr
 
 
@@ -21,7 +22,23 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     ]
 
 
-@click.command(name="break")
+@click.command(
+    name="break",
+    help=command_help(
+        tr("Inject an incident."),
+        tr(
+            "The incident affects NODE or, by default, a suitable node such as the current leader. It is undone "
+            "when its time expires, or at once by `{program} heal`.",
+            program=program(),
+        ),
+        examples={
+            "break": tr("list them"),
+            "break primary-frozen": "",
+            "break primary-frozen --minutes 1": "",
+            "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
+        },
+    ),
+)
 @lab_option
 @click.option(
     "--minutes",
@@ -41,7 +58,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     nargs=-1,
     metavar="[NODE]...",
     shell_complete=complete_nodes,
-    help=tr("Where it strikes; for a partition its sides, such as pg-1,e1 pg-2,pg-3,e2,e3."),
+    help=tr("The target node; for a network partition, its sides, such as pg-1,e1 pg-2,pg-3,e2,e3."),
 )
 def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...]) -> None:
     from labhelpers import incidents
@@ -86,7 +103,13 @@ def _list_incidents() -> None:
     click.echo(tr("\nInject one: {one}", one=one))
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Undo all incidents, and wait until the lab is healthy."),
+        tr("It also repairs what was frozen or stopped by hand. Settings that you changed stay."),
+        examples={"heal": ""},
+    )
+)
 @lab_option
 @json_option
 @click.option("--no-wait", is_flag=True, help=tr("Do not wait until the cluster is healthy."))

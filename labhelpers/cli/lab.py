@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output
@@ -23,7 +24,12 @@ if TYPE_CHECKING:
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Build the nodes' image, so that a class can start offline."),
+        examples={"warmup": tr("on each machine, the day before")},
+    )
+)
 def warmup() -> None:
     from labhelpers.lifecycle.provision import warm_up
 
@@ -34,7 +40,13 @@ def warmup() -> None:
     click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=took))
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Build the lab, or bring it back with its data."),
+        tr("The command returns when SSH answers on every node."),
+        examples={"up": tr("after a reboot, too"), "up --lab second": tr("another lab beside it")},
+    )
+)
 @lab_option
 @json_option
 def up(lab: str, as_json: bool) -> None:
@@ -59,12 +71,18 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
         click.echo(tr("The lab {lab!r} is already up.", lab=lab))
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Remove the lab; named snapshots and the image are kept."),
+        tr("In a terminal, it first says what will be lost, and asks for confirmation."),
+        examples={"down": "", "down --purge": tr("its snapshots too")},
+    )
+)
 @lab_option
 @click.option(
     "--purge",
     is_flag=True,
-    help=tr("Remove its saves too, and the image once no lab is left."),
+    help=tr("Remove its snapshots too, and the image once no lab is left."),
 )
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 def down(lab: str, purge: bool, yes: bool) -> int:
@@ -125,7 +143,13 @@ def _no_such_lab(lab: str, purge: bool) -> str:
     return said + did_you_mean(lab, known)
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Stop the nodes and keep all their data."),
+        tr("Active incidents end when the nodes stop."),
+        examples={"stop": "", "up": tr("start them again")},
+    )
+)
 @lab_option
 def stop(lab: str) -> None:
     from labhelpers.lab.lab import open_lab
@@ -143,7 +167,7 @@ def stop(lab: str) -> None:
         click.echo(tr("The lab {lab!r} is already stopped. Start it again: {up_again}", lab=lab, up_again=up_again))
 
 
-@click.command()
+@click.command(help=command_help(tr("List this machine's labs, with their state and size."), examples={"labs": ""}))
 @json_option
 def labs(as_json: bool) -> None:
     from labhelpers.lifecycle import list_labs as on_this_machine
@@ -163,7 +187,13 @@ def labs(as_json: bool) -> None:
     )
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Fetch the packages that chapters 19 and 20 install."),
+        tr("They come from other releases of Debian. Only the first call needs a network."),
+        examples={"packages": ""},
+    )
+)
 @lab_option
 @click.argument(
     "names", nargs=-1, metavar="[PACKAGE]...", type=click.Choice(["postgresql-15", "patroni"]),
@@ -180,7 +210,16 @@ def packages(lab: str, names: tuple[str, ...]) -> None:
         click.echo(tr("{place} is on the PostgreSQL nodes ({size}).", place=f"{DIRECTORY}/{name}", size=size))
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Show the nodes, the cluster and current incidents."),
+        tr(
+            "It explains why a member does not replicate or why there is no leader, and reports an interrupted "
+            "`goto` or `snapshot`."
+        ),
+        examples={"status": "", "status --json": tr("for a program")},
+    )
+)
 @lab_option
 @json_option
 def status(lab: str, as_json: bool) -> None:

@@ -1,7 +1,7 @@
 """The command line: ``workshop COMMAND``. The file ``./workshop`` creates the environment and then runs this in it.
 
-Each command lives in a module of this package and is imported when it is called. Its help is in
-``labhelpers/cli/help_texts.py``, so that ``workshop --help`` answers at once.
+A command's module is imported when the command is called. ``workshop --help`` imports all of them, so they import
+anything slow inside their functions.
 """
 
 from __future__ import annotations
@@ -19,40 +19,76 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.help_texts import COMMANDS, GROUPS, NAMES_WIDTH, introduction
+from labhelpers.cli.help_format import NO_REWRAP, summary
+from labhelpers.cli.options import ALIASES
 from labhelpers.common import json_output
-from labhelpers.common.command_hints import command_hint
-from labhelpers.common.errors import HostError, LabError, did_you_mean, printable
-from labhelpers.common.i18n import LOCALE, language, megabytes, tr
+from labhelpers.common.command_hints import command_hint, program
+from labhelpers.common.errors import LabError, did_you_mean, printable
+from labhelpers.common.i18n import LOCALE, language, tr
 from labhelpers.common.paths import STATE
 from labhelpers.common.typography import NO_BREAK_SPACE, french
 
 INTERRUPTED = 130
 PASSING_ON = ("ssh", "test")
 """Commands whose arguments may be another program's."""
-LEAST_ADDRESS_SPACE = 10**9
-"""The address space that a process needs, in bytes: 0.4 GB for the imports, the rest for threads and data."""
 DISK_IS_FULL = (errno.ENOSPC, errno.EDQUOT)
+
+GROUPS = {
+    tr("Start"): {"start": "start:start", "doctor": "doctor:doctor"},
+    tr("Lab"): {
+        "up": "lab:up",
+        "stop": "lab:stop",
+        "down": "lab:down",
+        "status": "lab:status",
+        "labs": "lab:labs",
+        "ssh": "ssh:ssh",
+        "ssh-config": "ssh:ssh_config",
+    },
+    tr("Course"): {
+        "check": "check:check",
+        "challenge": "challenge:challenge",
+        "case-study": "challenge:case_study",
+        "shift": "shift:shift",
+        "packages": "lab:packages",
+        "progress": "progress:progress",
+    },
+    tr("Snapshots"): {"goto": "snapshots:goto", "snapshot": "snapshots:snapshot", "snapshots": "snapshots:snapshots"},
+    tr("Incidents"): {"break": "incident:break_", "heal": "incident:heal"},
+    tr("Your own cluster"): {"simulate": "simulate:simulate"},
+    tr("Trainers"): {
+        "warmup": "lab:warmup",
+        "run": "run:run",
+        "class": "classroom:class_",
+        "book": "book:book",
+        "slides": "slides:slides",
+    },
+    tr("Maintenance"): {"notebooks": "notebooks:notebooks", "test": "testing:test"},
+}
+"""The commands by group, in the order of the help, each as ``module:function`` in this package."""
+COMMANDS = {name: location for group in GROUPS.values() for name, location in group.items()}
+
+
+def load_command(name: str) -> click.Command:
+    """Import the command of that name, which is a key of :data:`COMMANDS`."""
+    module, function = COMMANDS[name].split(":")
+    return getattr(importlib.import_module(f"labhelpers.cli.{module}"), function)
 
 
 class LazyGroup(click.Group):
-    """The group of all commands. A command is imported at its first use, and our errors are shown as one sentence."""
+    """The group of all commands. A command is imported at its first use."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in COMMANDS:
-            return None
-        module, attribute = COMMANDS[cmd_name].code.split(":")
-        command: click.Command = getattr(importlib.import_module(f"labhelpers.cli.{module}"), attribute)
-        command.help = COMMANDS[cmd_name].help
-        return command
+        name = ALIASES.get(cmd_name, cmd_name)
+        return load_command(name) if name in COMMANDS else None
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for title, commands in GROUPS.items():
+        width = max(map(len, COMMANDS))
+        for title, names in GROUPS.items():
             with formatter.section(title):
-                formatter.write_dl([(f"{name:{NAMES_WIDTH}}", command.summary) for name, command in commands.items()])
+                formatter.write_dl([(f"{name:{width}}", summary(load_command(name))) for name in names])
 
     def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
         if args and self.get_command(ctx, args[0]) is None and not args[0].startswith("-"):
@@ -84,12 +120,24 @@ def _whole(text: str) -> str:
 click.Context.formatter_class = Formatter
 
 
+def _introduction() -> str:
+    subject = tr("A course on PostgreSQL high availability, on a real cluster.")
+    start, own_help, completion = tr("Start here"), tr("Each command has its own help"), tr("Completion in bash")
+    short_path = tr("Only two hours? {program} goto 05, then chapters 05, 07 and 11", program=program())
+    colon = tr(":")
+    return (
+        f"{subject}\n\n{NO_REWRAP}{start}{colon} {program()} start\n{short_path}\n"
+        f"{own_help}{colon} {program()} goto --help\n"
+        f'{completion}{colon} eval "$(_WORKSHOP_COMPLETE=bash_source {program()})"'
+    )
+
+
 @click.version_option(
     package_name="patroni-workshop",
     message="workshop %(version)s",
     help=tr("Print the version."),
 )
-@click.command(cls=LazyGroup, help=introduction(), context_settings={"help_option_names": ["-h", "--help"]})
+@click.command(cls=LazyGroup, help=_introduction(), context_settings={"help_option_names": ["-h", "--help"]})
 def workshop() -> None:
     pass
 
@@ -103,7 +151,6 @@ def main(argv: list[str] | None = None) -> None:
 
 
 def _command(arguments: list[str]) -> Any:
-    require_memory()
     return workshop.main(args=arguments, prog_name="workshop", standalone_mode=False)
 
 
@@ -122,29 +169,6 @@ def let_click_speak_french() -> None:
         os.environ["LANGUAGE"] = "fr"
         gettext.textdomain("click")
         gettext.bindtextdomain("click", LOCALE)
-
-
-def require_memory() -> None:
-    """Raises :class:`HostError` where this shell allows a process too little memory to import what it needs."""
-    try:
-        import resource
-    except ImportError:  # Windows has no such limit
-        return
-    soft, hard = resource.getrlimit(resource.RLIMIT_AS)
-    if soft == resource.RLIM_INFINITY or soft >= LEAST_ADDRESS_SPACE:
-        return
-    if hard == resource.RLIM_INFINITY or hard >= LEAST_ADDRESS_SPACE:
-        resource.setrlimit(resource.RLIMIT_AS, (hard, hard))
-        return
-    allowed, least = megabytes(hard), megabytes(LEAST_ADDRESS_SPACE)
-    raise HostError(
-        tr(
-            "This shell limits a process to {allowed} of address space (`ulimit -v`), and the workshop needs "
-            "{least}. Open another shell without that limit.",
-            allowed=allowed,
-            least=least,
-        )
-    )
 
 
 def _not_permitted(error: PermissionError) -> str:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.common.command_hints import program
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 
 
-@click.command()
+@click.command(help=command_help(tr("Generate the notebooks from notebooks/src."), examples={"notebooks": ""}))
 @click.option(
     "--check",
     is_flag=True,

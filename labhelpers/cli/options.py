@@ -12,7 +12,9 @@ import click
 from labhelpers.common.command_hints import default_lab, selecting
 from labhelpers.common.i18n import LANGUAGES, tr
 from labhelpers.common.paths import validate_lab_name
-from labhelpers.lab.nodes.topology import load_topology
+
+ALIASES = {"save": "snapshot", "saves": "snapshots", "commission": "case-study", "rehearse": "simulate"}
+"""Former names of commands. They still work, but neither the help nor the completion offers them."""
 
 
 def _lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
@@ -21,6 +23,8 @@ def _lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
 
 def complete_nodes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """The nodes' names that begin with what is typed."""
+    from labhelpers.lab.nodes.topology import load_topology
+
     return [name for name in load_topology().names if name.startswith(incomplete)]
 
 
@@ -32,7 +36,7 @@ def complete_labs(ctx: click.Context, param: click.Parameter, incomplete: str) -
 
 
 def tell_what_was_cut_off(lab: str) -> None:
-    """Report on stderr if a ``goto`` or a ``save`` of this lab is under way or was interrupted."""
+    """Report on stderr if a ``goto`` or a ``snapshot`` of this lab is under way or was interrupted."""
     from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
     told = unfinished_text(lab)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_output
@@ -20,7 +21,18 @@ SHOWN_OUTAGES = 20
 """So many of the latest outages are shown; ``--json`` has all."""
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Show what you have done and how good your predictions were."),
+        tr(
+            "The lab's directory has a ledger, `ledger.jsonl`. It holds your answers to the course's questions, "
+            "checks, hints, solutions, challenges and the measured outages, from JupyterLab and from `check` in a "
+            "terminal. Neither what you type nor what a batch does is recorded."
+        ),
+        tr("It stays on this machine, and is removed with the lab."),
+        examples={"progress": ""},
+    )
+)
 @lab_option
 @json_option
 def progress(lab: str, as_json: bool) -> None:

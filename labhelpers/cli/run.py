@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import chapters_argument, lab_option, language_option
 from labhelpers.common.command_hints import program, selecting
 from labhelpers.common.i18n import Language, LazyText, duration, language, tr
@@ -24,7 +25,25 @@ LAST = "\0last"
 """The value of ``--resume`` without a directory."""
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Run the course as a batch, and write a report."),
+        tr(
+            "CHAPTER is a number (05); without one, the whole course is run. An automatic snapshot is taken "
+            "first. The lab is then put into the state that each chapter starts from. A chapter that builds on a "
+            "failed one starts from a checkpoint, or is skipped if there is none. The exit status is 0 only if "
+            "every chapter passed."
+        ),
+        examples={
+            "run": tr("the whole course"),
+            "run 03 04 --language fr": "",
+            "run --path two-hours": "",
+            "run 07 -p ttl 60": tr("with another setting"),
+            "run 06 07 --repeat 20": tr("twenty runs and their summary"),
+            "run --resume": tr("continue after an interruption"),
+        },
+    )
+)
 @lab_option
 @chapters_argument
 @click.option("--path", type=click.Choice(list(PATHS)), help=tr("The chapters that fit into so much time."))

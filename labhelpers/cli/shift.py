@@ -7,6 +7,7 @@ from typing import Any
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
 from labhelpers.cli.printing import steps
 from labhelpers.common.i18n import tr
@@ -30,12 +31,27 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Be on call: answer the pager, find the cause, repair it."),
+        tr(
+            "A snapshot is taken first. A shop writes continuously, and faults occur at random times. The shift "
+            "continues if you close the terminal; the same command returns to it."
+        ),
+        tr("During a shift, the commands that you type on the nodes are recorded for its report."),
+        examples={
+            "shift": tr("begin one, or return to it"),
+            "shift --exam --seed 7": tr("the same exam for everybody"),
+            "shift --cause network": tr("name the cause"),
+            "shift --give-up": tr("put the lab back"),
+        },
+    )
+)
 @lab_option
 @shift_options
 @click.option("--no-wait", is_flag=True, help=tr("Show the pages so far, and return."))
 @click.option("--ack", "action", flag_value="ack", help=tr("Say that you have seen the page."))
-@click.option("--cause", metavar="WORD", shell_complete=complete_causes, help=tr("Say what it was."))
+@click.option("--cause", metavar="WORD", shell_complete=complete_causes, help=tr("Name the cause of the alert."))
 @click.option("--hint", "action", flag_value="hint", help=tr("Give the next hint."))
 @click.option("--next", "action", flag_value="next", help=tr("Close the page as it is, and get the next one."))
 @click.option("--report", "action", flag_value="report", help=tr("Show the last shift again."))

@@ -1,4 +1,4 @@
-"""``workshop rehearse``: what one's own cluster will do, without a lab."""
+"""``workshop simulate``: what one's own cluster will do, without a lab."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 from click.shell_completion import CompletionItem
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
@@ -44,28 +45,44 @@ def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> 
     return sites
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Simulate how your own Patroni cluster reacts to faults."),
+        tr(
+            "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is "
+            "touched. SOURCE is the configuration file of a member, or one for each; what `patronictl "
+            "show-config` prints; or the address of a member's REST API, which is only read. Passwords in them "
+            "are neither printed nor kept."
+        ),
+        examples={
+            "simulate patroni.yml": "",
+            "simulate http://db1:8008": tr("a running cluster"),
+            "simulate patroni.yml --against new.yml": tr("what would change"),
+            "simulate patroni.yml --tell primary-frozen": tr("trace a run"),
+        },
+    )
+)
 @click.argument(
     "sources", nargs=-1, required=True, metavar="SOURCE...", type=click.Path(),
     help=tr("A Patroni configuration file, or the address of a member's REST API."),
 )  # fmt: skip
 @click.option(
-    "--against", type=click.Path(), metavar="SOURCE", help=tr("Another one: show only what would be different.")
+    "--against", type=click.Path(), metavar="SOURCE", help=tr("A second configuration: show only the differences.")
 )
 @click.option("--members", type=click.IntRange(1, 9), help=tr("How many members there are."))
-@click.option("--etcd", type=click.IntRange(1, 9), help=tr("How many etcd nodes there are."))
+@click.option("--etcd", type=click.IntRange(1, 9), help=tr("How many etcd members there are."))
 @click.option(
     "--etcd-two-names", is_flag=True,
     help=tr("etcd advertises other names than Patroni's file has for it, as in the lab: Patroni tries each twice."),
 )  # fmt: skip
-@click.option("--leader", metavar="MEMBER", help=tr("Who leads before the fault. Default: the first member."))
+@click.option("--leader", metavar="MEMBER", help=tr("The leader before the fault. Default: the first member."))
 @click.option(
     "--site", "sites", multiple=True, callback=_sites, metavar="NAME=NODES",
     help=tr("The nodes of a site, such as paris=pg-1,e1. It can be lost or cut off; once for each site."),
 )  # fmt: skip
 @click.option(
     "--tell", metavar="FAULT", shell_complete=_complete_faults,
-    help=tr("Tell one run in Patroni's own words, with the lines of its source."),
+    help=tr("Show the trace of one run: Patroni's log, with the lines of its source."),
 )  # fmt: skip
 @click.option(
     "--runs", type=click.IntRange(1, MOST_RUNS), default=RUNS, show_default=True,
@@ -76,7 +93,7 @@ def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> 
     help=tr("Write the results as a page too, with the outages and a typical run of each fault."),
 )  # fmt: skip
 @json_option
-def rehearse(
+def simulate(
     sources: tuple[str, ...], against: str | None, members: int | None, etcd: int | None, leader: str | None,
     sites: dict[str, tuple[str, ...]], tell: str | None, runs: int, page: Path | None, as_json: bool,
     etcd_two_names: bool,

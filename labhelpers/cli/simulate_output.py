@@ -1,4 +1,4 @@
-"""Prints what ``workshop rehearse`` finds: a table whose rows come one by one, a comparison, the story of a run."""
+"""Prints what ``workshop simulate`` finds: a table whose rows come one by one, a comparison, the story of a run."""
 
 from __future__ import annotations
 

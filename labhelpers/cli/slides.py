@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import chapters_argument, sources_option
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, tr
@@ -15,7 +16,16 @@ if TYPE_CHECKING:
     from labhelpers.trainer.slides import Decks
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Make the slides of a class, one page a chapter and language."),
+        tr(
+            "A browser opens them without a network. S opens the speaker's notes, and ?print-pdf after the page's "
+            "address makes it ready to print. The charts come from the newest executed notebooks."
+        ),
+        examples={"slides": "", "slides 06 07": tr("two chapters"), "slides --from runs/2026-01-31_09-00-00": ""},
+    )
+)
 @chapters_argument
 @sources_option
 @click.option(

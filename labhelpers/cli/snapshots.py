@@ -1,4 +1,4 @@
-"""``workshop goto``, ``save`` and ``saves``: keep and restore the lab's states."""
+"""``workshop goto``, ``snapshot`` and ``snapshots``: keep and restore the lab's states."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output
@@ -29,14 +30,24 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
     return [name for name in (*chapters, *names) if name.startswith(incomplete)]
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Go to the start of a chapter, or restore a snapshot."),
+        tr("An automatic snapshot is taken first; the last five are kept."),
+        examples={
+            "goto 07": tr("where chapter 07 starts"),
+            "goto before-lunch": tr("one of your snapshots"),
+            "goto fresh": tr("new nodes"),
+        },
+    )
+)
 @lab_option
 @json_option
 @click.argument(
     "target",
-    metavar="CHAPTER|SAVE",
+    metavar="CHAPTER|SNAPSHOT",
     shell_complete=_complete,
-    help=tr("A chapter's number, a save's name, or fresh."),
+    help=tr("A chapter's number, a snapshot's name, or fresh."),
 )
 def goto(lab: str, target: str, as_json: bool) -> None:
     from labhelpers.course.execution import start_states
@@ -53,11 +64,17 @@ def goto(lab: str, target: str, as_json: bool) -> None:
         click.echo(arrival.describe())
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Take a named snapshot of the lab."),
+        tr("The nodes stop for a few seconds, then continue."),
+        examples={"snapshot before-lunch": "", "goto before-lunch": tr("return to it")},
+    )
+)
 @lab_option
-@click.option("--force", is_flag=True, help=tr("Replace a save of that name."))
-@click.argument("name", metavar="NAME", help=tr("Its name."))
-def save(lab: str, name: str, force: bool) -> None:
+@click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
+@click.argument("name", metavar="NAME", help=tr("The snapshot's name."))
+def snapshot(lab: str, name: str, force: bool) -> None:
     from labhelpers.lab.lab import open_lab
     from labhelpers.lifecycle.snapshots import operations
 
@@ -74,31 +91,40 @@ def save(lab: str, name: str, force: bool) -> None:
     )
 
 
-@click.command("saves")
+@click.command(
+    help=command_help(
+        tr("List the snapshots; delete, export or import one."),
+        examples={
+            "snapshots": "",
+            "snapshots --export before-lunch /tmp": tr("to share it"),
+            "snapshots --import FILE": tr("import it there"),
+        },
+    )
+)
 @lab_option
 @click.option(
     "--delete",
     "deleted",
     metavar="NAME",
     shell_complete=_complete,
-    help=tr("Remove a save."),
+    help=tr("Delete a snapshot."),
 )
 @click.option(
     "--export",
     "exported",
     nargs=2,
     metavar="NAME FILE",
-    help=tr("Write a save into a file, or into a directory under its own name."),
+    help=tr("Write a snapshot to a file, or to a directory under its own name."),
 )
 @click.option(
     "--import",
     "imported",
     metavar="FILE",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help=tr("Take a save from a file, such as a trainer's."),
+    help=tr("Import a snapshot from a file, such as a trainer's."),
 )
 @json_option
-def list_saves(
+def snapshots(
     lab: str, deleted: str | None, exported: tuple[str, str] | None, imported: Path | None, as_json: bool
 ) -> None:
     from labhelpers.common.errors import LabNotFoundError
@@ -145,7 +171,7 @@ def list_saves(
 
 def _print(rows: list[json_output.SnapshotJson]) -> None:
     if not rows:
-        keep = command_hint(tr("save NAME"))
+        keep = command_hint(tr("snapshot NAME"))
         click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=keep))
         return
     kinds = {

@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import lab_option
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, Language, tr
@@ -16,7 +17,17 @@ SERVER = "server.pid"
 """The file of a lab that names the process of its JupyterLab."""
 
 
-@click.command()
+@click.command(
+    help=command_help(
+        tr("Build the lab and open the course in JupyterLab."),
+        tr("An existing lab is used as it is. JupyterLab listens on this machine only and asks for a token."),
+        examples={
+            "start": "",
+            "start --no-browser": tr("on a server: print the address"),
+            "start --port 8889": tr("where 8888 is taken"),
+        },
+    )
+)
 @lab_option
 @click.option(
     "--language",

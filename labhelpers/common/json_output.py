@@ -127,7 +127,7 @@ class StatusJson(TypedDict):
     troubles: Sequence[object]
     """What keeps the cluster from being whole: :class:`labhelpers.lab.diagnosis.Problem`"""
     unfinished: str | None
-    """A ``goto`` or ``save`` that is under way or was interrupted, in words."""
+    """A ``goto`` or ``snapshot`` that is under way or was interrupted, in words."""
 
 
 class ClusterJson(TypedDict):
@@ -160,7 +160,7 @@ class LabsJson(TypedDict):
 
 
 class SnapshotsJson(TypedDict):
-    """``saves``: those that there are after a deletion, an export or an import."""
+    """``snapshots``: those that there are after a deletion, an export or an import."""
 
     saves: list[SnapshotJson]
     exported: NotRequired[str]
@@ -182,7 +182,7 @@ class SnapshotJson(TypedDict):
 
 
 class SimulateJson(TypedDict):
-    """``rehearse``"""
+    """``simulate``"""
 
     patroni: str
     """The version whose code was simulated."""

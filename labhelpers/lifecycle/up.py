@@ -61,7 +61,7 @@ def _describe_again(lab: str, report: ProgressCallback) -> bool:
 
 
 def _finish_what_was_interrupted(lab: str, report: ProgressCallback) -> bool:
-    """Finish an interrupted ``goto`` or ``save`` before the nodes are touched; whether there was one.
+    """Finish an interrupted ``goto`` or ``snapshot`` before the nodes are touched; whether there was one.
 
     It decides in which order the nodes start: a replica that became leader first would lose commits.
     """

@@ -54,8 +54,8 @@ def as_on_debian() -> Iterator[None]:
 
 def test_a_bare_machine_answers_and_stays_bare(machine: FreshMachine) -> None:
     assert machine.run("command -v lxc-start jupyter", cwd=COURSE).returncode != 0, "the machine is not fresh"
-    assert "warmup" in typed(machine, "./workshop --help")
-    assert "wrong_states" in typed(machine, "./workshop test --help")
+    assert "./workshop start" in typed(machine, "./workshop --help")
+    assert "./workshop test" in typed(machine, "./workshop test --help")
     assert "missing: lxc" in machine.run("./workshop doctor", cwd=COURSE).stdout
     machine.let_sudo(f"{USER} ALL=(ALL) ALL")
     refused = machine.run("./workshop up", cwd=COURSE)
@@ -88,7 +88,7 @@ def test_long_chain_of_saves_starts_and_is_returned_to(machine: FreshMachine) ->
     while (layers := layers_of_pg_1(machine)) < LONG_CHAIN:
         typed(machine, f"./workshop ssh pg-1 'echo {layers} >/root/mark'")
         saved.append(f"on-{layers}")
-        typed(machine, f"./workshop save {saved[-1]}")
+        typed(machine, f"./workshop snapshot {saved[-1]}")
     typed(machine, "./workshop goto 04")
     assert layers_of_pg_1(machine) < LONG_CHAIN
     typed(machine, f"./workshop goto {saved[-1]}")
@@ -98,7 +98,7 @@ def test_long_chain_of_saves_starts_and_is_returned_to(machine: FreshMachine) ->
     assert sorted(member["state"] for member in document["cluster"]["members"]) == ["running", "streaming", "streaming"]
     assert (document["troubles"], document["unfinished"]) == ([], None)
     for name in saved:  # they would outlive the lab
-        typed(machine, f"./workshop saves --delete {name}")
+        typed(machine, f"./workshop snapshots --delete {name}")
 
 
 def layers_of_pg_1(machine: FreshMachine) -> int:

@@ -94,7 +94,7 @@ def test_page_and_cards_are_there(lesson: Class) -> None:
 
 
 def test_a_command_reaches_all(lesson: Class) -> None:
-    lesson.fails_for("save all before-lunch", FULL, ABSENT)
+    lesson.fails_for("snapshot all before-lunch", FULL, ABSENT)
     ours = ",".join(lesson.seats)
     for seat in lesson.seats.values():
         there(seat, "./workshop ssh e1 touch /root/after-lunch")
@@ -130,7 +130,7 @@ def test_a_broken_lab_is_fetched_mended_and_returned(lesson: Class) -> None:
     typed(trainer, "./workshop class return ada")
     assert "mended" in there(seat, "./workshop ssh pg-1 ls /root")
     assert typed(trainer, "./workshop ssh pg-1 ls /root").split() == ["the-trainers"]
-    assert "trainer" not in typed(trainer, "./workshop saves"), "the trainee's lab takes no room here any more"
+    assert "trainer" not in typed(trainer, "./workshop snapshots"), "the trainee's lab takes no room here any more"
 
 
 @pytest.mark.long

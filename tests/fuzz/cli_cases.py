@@ -17,8 +17,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from labhelpers.cli.help_texts import COMMANDS
-from labhelpers.cli.main import main, wants_document
+from labhelpers.cli.main import COMMANDS, main, wants_document
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.execution.start_states import chapter_number
 from tests.support.documents import WITH_JSON
@@ -27,12 +26,12 @@ from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 Arguments = st.SearchStrategy[list[str]]
 
-WITHOUT_LAB = ("warmup", "labs", "notebooks", "test", "book", "class", "slides", "rehearse")
-LOOKING = ("status", "saves", "ssh-config", "check", "progress", "break", "challenge", "ssh")
+WITHOUT_LAB = ("warmup", "labs", "notebooks", "test", "book", "class", "slides", "simulate")
+LOOKING = ("status", "snapshots", "ssh-config", "check", "progress", "break", "challenge", "ssh")
 """On a lab that does not run these change nothing, whatever they are told."""
-REFUSING = ("run", "goto", "save", "book", "slides", "rehearse", "start")
+REFUSING = ("run", "goto", "snapshot", "book", "slides", "simulate", "start")
 """These do something where their arguments are right: they get values that can't be, so that our own code refuses."""
-MAY_SUCCEED = ("status", "saves", "ssh-config", "progress", "doctor", "break", "challenge")
+MAY_SUCCEED = ("status", "snapshots", "ssh-config", "progress", "doctor", "break", "challenge")
 PARAMETERS = ("ttl", "pace", "target")
 """What a batch may set: https://papermill.readthedocs.io/en/latest/usage-parameterize.html"""
 CLICK_LINES = 4
@@ -76,7 +75,7 @@ def _refused(command: str) -> list[Arguments]:
         ]
     if command == "goto":
         return [words.filter(lambda word: word != "fresh" and chapter_number(word) is None).map(lambda word: [word])]
-    if command == "save":
+    if command == "snapshot":
         unfit = words.filter(lambda word: not is_snapshot_name(word))
         return [unfit.map(lambda word: [word]), unfit.map(lambda word: ["--force", word])]
     if command == "slides":
@@ -85,7 +84,7 @@ def _refused(command: str) -> list[Arguments]:
             unknown.map(lambda word: [word]),
             st.sampled_from(("", "é", "\x1b[31m")).map(lambda word: ["00", f"--output={A_FILE}/none/{word}"]),
         ]
-    if command == "rehearse":
+    if command == "simulate":
         no_fault = words.filter(lambda word: not word.startswith("-"))
         return [
             words.filter(lambda word: word.strip("./")).map(lambda word: [f"{A_FILE}/{word}"]),
@@ -137,7 +136,7 @@ def _hostile(command: str) -> list[Arguments]:
     elif command == "challenge":
         shapes.append(words.map(lambda word: ["--seed", word, "noon-reboot"]))
         shapes.append(st.sampled_from(("--hint", "--status", "--give-up", "noon-reboot")).map(lambda word: [word]))
-    elif command == "saves":
+    elif command == "snapshots":
         shapes.append(words.map(lambda word: ["--delete", word]))
         shapes.append(st.tuples(words, words).map(lambda both: ["--export", *both]))
         shapes.append(words.map(lambda word: ["--import", word]))

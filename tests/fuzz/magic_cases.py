@@ -17,7 +17,7 @@ from tests.support.fuzz_values import raw_words
 from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 CELL = ("on", "host", "file", "sql", "predict", "solution")
-LINE = ("chapter", "watch", "check", "hint", "goto", "outcome", "challenge", "task", "answer", "commission", "shift")
+LINE = ("chapter", "watch", "check", "hint", "goto", "outcome", "challenge", "task", "answer", "case_study", "shift")
 
 _line = st.lists(raw_words, max_size=4).map(" ".join)
 _seconds = st.sampled_from(("nan", "inf", "-inf", "-1", "1e999", "1e300", "0", "0x1", "", "9" * 400, "soon"))
@@ -44,7 +44,7 @@ def _options(name: str) -> st.SearchStrategy[str]:
         "sql": ["pg-1 --user {}", "pg-1 --database {}", "pg-1 --into {}", "{} --as-postgres"],
         "watch": ["pg-1 --within {} -- true", "pg-1 --until {} --within 0 -- true", "{} -- true",
                   "pg-1 --every {} --within 0 -- true", "pg-1 --within 0 -- {}"],
-        "commission": ["{}", "11 --seed {}"],
+        "case_study": ["{}", "11 --seed {}"],
         "shift": ["--chapters {}", "--minutes {}"],
         "challenge": ["--seed {} noon-reboot", "--seed 1 {}", "{} --hint"],
         "outcome": ["key {}", "key --unit {} 1", "key --known {}", "{} 1 +"],

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from hypothesis import strategies as st
 
-from labhelpers.cli.help_texts import COMMANDS
+from labhelpers.cli.main import COMMANDS
 from tests.fuzz import magic_cases
 from tests.fuzz.__main__ import run
 from tests.fuzz.public import EXCUSED, public_functions
@@ -47,9 +47,11 @@ def test_hostile_input_ends_in_a_sentence_and_changes_nothing(part: str) -> None
 
 
 def our_magics() -> set[str]:
-    """The magics that a kernel knows from this package."""
+    """The magics that a kernel knows from this package, without the former name of ``%case_study``."""
     found = magic_cases.shell().magics_manager.magics.values()
-    return {name for named in found for name, magic in named.items() if magic.__module__.startswith("labhelpers.")}
+    names = {name for named in found for name, magic in named.items() if magic.__module__.startswith("labhelpers.")}
+    assert "commission" in names
+    return names - {"commission"}
 
 
 def test_a_traceback_or_a_terminal_sequence_or_silence_is_found() -> None:

@@ -1,4 +1,4 @@
-"""Kills ``goto`` and ``save`` at random moments. After ``up``, the lab must be healthy, and wholly old or new.
+"""Kills ``goto`` and ``snapshot`` at random moments. After ``up``, the lab must be healthy, and wholly old or new.
 
     python -m tests.lab.kills --lab NAME --times 200
 
@@ -64,10 +64,10 @@ def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
     """For each trial, the command and where the kill met it. Raises ``AssertionError`` at the first bad one."""
     dice, link, leader = random.Random(seed), lab.paths.root / "current", lab.patroni.known_leader()
     mark(lab, leader, BASE)
-    usual = {verb: seconds_to_the_switch(lab, verb) for verb in ("save", "goto")}
+    usual = {verb: seconds_to_the_switch(lab, verb) for verb in ("snapshot", "goto")}
     assert marks(lab, leader) == {BASE}
     for number in range(times):
-        verb, old = ("goto", "save")[number % 2], f"killed-{number}"
+        verb, old = ("goto", "snapshot")[number % 2], f"killed-{number}"
         mark(lab, leader, old)
         before, known = link.readlink(), read_snapshots(lab.paths)
         process = start(lab, verb, BASE if verb == "goto" else old)

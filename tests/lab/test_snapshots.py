@@ -476,7 +476,7 @@ def test_fresh_lab_is_where_the_first_chapters_start(lab: Lab) -> None:
 
 
 def test_lab_of_another_name_has_its_own_saves(lab: Lab, two: tuple[str, str]) -> None:
-    done = workshop("saves", "--lab", "test-none", "--json")
+    done = workshop("snapshots", "--lab", "test-none", "--json")
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout) == {"saves": []}
     assert load_topology("test-none").network != lab.topology.network

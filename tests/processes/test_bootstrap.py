@@ -107,7 +107,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     link.symlink_to(clone / "workshop")
     assert typed(link, "--version").stdout == f"workshop {PYPROJECT['project']['version']}\n"
     assert "Construire le lab" in typed(link, "--help", WORKSHOP_LANGUAGE="fr").stdout
-    assert "needs neither root nor a lab" in " ".join(typed(link, "test", "--help").stdout.split())
+    assert typed(link, "test", "--help").stdout == typed(link, "--help").stdout
     assert typed(link).stdout == typed(link, "--help").stdout
     assert typed(link, _WORKSHOP_COMPLETE="bash_source").stdout == ""
     assert re.search(r"^[✓→] root ", typed(link, "doctor").stdout, re.MULTILINE)
@@ -115,7 +115,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     assert set(clone.rglob("*")) == before
 
 
-@pytest.mark.parametrize("module", ["cli.help_texts", "lifecycle.doctor", "lifecycle.site_pip"])
+@pytest.mark.parametrize("module", ["lifecycle.doctor", "lifecycle.site_pip"])
 def test_what_runs_before_the_environment_needs_pythons_own_library_alone(module: str) -> None:
     subprocess.run([sys.executable, "-S", "-c", f"import labhelpers.{module}"], cwd=ROOT, check=True)
 

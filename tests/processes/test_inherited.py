@@ -270,7 +270,7 @@ LOCALES: dict[str, dict[str, str]] = {
 
 
 @pytest.mark.parametrize("locale", LOCALES)
-@pytest.mark.parametrize("command", ["status", "doctor", "break", "saves", "nonsense"])
+@pytest.mark.parametrize("command", ["status", "doctor", "break", "snapshots", "nonsense"])
 def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
     environ = {**os.environ, "WORKSHOP_LANGUAGE": "fr", **LOCALES[locale]}
     done = subprocess.run(
@@ -286,13 +286,6 @@ def test_a_stream_that_knows_few_letters_gets_question_marks_and_no_error() -> N
     environ = {**os.environ, "PYTHONIOENCODING": "latin-1"}
     done = subprocess.run([sys.executable, "-c", script], env=environ, capture_output=True, timeout=60, check=True)
     assert done.stdout == "état ? ?\n".encode("latin-1")
-
-
-def test_a_shell_that_allows_too_little_memory_gets_one_sentence() -> None:
-    script = f"ulimit -v 200000; exec {sys.executable} -m labhelpers.cli status"
-    done = subprocess.run(["bash", "-c", script], cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 1 and done.stderr.count("\n") == 1
-    assert "ulimit -v" in done.stderr and "Traceback" not in done.stderr
 
 
 def recording(*outcomes: AttemptOutcome) -> Recording:

@@ -63,7 +63,7 @@ def is_untouched(lab: Path) -> bool:
 
 
 def test_the_key_of_this_machine_does_not_become_the_nodes(lab: Path, secret: Path) -> None:
-    """``mv /etc/ssh /etc/ssh.real; ln -s HOST-DIR /etc/ssh`` in a node, then ``save``."""
+    """``mv /etc/ssh /etc/ssh.real; ln -s HOST-DIR /etc/ssh`` in a node, then ``snapshot``."""
     upper = disk(lab, NODE)
     (upper / "etc").mkdir()
     (upper / "etc" / "ssh").symlink_to(secret)

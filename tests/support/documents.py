@@ -8,8 +8,7 @@ from typing import TypeVar
 import click
 import msgspec
 
-from labhelpers.cli.help_texts import COMMANDS
-from labhelpers.cli.main import workshop
+from labhelpers.cli.main import COMMANDS, workshop
 
 Document = TypeVar("Document")
 

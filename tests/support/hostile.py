@@ -81,7 +81,7 @@ SETTINGS = {
         environ={"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0", "WORKSHOP_LANGUAGE": "fr"}
     ),
     "umask": Setting(shell="umask 077"),
-    "limits": Setting(shell="ulimit -S -v 200000; ulimit -n 256"),
+    "limits": Setting(shell="ulimit -n 256"),
 }  # fmt: skip
 """By subject."""
 

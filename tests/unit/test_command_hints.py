@@ -12,9 +12,8 @@ import pytest
 from click.testing import CliRunner
 
 import labhelpers
-from labhelpers.cli.help_texts import COMMANDS
 from labhelpers.cli.lab import _print_tables
-from labhelpers.cli.main import _not_permitted, main
+from labhelpers.cli.main import COMMANDS, _not_permitted, main
 from labhelpers.cli.options import lab_option
 from labhelpers.common.command_hints import command_hint, default_lab, program, selecting, shell_lab
 from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError
@@ -51,7 +50,7 @@ def test_the_trainees_lab_needs_no_option() -> None:
 
 
 def test_another_lab_is_named() -> None:
-    assert command_hint("saves --delete mine", "scratch") == "./workshop saves --delete mine --lab scratch"
+    assert command_hint("snapshots --delete mine", "scratch") == "./workshop snapshots --delete mine --lab scratch"
 
 
 def test_a_notebooks_lab_needs_no_option_there_and_the_trainees_does(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -85,7 +84,7 @@ def test_it_is_forgotten_after_the_command_also_where_that_failed(arguments: lis
 
 def test_a_command_of_ours_names_the_lab_that_it_did_not_find(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
-        main(["saves", "--lab", "test-absent"])
+        main(["snapshots", "--lab", "test-absent"])
     assert capsys.readouterr().err.endswith("Build it: ./workshop up --lab test-absent\n")
     assert default_lab() == "main"
 

@@ -1,4 +1,4 @@
-"""The command line's help: in both languages, and the same before anything is installed."""
+"""The command line's help: in both languages; and the former names of commands."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from pathlib import Path
 import click
 import pytest
 
-from labhelpers.cli.help_texts import COMMANDS
-from labhelpers.cli.main import workshop
+from labhelpers.cli.classroom import class_
+from labhelpers.cli.main import COMMANDS, load_command, workshop
 from labhelpers.common.i18n import LANGUAGES, Language
 
 ROOT = Path(__file__).parents[2]
@@ -24,11 +24,12 @@ HELP_TEXTS = """
 import gettext
 import json
 from labhelpers.cli.main import workshop
-from labhelpers.cli.help_texts import COMMANDS
+from labhelpers.cli.help_format import summary
+from labhelpers.cli.main import COMMANDS
 texts = {"": workshop.help}
-for name, described in COMMANDS.items():
+for name in COMMANDS:
     command = workshop.get_command(None, name)
-    texts[name], texts[f"{name}, in the list"] = command.help, described.summary
+    texts[name], texts[f"{name}, in the list"] = command.help, summary(command)
     texts |= {f"{name} {each.opts[0]}": each.help for each in command.params if hasattr(each, "help")}
 print(json.dumps(texts))
 """
@@ -61,8 +62,10 @@ def test_the_list_of_commands_has_one_line_each(language: Language) -> None:
 
 @pytest.mark.parametrize("name", COMMANDS)
 def test_the_examples_of_a_commands_help_can_be_typed(name: str) -> None:
-    for typed, _ in COMMANDS[name].examples:
-        called, *arguments = shlex.split(typed)
+    examples = str(load_command(name).help).partition("Examples:\n")[2].splitlines()
+    assert examples
+    for example in examples:
+        _, called, *arguments = shlex.split(example, comments=True)
         command = workshop.get_command(click.Context(workshop), called)
         assert command is not None
         context = click.Context(command, **command.context_settings)
@@ -73,3 +76,26 @@ def test_clicks_own_words_are_french_too() -> None:
     said = in_language("fr", "-m", "labhelpers.cli", "goto", "--help")
     assert "Usage :" in said and "par défaut\u00a0: $WORKSHOP_LAB" in said and "Afficher cette aide." in said
     assert "Show" not in said
+
+
+@pytest.mark.parametrize(
+    ("group", "alias", "name"),
+    [
+        (workshop, "save", "snapshot"),
+        (workshop, "saves", "snapshots"),
+        (workshop, "commission", "case-study"),
+        (workshop, "rehearse", "simulate"),
+        (class_, "save", "snapshot"),
+    ],
+)
+def test_a_former_name_works_but_is_not_listed(group: click.Group, alias: str, name: str) -> None:
+    context = click.Context(group)
+    _, command, _ = group.resolve_command(context, [alias])
+    assert command is not None and command.name == name
+    assert name in group.list_commands(context) and alias not in group.list_commands(context)
+
+
+def test_the_list_of_commands_imports_no_slow_library() -> None:
+    script = "import sys, labhelpers.cli.main as m; m.workshop(['-h'], standalone_mode=False); print(*sys.modules)"
+    modules = set(in_language("en", "-c", script).splitlines()[-1].split())
+    assert not modules & {"IPython", "ansible", "fabric", "httpx", "nbformat", "pandas", "plotly", "psycopg", "rich"}

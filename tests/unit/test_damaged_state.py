@@ -201,7 +201,7 @@ def test_commands_on_a_lab_whose_every_file_is_damaged_end_well(
         (paths.root / kept.name).parent.mkdir(parents=True, exist_ok=True)
         (paths.root / kept.name).write_bytes(damages(as_written(kept.value))[damage])
     paths.description.write_bytes(damages(DESCRIPTION)[damage])
-    weighing = [["saves"]] if os.geteuid() == 0 else []  # root looks into the layers
+    weighing = [["snapshots"]] if os.geteuid() == 0 else []  # root looks into the layers
     for argv in (["status"], ["status", "--json"], *weighing):
         with pytest.raises(SystemExit) as ended:
             main([*argv, "--lab", LAB])

@@ -75,7 +75,7 @@ def test_each_document_is_described_at_its_command() -> None:
     "words",
     [
         ["status"], ["progress"], ["check"], ["check", "99"], ["doctor"],
-        *([["saves"], ["labs"]] if os.geteuid() == 0 else []),  # root measures their size
+        *([["snapshots"], ["labs"]] if os.geteuid() == 0 else []),  # root measures their size
     ],
 )  # fmt: skip
 def test_an_answer_has_the_documented_fields(lab: str, words: list[str], capfd: pytest.CaptureFixture[str]) -> None:

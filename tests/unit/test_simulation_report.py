@@ -1,4 +1,4 @@
-"""``workshop rehearse``: one's own cluster, without a lab, root or Linux, and without a word of its secrets."""
+"""``workshop simulate``: one's own cluster, without a lab, root or Linux, and without a word of its secrets."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def described(directory: Path, text: str, **wishes: Any) -> ClusterSpec:
 def answer(capfd: pytest.CaptureFixture[str], *words: str) -> tuple[int, str]:
     """The exit status, and all that was printed."""
     with pytest.raises(SystemExit) as end:
-        main(["rehearse", *words])
+        main(["simulate", *words])
     assert isinstance(end.value.code, int)
     return end.value.code, "".join(capfd.readouterr())
 
@@ -213,7 +213,7 @@ for name in ("SIGKILL", "SIGHUP", "SIGUSR1", "SIGALRM", "SIGSTOP", "SIGCONT"):
 def test_it_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
     written(tmp_path, ELSEWHERE, "sitecustomize.py")  # in each process that is started, also those that simulate
     page = str(tmp_path / "page.html")
-    command = ["-m", "labhelpers.cli", "rehearse", written(tmp_path, MEMBER), *ONE_RUN, "--html", page]
+    command = ["-m", "labhelpers.cli", "simulate", written(tmp_path, MEMBER), *ONE_RUN, "--html", page]
     environ = {**os.environ, "PYTHONPATH": str(tmp_path), "PATH": "/nonexistent"}
     run = subprocess.run([sys.executable, *command], env=environ, capture_output=True, text=True, timeout=300)
     assert (run.returncode, run.stderr) == (0, "") and "promoted self to leader" in run.stdout

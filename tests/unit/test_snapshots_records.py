@@ -83,7 +83,7 @@ def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -
     with pytest.raises(UsageError, match=f" {proposed}$") as refused:
         checked_name(name, [])
     assert checked_name(proposed, []) == proposed
-    assert f"workshop save {proposed}" in str(refused.value)
+    assert f"workshop snapshot {proposed}" in str(refused.value)
 
 
 def test_a_reserved_prefix_is_named() -> None:
@@ -92,7 +92,7 @@ def test_a_reserved_prefix_is_named() -> None:
 
 
 def test_taken_name_is_refused_unless_it_is_to_be_replaced() -> None:
-    with pytest.raises(UsageError, match="save --force mine"):
+    with pytest.raises(UsageError, match="snapshot --force mine"):
         checked_name("mine", [SNAPSHOT])
     assert checked_name("mine", [SNAPSHOT], replace=True) == "mine"
 

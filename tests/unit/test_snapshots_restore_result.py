@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from labhelpers.cli.snapshots import list_saves
+from labhelpers.cli.snapshots import snapshots as snapshots_command
 from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.paths import LabPaths
 from labhelpers.lifecycle.snapshots.records import record_path
@@ -47,6 +47,6 @@ def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
 
 
 def test_saves_of_a_lab_that_is_absent_name_the_way_to_it() -> None:
-    done = CliRunner().invoke(list_saves, ["--lab", "test-absent"])
+    done = CliRunner().invoke(snapshots_command, ["--lab", "test-absent"])
     assert isinstance(done.exception, LabNotFoundError)
     assert done.exception.exit_code != 0

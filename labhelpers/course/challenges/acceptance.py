@@ -58,7 +58,7 @@ def answer(
     if test:
         seed = secrets.randbelow(10_000) if seed is None else seed
         passed = accept(open_it(), commission, seed, say)
-        again = command_hint(f"commission {chapter} --test --seed {seed}")
+        again = command_hint(f"case-study {chapter} --test --seed {seed}")
         say(
             tr("The customer accepts your work.")
             if passed
@@ -66,9 +66,9 @@ def answer(
         )
     else:
         say(
-            tr("Choose your settings, then have them tested: {test}", test=command_hint(f"commission {chapter} --test"))
+            tr("Choose your settings, then have them tested: {test}", test=command_hint(f"case-study {chapter} --test"))
         )
-    say(tr("Before the next chapter: {reset}", reset=command_hint("commission --reset")))
+    say(tr("Before the next chapter: {reset}", reset=command_hint("case-study --reset")))
     return passed
 
 

@@ -11,7 +11,7 @@
     %%solution CHECK                a task's solution, while the check fails
     %goto CHAPTER                   start anywhere
     %challenge NAME                 repair a fault from its symptom
-    %commission NN  %shift          meet a customer's wish; be on call
+    %case_study NN  %shift          configure the cluster for a customer; be on call
 
 Errors are :class:`labhelpers.common.errors.LabError`, one sentence each, never IPython's own
 ``UsageError``, which nbval ignores.
@@ -25,7 +25,7 @@ watch        ``%watch``
 predictions  ``%%predict`` and ``%outcome``
 course       ``%chapter``, ``%check``, ``%hint`` and ``%goto``
 exercise     ``%task``, ``%answer`` and ``%%solution``
-challenge    ``%challenge``, ``%commission`` and ``%shift``
+challenge    ``%challenge``, ``%case_study`` and ``%shift``
 
 Their tools:
 
@@ -79,6 +79,7 @@ def load(ipython: Any) -> None:
         ipython.register_magics(magics)
         for names in magics.magics.values():
             named.update(names)
+    ipython.register_magic_function(named["case_study"], magic_name="commission")  # its former name
     matchers = ipython.Completer.custom_matchers
     matchers[:] = [each for each in matchers if getattr(each, "matcher_identifier", "") != "workshop"]
     matchers.append(make_matcher(named))

@@ -1,4 +1,4 @@
-"""``%challenge``, ``%commission`` and ``%shift``: practice without a chapter to follow."""
+"""``%challenge``, ``%case_study`` and ``%shift``: practice without a chapter to follow."""
 
 from __future__ import annotations
 
@@ -43,11 +43,11 @@ class ChallengeMagics(WorkshopMagics):
     @magic_arguments.argument("--seed", type=int, help="draw the same faults as somebody else")
     @magic_arguments.argument("--reset", action="store_true", help="give Patroni the course's settings again")
     @line_magic
-    def commission(self, line: str) -> None:
+    def case_study(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
         from labhelpers.course.challenges import acceptance
 
-        given = parse(self.commission, line)
+        given = parse(self.case_study, line)
         acceptance.answer(self.session.lab, print, given.chapter, test=given.test, reset=given.reset, seed=given.seed)
 
     @no_var_expand

@@ -25,7 +25,7 @@ class NodesRefusedError(HostError):
         self.refusals = dict(refusals)
         names = ", ".join(self.refusals)
         words = next(iter(self.refusals.values()))
-        saves, fresh = command_hint("saves", lab), command_hint("goto fresh", lab)
+        saves, fresh = command_hint("snapshots", lab), command_hint("goto fresh", lab)
         super().__init__(
             tr(
                 "Can't start {names}: {words}. If you can't repair that, go to another snapshot (see {snapshots}) or "

@@ -1,4 +1,4 @@
-"""Saves and restores the whole lab in seconds, with disks, DCS and data, for ``save`` and ``goto``.
+"""Saves and restores the whole lab in seconds, with disks, DCS and data, for ``snapshot`` and ``goto``.
 
 saves          saves the lab, returns to a save, deletes saves
 transition     how a lab goes from one state to another: look, build, stop, switch, start

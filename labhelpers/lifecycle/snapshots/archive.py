@@ -137,7 +137,7 @@ def take(lab: Lab, file: Path, *, progress: ProgressCallback = no_progress) -> S
     save = replace(save, id_base=save.id_base and base)  # its files will belong to this lab's users
     require_usable(lab, save)
     if any(known.name == save.name for known in read_snapshots(lab.paths)):  # before the whole file is read
-        delete = command_hint(f"saves --delete {save.name}", lab.name)
+        delete = command_hint(f"snapshots --delete {save.name}", lab.name)
         raise name_is_taken(save.name, tr("Remove it first: {delete}", delete=delete))
     size = judge(file, save, free_bytes(lab.paths.root))
     require_room(lab, lambda directory: free_bytes(directory) - size)

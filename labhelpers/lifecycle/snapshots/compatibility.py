@@ -162,7 +162,7 @@ def require_usable(lab: Lab, save: Snapshot) -> None:
     """Raises :class:`LabError` if the save can't be used in this lab, with the reason."""
     why = why_unusable(lab, save)
     if why:
-        saves = command_hint("saves", lab.name)
+        saves = command_hint("snapshots", lab.name)
         raise LabError(
             tr(
                 "The snapshot {name!r} can't be used here: {why}. See the others: {snapshots}",
@@ -177,7 +177,7 @@ def require_room(lab: Lab, free: FreeBytes) -> None:
     """Raises :class:`LabError` if fewer than ``ROOM_BYTES`` bytes are free."""
     available = free(lab.paths.root)
     if available < ROOM_BYTES:
-        delete = command_hint(tr("saves --delete NAME"), lab.name)
+        delete = command_hint(tr("snapshots --delete NAME"), lab.name)
         raise LabError(
             tr(
                 "Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed."

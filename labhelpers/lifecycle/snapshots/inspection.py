@@ -1,5 +1,5 @@
 """Inspects the lab's present state: what works, and whether anybody has changed the lab since the last ``goto`` or
-``save``.
+``snapshot``.
 
 Untouched nodes still write logs and heartbeats. So only the files are compared that a node does not change by itself,
 together with the database's next transaction, the members' timelines, and all keys in etcd except Patroni's heartbeats.
@@ -36,7 +36,7 @@ OWN_FILES = frozenset(
 
 
 def is_unchanged(lab: Lab) -> bool:
-    """Whether the lab is unchanged since the last ``goto`` or ``save``, or since it was built."""
+    """Whether the lab is unchanged since the last ``goto`` or ``snapshot``, or since it was built."""
     where = read_position(lab.paths)
     if where is None:
         return set(lab.containers.states().values()) == {"running"} and is_fresh(lab)

@@ -1,4 +1,4 @@
-"""Finds an interrupted ``goto`` or ``save``, and says what to do."""
+"""Finds an interrupted ``goto`` or ``snapshot``, and says what to do."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def is_cut_off(paths: LabPaths) -> bool:
 
 
 def unfinished_text(lab: str) -> str | None:
-    """The message about a running or interrupted ``goto`` or ``save``, with what to do; None: there is none."""
+    """The message about a running or interrupted ``goto`` or ``snapshot``, with what to do; None: there is none."""
     where = read_position(LabPaths(lab))
     if where is None or where.settled:
         return None

@@ -89,7 +89,7 @@ def _finish(lab: Lab, name: str, progress: ProgressCallback) -> Snapshot | None:
         not resume(lab, progress)
         or left is None
         or left.leaving
-        or left.command != f"save {name}"
+        or left.command not in (f"snapshot {name}", f"save {name}")  # earlier versions wrote the latter
         or not is_up(lab.topology)
     ):
         return None

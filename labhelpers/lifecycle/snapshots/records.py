@@ -104,7 +104,7 @@ class Position:
     changed."""
     expected: Expected
     command: str = "goto"
-    """While the lab is not settled, what is under way, such as ``save mine``."""
+    """While the lab is not settled, what is under way, such as ``snapshot mine``."""
     leaving: bool = False
     """Whether that command is still stopping the nodes."""
 
@@ -165,7 +165,7 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
     Raises :class:`UsageError`.
     """
     reserved = next((prefix for prefix in RESERVED if name.startswith(prefix)), None)
-    save = command_hint(f"save {_proposed(name)}")
+    save = command_hint(f"snapshot {_proposed(name)}")
     if reserved:
         raise UsageError(
             tr(
@@ -185,7 +185,7 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
             )
         )
     if not replace and any(save.name == name for save in existing):
-        force = command_hint(f"save --force {name}")
+        force = command_hint(f"snapshot --force {name}")
         raise name_is_taken(name, tr("Take another name, or replace it: {force}", force=force))
     return name
 

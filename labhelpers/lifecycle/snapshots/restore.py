@@ -8,7 +8,7 @@ stop     stops the nodes
 switch   renames the link. The old disks are now a save if one was recorded for them, and rubbish otherwise
 start    starts etcd, the leader, its replicas, and waits until the lab is as healthy as when it was saved
 
-A ``save`` is a ``goto`` to the save that it makes. It builds after the stop, since its layer changes until then.
+A ``snapshot`` is a ``goto`` to the save that it makes. It builds after the stop, since its layer changes until then.
 
 Before the switch the lab is wholly in the old state, and after it wholly in the new one. So after an interruption the
 nodes only have to be started. The former leader starts first, because its replicas may lack its last commits.
@@ -115,7 +115,7 @@ class Transition:
 
     def save(self, name: str, kind: SnapshotKind, *, state: str | None = None) -> RestoreResult:
         """Save the present state and continue from it. The nodes stop in order: replicas, leader, then etcd."""
-        lab, what = self._lab, f"save {name}"
+        lab, what = self._lab, f"snapshot {name}"
         with locked(lab.name, say_waiting):
             self.resume()
             require_room(lab, self._free)

@@ -1,4 +1,4 @@
-"""The result of a ``goto`` or a ``save``: where the lab is, and how to return. It is also reported after an
+"""The result of a ``goto`` or a ``snapshot``: where the lab is, and how to return. It is also reported after an
 interruption."""
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, read_positio
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """What a ``goto`` or a ``save`` did."""
+    """What a ``goto`` or a ``snapshot`` did."""
 
     save: Snapshot | None
     """The save at which the lab is now; None: unchanged, because the chapter starts from any state."""

@@ -39,7 +39,7 @@ class _Snapshot(msgspec.Struct, frozen=True):
 
 
 class _Snapshots(msgspec.Struct, frozen=True):
-    """What is needed of the document of ``workshop saves --json``."""
+    """What is needed of the document of ``workshop snapshots --json``."""
 
     saves: tuple[_Snapshot, ...] = ()
 
@@ -115,8 +115,8 @@ def require_guest(classroom: Classroom, lab: Lab, seat: str) -> Guest:
 
 
 def snapshots_there(classroom: Classroom, seat: str) -> HostResult:
-    """The answer of ``workshop saves --json`` on the seat, for :func:`pack`."""
-    return ansible.play(classroom, "command.yml", {"words": ["saves", "--json"]}, only=[seat])[seat]
+    """The answer of ``workshop snapshots --json`` on the seat, for :func:`pack`."""
+    return ansible.play(classroom, "command.yml", {"words": ["snapshots", "--json"]}, only=[seat])[seat]
 
 
 def pack(classroom: Classroom, lab: Lab, seat: str, there: HostResult, report: ProgressCallback = no_progress) -> Path:

@@ -11,16 +11,16 @@
     - name: Save the lab
       ansible.builtin.shell:
         cmd: |
-          exists() { ./workshop saves --json | grep -q '"name": "{{ save }}"'; }
-          if exists; then ./workshop saves --delete {{ save }}; fi
+          exists() { ./workshop snapshots --json | grep -q '"name": "{{ save }}"'; }
+          if exists; then ./workshop snapshots --delete {{ save }}; fi
           # A lab that is broken may not come up again. The save is made all the same.
-          ./workshop save {{ save }} || exists
+          ./workshop snapshot {{ save }} || exists
         chdir: ~/patroni-workshop
       changed_when: true
 
     - name: Pack the save
       ansible.builtin.shell:
-        cmd: ./workshop saves --export {{ save }} {{ archive }}
+        cmd: ./workshop snapshots --export {{ save }} {{ archive }}
         chdir: ~/patroni-workshop
       changed_when: true
 

@@ -16,8 +16,8 @@
       ansible.builtin.shell:
         cmd: |
           set -eu
-          if ./workshop saves --json | grep -q '"name": "{{ save }}"'; then ./workshop saves --delete {{ save }}; fi
-          ./workshop saves --import ~/.patroni-workshop-lab.tar.gz
+          if ./workshop snapshots --json | grep -q '"name": "{{ save }}"'; then ./workshop snapshots --delete {{ save }}; fi
+          ./workshop snapshots --import ~/.patroni-workshop-lab.tar.gz
           rm ~/.patroni-workshop-lab.tar.gz
         chdir: ~/patroni-workshop
       changed_when: true
