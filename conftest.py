@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import os
+
+# No log file in the real home directory; the tests' child processes inherit the variable.
+os.environ.setdefault("WORKSHOP_LOG", "")
+
 pytest_plugins = (
     "tests.support.tiers",
     "tests.support.labs",

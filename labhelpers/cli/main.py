@@ -11,6 +11,7 @@ import errno
 import gettext
 import importlib
 import io
+import logging
 import os
 import sys
 from collections.abc import Callable, Iterable, Sequence
@@ -25,6 +26,7 @@ from labhelpers.common import json_output
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import LabError, did_you_mean, printable
 from labhelpers.common.i18n import LOCALE, language, tr
+from labhelpers.common.logs import configure_logging
 from labhelpers.common.paths import STATE
 from labhelpers.common.typography import NO_BREAK_SPACE, french
 
@@ -66,6 +68,8 @@ GROUPS = {
 }
 """The commands by group, in the order of the help, each as ``module:function`` in this package."""
 COMMANDS = {name: location for group in GROUPS.values() for name, location in group.items()}
+
+logger = logging.getLogger(__name__)
 
 
 def load_command(name: str) -> click.Command:
@@ -138,8 +142,11 @@ def _introduction() -> str:
     help=tr("Print the version."),
 )
 @click.command(cls=LazyGroup, help=_introduction(), context_settings={"help_option_names": ["-h", "--help"]})
-def workshop() -> None:
-    pass
+@click.option("--debug", is_flag=True, help=tr("Print the log on stderr, with the traceback of an error."))
+@click.pass_context
+def workshop(ctx: click.Context, debug: bool) -> None:
+    configure_logging(debug=debug)
+    logger.info("workshop %s", ctx.invoked_subcommand)
 
 
 def main(argv: list[str] | None = None) -> None:
@@ -151,7 +158,13 @@ def main(argv: list[str] | None = None) -> None:
 
 
 def _command(arguments: list[str]) -> Any:
-    return workshop.main(args=arguments, prog_name="workshop", standalone_mode=False)
+    try:
+        return workshop.main(args=arguments, prog_name="workshop", standalone_mode=False)
+    except click.ClickException:
+        raise  # not logged: a usage error quotes the arguments
+    except Exception:
+        logger.info("the command failed", exc_info=True)
+        raise
 
 
 def speak_in_any_locale() -> None:
@@ -192,7 +205,8 @@ def _lab_of(path: Path) -> str | None:
 
 def wants_document(arguments: Sequence[str]) -> bool:
     """Whether a command line asks for JSON, even if it is wrong. Some commands pass their arguments on to another."""
-    return "--json" in arguments and arguments[0] not in PASSING_ON
+    words = [word for word in arguments if word != "--debug"]
+    return "--json" in words and words[0] not in PASSING_ON
 
 
 def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:

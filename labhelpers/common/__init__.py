@@ -12,6 +12,7 @@ selected_lab         which lab a command is for, and how a message names it
 
 Files and processes:
 
+logs                 the log file, ``--debug``, and errors that are logged instead of raised
 paths                where a lab's state lies
 state_files          a lab's state as JSON, checked when read and replaced in one step
 locks                locks that end with their process

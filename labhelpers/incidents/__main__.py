@@ -5,11 +5,13 @@ from __future__ import annotations
 import argparse
 
 from labhelpers.common.command_hints import selecting
+from labhelpers.common.logs import configure_logging
 from labhelpers.incidents import auto_undo
 
 parser = argparse.ArgumentParser(prog="labhelpers.incidents", description="Watch over a lab's incidents.")
 parser.add_argument("role", choices=["auto_undo"])
 parser.add_argument("--lab", required=True)
 lab = parser.parse_args().lab
+configure_logging()
 with selecting(lab):
     auto_undo.run(lab)

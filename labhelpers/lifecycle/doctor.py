@@ -18,6 +18,7 @@ from pathlib import Path
 from labhelpers.common import json_output
 from labhelpers.common.command_hints import MAIN, command_hint, program
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import log_file
 from labhelpers.common.paths import STATE
 from labhelpers.lab.nodes.host import RootNeedsPasswordError, as_root, require_root_without_terminal
 from labhelpers.lab.playbook.files import kernel, preflight
@@ -109,6 +110,7 @@ def kernel_facts(said: str) -> Iterator[MachineFact]:
 def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     """Run all checks of this machine."""
     yield MachineFact(tr("system"), f"{platform.system()} {platform.release()}, Python {platform.python_version()}")
+    yield MachineFact(tr("log file"), str(log_file() or tr("none; use --debug")))
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     missing = sorted({package for command, package in COMMANDS.items() if not shutil.which(command, path=path)})
     yield MachineFact(

@@ -52,6 +52,7 @@ from typing import Any
 
 def load(ipython: Any) -> None:
     """Register the magics and their completion, once in each kernel."""
+    from labhelpers.common.logs import configure_logging
     from labhelpers.jupyter.magics.base import NotebookSession
     from labhelpers.jupyter.magics.challenge import ChallengeMagics
     from labhelpers.jupyter.magics.commands import CommandMagics
@@ -65,6 +66,7 @@ def load(ipython: Any) -> None:
     from labhelpers.jupyter.magics.watch import WatchMagics
     from labhelpers.lab import progress_log
 
+    configure_logging()
     if is_typed(ipython):
         progress_log.begin()
     explain_missing_names(ipython)

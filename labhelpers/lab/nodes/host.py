@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import getpass
 import grp
+import logging
 import os
 import re
 import shutil
@@ -29,6 +30,8 @@ TIME_IS_UP = (124, 137)
 """Exit statuses of ``timeout`` after it has terminated or killed its command."""
 
 SUDO_REFUSED = re.compile(r"^(sudo: .*(password|authentication|terminal)|Sorry, user |\S+ is not in the sudoers)", re.M)
+
+logger = logging.getLogger(__name__)
 
 
 class RootCommandFailedError(HostError):
@@ -138,6 +141,7 @@ def as_root(
     Raises :class:`RootCommandFailedError` where it fails and ``check`` is set, :class:`HostError` where nobody can
     become root or the time is up.
     """
+    logger.debug("running %s as root", argv[0])
     command, bound = _bounded(argv, timeout)
     try:
         done = subprocess.run(

@@ -57,6 +57,8 @@ LONGEST_PAUSE = 0.03
 OnLine = Callable[[str, str, str], None]
 """Called with the node, a line, and ``stdout`` or ``stderr``, from the thread of that node."""
 
+logger = logging.getLogger(__name__)
+
 
 class Node:
     """One node of a running lab.
@@ -107,6 +109,7 @@ class Node:
 
         def result(exited: int | None, error: str | None = None) -> CommandResult:
             seconds = time.monotonic() - started
+            logger.debug("command on %s, %.2f s: %s", self.name, seconds, error or f"exit status {exited}")
             return CommandResult(self.name, command, exited, stdout.text, stderr.text, seconds, error)
 
         trouble = self._problem_before()
