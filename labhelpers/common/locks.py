@@ -25,6 +25,7 @@ from typing import IO
 from labhelpers.common import state_files
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import wait_until
 
@@ -108,7 +109,7 @@ def is_locked(path: Path) -> bool:
 
 def holder_of(path: Path) -> Holder | None:
     """Who holds the lock. None: nobody, or the lock does not name its holder."""
-    with suppress(LabError, OSError):
+    with suppress_and_log(LabError, OSError):
         holder = state_files.read(path, Holder, largest=LONGEST_NOTE_BYTES)
         return holder if is_locked(path) else None
     return None
@@ -144,7 +145,7 @@ def _is_there(path: Path, handle: int) -> bool:
 
 def _note(handle: int, doing: str) -> None:
     holder = Owner.of()
-    with suppress(OSError):  # a full disk: the lock holds without its note
+    with suppress_and_log(OSError):  # a full disk: the lock holds without its note
         os.ftruncate(handle, 0)
         if holder is not None:
             os.pwrite(handle, json.dumps(asdict(Holder(doing, holder))).encode(), 0)

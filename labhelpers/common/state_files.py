@@ -28,6 +28,7 @@ from typing import Any, TypeVar
 
 from labhelpers.common.errors import LabError, printable
 from labhelpers.common.i18n import megabytes, tr
+from labhelpers.common.logs import suppress_and_log
 
 T = TypeVar("T")
 
@@ -133,12 +134,12 @@ def set_aside(problem: StateFileDamagedError) -> StateFileDamagedError:
     """
     path = problem.path
     aside = path.with_name(f"{path.name}.damaged-{datetime.datetime.now():%Y%m%d-%H%M%S-%f}")
-    with contextlib.suppress(OSError):
+    with suppress_and_log(OSError):
         now = path.lstat()
         if problem.seen is not None and not os.path.samestat(now, problem.seen):
             return problem
         path.rename(aside)
-        with contextlib.suppress(OSError):
+        with suppress_and_log(OSError):
             sync(path.parent)
         _keep_few(path)
         return StateFileDamagedError(path, problem.why, problem.seen, aside)
@@ -153,7 +154,7 @@ def set_aside_of(path: Path) -> list[Path]:
 def _keep_few(path: Path) -> None:
     """Remove the oldest ones. Anything that is not a file, such as a directory, stays."""
     for oldest in set_aside_of(path)[:-SET_ASIDE_KEPT]:
-        with contextlib.suppress(OSError):
+        with suppress_and_log(OSError):
             oldest.unlink()
 
 
@@ -204,7 +205,7 @@ def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.st
             os.fsync(handle)
         new.replace(path)
     except BaseException:
-        with contextlib.suppress(OSError):
+        with suppress_and_log(OSError):
             new.unlink()
         raise
     sync(path.parent)

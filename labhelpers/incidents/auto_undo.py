@@ -19,7 +19,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
@@ -29,6 +29,7 @@ from labhelpers.common.child_environment import as_child, for_python, python_arg
 from labhelpers.common.errors import BusyError, LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import holder_of, is_locked, take
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.engine import Engine
@@ -226,7 +227,7 @@ def watch(auto_undo: AutoUndo, journal: Journal) -> None:
             if not auto_undo.look():
                 if not auto_undo.lab_exists():
                     return
-                with suppress(BusyError, OSError), journal.locked("auto_undo"):  # otherwise it continues
+                with suppress_and_log(BusyError, OSError), journal.locked("auto_undo"):  # otherwise it continues
                     if not journal.entries() and not journal.notebooks():
                         duty.close()
                         return

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
+
+from labhelpers.common.logs import suppress_and_log
 
 FILE = "incidents.log"
 _ENOUGH_BYTES = 64 * 1024
@@ -12,7 +13,7 @@ _ENOUGH_BYTES = 64 * 1024
 
 def say(log_directory: Path, sentence: str) -> None:
     """Append one line in a single write, so that lines never mix. With a full disk, only this line is lost."""
-    with suppress(OSError):
+    with suppress_and_log(OSError):
         log_directory.mkdir(parents=True, exist_ok=True)
         line = f"{datetime.now(UTC).isoformat(timespec='seconds')} {' '.join(sentence.split())}\n"
         with (log_directory / FILE).open("a", encoding="utf-8") as file:

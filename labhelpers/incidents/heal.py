@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence, Set
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.actions import (
     SMALL_DISK,
@@ -383,7 +383,7 @@ def _settled(driver: LabDriver) -> Survey:
         seen = survey(driver)
         return not seen.leftovers or any(one.kind in _AT_ONCE for one in seen.leftovers)
 
-    with suppress(WaitTimeoutError):
+    with suppress_and_log(WaitTimeoutError):
         wait_until(clean, what="residues", timeout=SETTLE_SECONDS, every=0.5)
     return seen
 

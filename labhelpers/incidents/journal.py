@@ -12,7 +12,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -25,6 +25,7 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import LockHeldError, held
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.process_identity import Owner, boot_id
 from labhelpers.common.state_files import sync, try_read, write
 from labhelpers.incidents.actions import POWEROFF_SECONDS, REACH_SECONDS, Action
@@ -221,7 +222,7 @@ class Journal:
             owner = try_read(path, Owner)
             if owner is None:
                 continue
-            with suppress(OSError):  # the note of an ended kernel does no harm
+            with suppress_and_log(OSError):  # the note of an ended kernel does no harm
                 if owner.alive:
                     alive.append((path.stat().st_mtime, owner))
                 else:

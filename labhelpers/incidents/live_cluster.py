@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from datetime import datetime
 from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.access import yaml_document
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, diagnose, rejoin, why_etcd_fails
@@ -81,7 +81,7 @@ class LiveCluster:
         states = self._lab.containers.states()
         for node in _last_first(self._lab.topology.etcd, self._etcd_led):
             if states.get(node) == "running":
-                with suppress(LabError):
+                with suppress_and_log(LabError):
                     if self._lab.etcd.status(node).is_leader:
                         self._etcd_led = node
                         return node
@@ -92,7 +92,7 @@ class LiveCluster:
         now = time.monotonic()
         if now - self._settings_at > SETTINGS_EVERY_SECONDS:
             running = _running(self._lab.topology.postgres, self._lab.containers.states())
-            with suppress(LabError):
+            with suppress_and_log(LabError):
                 self._settings, self._settings_at = Settings.from_config(self._lab.patroni.config(*running)), now
         return self._settings
 
@@ -124,7 +124,7 @@ class LiveCluster:
         self._nodes.run([node], script, timeout=REJOIN_SECONDS)
 
     def _holds_patroni(self, arbiter: str) -> bool:
-        with suppress(EtcdUnreachableError):
+        with suppress_and_log(EtcdUnreachableError):
             return self._lab.etcd.get(self._lab.etcd.patroni_key("initialize"), via=arbiter) is not None
         return False
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.lab.cluster_state import Cluster, Member, health
@@ -152,7 +152,7 @@ class _Wait:
         elif self._behind_since is None:
             self._behind_since = now
         elif now - self._behind_since > BEHIND_SECONDS * timeout_factor():
-            with suppress(LabError):  # it is tried again after the same time
+            with suppress_and_log(LabError):  # it is tried again after the same time
                 self._driver.cluster.begin_wal_file(leader.node)
             self._behind_since = now
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import asdict, dataclass
 
 from labhelpers.common import json_output
 from labhelpers.common.errors import EtcdUnreachableError, PatroniRefusedError, PatroniUnreachableError
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.etcd import Etcd
@@ -105,11 +105,11 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
 def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[str, str]) -> tuple[Cluster, ...]:
     scopes, found = [], []
     for arbiter in (node for node in topology.etcd if states[node] == "running"):
-        with suppress(EtcdUnreachableError):  # the diagnosis says why
+        with suppress_and_log(EtcdUnreachableError):  # the diagnosis says why
             scopes = Etcd(topology).scopes(arbiter)
             break
     for scope in (each for each in scopes if each != topology.scope):
-        with suppress(PatroniUnreachableError):  # its members have stopped, and their keys are about to expire
+        with suppress_and_log(PatroniUnreachableError):  # its members have stopped, and their keys are about to expire
             found.append(Patroni(topology, scope).cluster(*running))
     return tuple(found)
 

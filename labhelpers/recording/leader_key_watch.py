@@ -112,7 +112,7 @@ class KeyWatch:
                     await self._read_once(http, node, endpoint.url)
                     await self._follow(http, node, endpoint.url)
             except httpx.TimeoutException:
-                pass
+                pass  # the member is silent, not moved: reopen the watch at the same endpoint
             except (httpx.HTTPError, OSError, ValueError, KeyError):
                 await asyncio.to_thread(service.look_again, endpoint)
             finally:

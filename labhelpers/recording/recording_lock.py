@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import sys
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Literal, TypeAlias
@@ -17,6 +16,7 @@ from labhelpers.common import state_files
 from labhelpers.common.errors import BusyError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import is_locked, take
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 
 LOCK = ".lock"
@@ -63,7 +63,7 @@ def end_recording(directory: Path, command: Command) -> None:
     if is_locked(directory / LOCK):
         print(tr("A recording of this lab is under way: it ends now."), file=sys.stderr, flush=True)
         state_files.write(_file(directory), change)
-        with suppress(WaitTimeoutError):
+        with suppress_and_log(WaitTimeoutError):
             wait_until(
                 lambda: not is_locked(directory / LOCK),
                 what=tr("the recording's end"),

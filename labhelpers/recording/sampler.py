@@ -137,7 +137,7 @@ class Sampler:
                 for name in self._topology.etcd:
                     group.create_task(self._follow_etcd(name))
         except asyncio.CancelledError:
-            pass
+            pass  # this is how the sampler is stopped
         finally:
             for probe in self._probes.values():
                 probe.forget()
@@ -198,7 +198,7 @@ class Sampler:
         while True:
             sample = EtcdSample(time.monotonic(), name, answered=False)
             if self._states.get(name) not in GONE and self._may_send():
-                with contextlib.suppress(NoAnswerError, ValueError, KeyError):
+                with contextlib.suppress(NoAnswerError, ValueError, KeyError):  # recorded as not answered
                     body = await ask(etcd, ETCD_STATUS, body="{}", timeout=ANSWER_TIMEOUT_SECONDS)
                     sample = read_etcd_status(body, name, time.monotonic())
             self._tell(sample)
@@ -231,7 +231,7 @@ class Sampler:
             now = time.monotonic()
             return read_answer(body, at=now, member=name, node_state=state, took_seconds=now - begin)
         except (NoAnswerError, ValueError):
-            pass
+            pass  # ask PostgreSQL directly, or record that the member did not answer
         state = self._states.get(name)
         probe = self._probes.get(name)
         direct = await probe.look(state) if probe is not None and state not in GONE else None

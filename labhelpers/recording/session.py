@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import seconds, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import Prediction, Settings, SimQuery, predict
 from labhelpers.lab.nodes.container_states import StatesReader
@@ -131,7 +132,7 @@ class Session:
             for client in self.clients:
                 self._writer.write(client.info())
                 client.start(self.path)
-            with contextlib.suppress(LabError):
+            with suppress_and_log(LabError):
                 wait_until(
                     lambda: self.sampler.watch.live or not self.sampler.running,
                     what="the watch on the leader key",
@@ -151,7 +152,7 @@ class Session:
                 atexit.unregister(self.stop)
                 try:
                     self._end()
-                    with contextlib.suppress(LabError):  # there is no leader: the chapter counts later
+                    with suppress_and_log(LabError):  # there is no leader: the chapter counts later
                         self.account()
                     self._tell_viewers()
                     note_outage(self)
@@ -167,7 +168,7 @@ class Session:
             for client in self.clients:
                 client.stop()
             self.sampler.stop()
-            with contextlib.suppress(Exception):  # the recording must not fail because of these details
+            with suppress_and_log(Exception):  # the recording must not fail because of these details
                 self._read_node_logs()
             self._compare_with_predictions()
         finally:
@@ -203,7 +204,7 @@ class Session:
             self._key_log.add(record)
 
     def _look_around(self) -> None:
-        with contextlib.suppress(LabError, OSError):
+        with suppress_and_log(LabError, OSError):
             self._incidents.look()
         if self._ended_by is None and not self.stopped:
             self._ended_by = self._lab_changes.change()
@@ -245,7 +246,7 @@ class Session:
     def outage(self, mark: Mark | None = None, client: str | None = None) -> Outage | None:
         """The outage after an incident (the latest, unless given), split by layer; None if there was no fault."""
         if not self.stopped and time.monotonic() - self._logs_read_at >= LOGS_EVERY_SECONDS:
-            with contextlib.suppress(LabError):
+            with suppress_and_log(LabError):
                 self._read_node_logs()
         recording = self.recording
         return measure_outage(recording, mark, prediction=self.prediction(mark), client=client)

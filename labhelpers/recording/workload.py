@@ -279,6 +279,7 @@ class Reader:
         """
         while not self._stopping.is_set():
             if writer.is_connected():
+                # Errors are expected during an outage, which the writer records.
                 with suppress(psycopg.Error), psycopg.connect(self._settings.conninfo, autocommit=True) as connection:
                     self._read(connection)
             self._stopping.wait(self._settings.retry_pause_seconds)

@@ -16,6 +16,7 @@ from psycopg.conninfo import make_conninfo
 from labhelpers.common.child_environment import PYTHON, as_child, for_python, python_argv
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.client_network import ClientNetwork
 from labhelpers.lab.nodes.host import root_argv
 from labhelpers.recording.events import ClientInfo
@@ -180,7 +181,7 @@ def make_client(lab: Lab, spec: ClientSpec | Client) -> Client:
 
 def leave_client_network(lab: Lab) -> None:
     """Remove the lab's client namespace, if it exists and contains no process."""
-    with contextlib.suppress(LabError):  # heal finds and removes what is left
+    with suppress_and_log(LabError):  # heal finds and removes what is left
         network = ClientNetwork(lab.topology)
         if network.is_left_behind():
             network.remove()

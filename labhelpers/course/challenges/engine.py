@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,7 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError, UsageError, WaitTimeoutError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import take
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.model import Challenge, carry_out
@@ -119,7 +120,7 @@ def _wrong_for_long(lab: Lab, challenge: Challenge) -> CheckResult | None:
         wrong = first_wrong(lab, challenge)
         return wrong is None or wrong.findings[0].key in NODE_AWAY
 
-    with suppress(WaitTimeoutError):
+    with suppress_and_log(WaitTimeoutError):
         wait_until(decided, what=challenge.name, timeout=WELL_SECONDS, every=1.0)
     return wrong
 

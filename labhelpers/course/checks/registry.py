@@ -18,13 +18,13 @@ import pkgutil
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError, UsageError, WaitTimeoutError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks.finding import Finding
 from labhelpers.course.checks.probes import NODE_AWAY, no_answer, why_silent
@@ -197,7 +197,7 @@ def run_check(lab: Lab, name: str, *, timeout: float = 0.0) -> CheckResult:
         results.append(CheckResult(found, tuple(_findings(lab, found))))
         return results[-1].passed or any(finding.key in NODE_AWAY for finding in results[-1].findings)
 
-    with suppress(WaitTimeoutError):
+    with suppress_and_log(WaitTimeoutError):
         wait_until(is_over, what=name, timeout=timeout, every=1.0)
     return results[-1]
 

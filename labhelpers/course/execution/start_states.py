@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageError, did_you_mean
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.interactive import in_batch
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
@@ -255,7 +256,9 @@ class _Haste:
 
     def begin(self) -> None:
         """As soon as there is a cluster with a configuration; until then nothing happens."""
-        with suppress(PatroniUnreachableError):  # a new leader has its key a moment before it writes the configuration
+        with suppress_and_log(
+            PatroniUnreachableError
+        ):  # a new leader has its key a moment before it writes the configuration
             if not self._usual and self._patroni.known_leader() and (usual := self._patroni.config().get("loop_wait")):
                 self._usual = {"loop_wait": usual}
                 self._patroni.patch_config({"loop_wait": 1})
@@ -294,7 +297,7 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Pro
     haste = _Haste(lab)
     done = execute_notebook(path, path, lab=lab.name, language=spoken, on_cell=say, log=path.with_suffix(".log"))
     if done.outcome != "passed":
-        with suppress(LabError):  # the cell's failure is the one to tell
+        with suppress_and_log(LabError):  # the cell's failure is the one to tell
             haste.end()
         if done.outcome == "interrupted":
             raise KeyboardInterrupt

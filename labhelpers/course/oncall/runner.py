@@ -8,12 +8,12 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.engine import next_hint
@@ -151,7 +151,7 @@ class Duty:
     def _tidy_up(self, case: OnCallScenario, values: dict[str, str]) -> None:
         if case.name in CHALLENGES and self._wrong(case):
             for script in CHALLENGES[case.name].solution:
-                with suppress(LabError):  # the trainee may have done this step; the checks below decide
+                with suppress_and_log(LabError):  # the trainee may have done this step; the checks below decide
                     carry_out(self._lab, [script], values)
         incidents.heal(self._lab)
         try:
@@ -163,7 +163,7 @@ class Duty:
     def _count(self) -> Count | None:
         """None without a leader that answers."""
         last = max(each.sequence for each in self._session.recording.attempts)
-        with suppress(LabError):
+        with suppress_and_log(LabError):
             if (leader := self._lab.patroni.cluster().leader) and (accounts := self._session.account((), leader.node)):
                 return Count(frozenset(accounts[0].lost), last, leader.timeline or 0, leader.node)
         return None

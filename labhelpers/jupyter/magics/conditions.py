@@ -21,6 +21,7 @@ from typing import Any
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.cluster_state import WRITABLE_ROLES, Cluster, health
 
 _FORM = re.compile(r"(?P<name>[a-z-]+?)(?:(?P<sign>!?=)(?P<value>[\w-]+))?")
@@ -72,11 +73,9 @@ def nobody_leads(seen: Seen) -> bool:
     Both are asked: a frozen leader accepts no writes although its key still exists, and without etcd a leader continues
     until its lease ends.
     """
-    try:
+    with suppress_and_log(LabError):  # without etcd, the members decide
         if seen.lab.etcd.leader_key() is not None:
             return False
-    except LabError:
-        pass
     for name in seen.lab.topology.postgres:
         status = seen.lab.patroni.node_status(name, timeout=1)
         if status and status.get("role") in WRITABLE_ROLES:

@@ -3,7 +3,6 @@ lab's state."""
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -13,6 +12,7 @@ from IPython.core.magic import line_magic, magics_class, no_var_expand
 
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
@@ -59,7 +59,7 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
             return True
         return any(each.key in LASTING for each in results[-1].findings)
 
-    with contextlib.suppress(WaitTimeoutError):
+    with suppress_and_log(WaitTimeoutError):
         wait_until(is_settled, what=chapter, timeout=SETTLE_SECONDS, every=1.0)
     return results
 

@@ -12,6 +12,7 @@ import time
 from labhelpers.common.command_output import CommandResult, OutputStream
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import physical_wait
 from labhelpers.course.execution.kernels import environment
 from labhelpers.lab.nodes.host import as_root
@@ -73,7 +74,7 @@ def _end(process: subprocess.Popen[bytes]) -> None:
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
     if _group_lives(process.pid):
-        with contextlib.suppress(LabError):
+        with suppress_and_log(LabError):
             as_root(["kill", "-TERM", "--", f"-{process.pid}"], timeout=5, check=False)
 
 

@@ -27,6 +27,7 @@ from urllib.parse import urlsplit
 import httpx
 import yaml
 
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import POSTGRES_PORT, Topology
@@ -70,7 +71,7 @@ class Identity:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE if self.authorities is None else ssl.CERT_REQUIRED
         if self.authorities:
-            with suppress(ssl.SSLError):  # it is damaged: nothing will be trusted
+            with suppress_and_log(ssl.SSLError):  # it is damaged: nothing will be trusted
                 context.load_verify_locations(cadata=self.authorities)
         elif self.authorities is not None:
             context.load_default_certs()
@@ -78,7 +79,7 @@ class Identity:
             file = os.memfd_create("certificate")  # OpenSSL wants a file: this one is never on a disk
             try:
                 os.write(file, self.certificate.encode())
-                with suppress(ssl.SSLError):  # it is damaged: the service will say that it wants one
+                with suppress_and_log(ssl.SSLError):  # it is damaged: the service will say that it wants one
                     context.load_cert_chain(f"/proc/self/fd/{file}", password=self.key_password)
             finally:
                 os.close(file)
@@ -259,7 +260,7 @@ def etcd_gateway(environment: str, address: str, read: ReadFiles) -> Endpoint | 
 
 def wants_login(etcd: Endpoint) -> bool:
     """Whether etcd reads a key for nobody without a user."""
-    with suppress(httpx.HTTPError):
+    with suppress_and_log(httpx.HTTPError):
         return not _post(etcd, "kv/range", {"key": base64.b64encode(b"/").decode()}).is_success
     return False
 
@@ -268,7 +269,7 @@ def logged_in(etcd: Endpoint, written: Iterable[str]) -> Endpoint:
     """The endpoint with the token that etcd gives for the user and the password in Patroni's files; unchanged if it
     gives none (https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/#authentication)."""
     for login in (_section(yaml_document(text), "etcd3") for text in written):
-        with suppress(httpx.HTTPError, ValueError):
+        with suppress_and_log(httpx.HTTPError, ValueError):
             body = {"name": _text(login, "username"), "password": _text(login, "password")}
             if token := _text(_post(etcd, "auth/authenticate", body).json(), "token"):
                 return replace(etcd, identity=replace(etcd.identity, authorization=token))

@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +16,7 @@ import httpx
 
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
 from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.access import etcd_service, is_of_tls
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
@@ -186,7 +186,7 @@ class Etcd:
     def release_leader_key(self, via: Iterable[str]) -> None:
         """Delete the leader key through the first of these nodes that does so within a second, if any does."""
         for node in via:
-            with suppress(EtcdUnreachableError):
+            with suppress_and_log(EtcdUnreachableError):
                 self._ask(node, "kv/deleterange", {"key": encode(self.leader_key_path)}, timeout=1)
                 return
 

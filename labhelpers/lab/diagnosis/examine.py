@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
 from labhelpers.common.errors import LabError, letting_in
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.clients.patroni_answers import HistoryLine, streamed_to
@@ -47,9 +47,9 @@ def diagnose(
     if leader is None:
         if not cluster.paused:
             told, settings, sync = reports(nodes, running, topology), Settings(), None
-            with suppress(LabError):
+            with suppress_and_log(LabError):
                 settings = Settings.from_config(patroni.config(*running))
-            with suppress(LabError):
+            with suppress_and_log(LabError):
                 sync = etcd.get(etcd.patroni_key("sync"))
             failing = [each for each in (why_it_fails(report, topology) for report in told.values()) if each]
             known = [replace(trouble, bars=True) for trouble in failing if trouble.remedy]
@@ -82,7 +82,7 @@ def _why_not_all_follow(
         return []
     told = reports(nodes, [node for node in running if node in suspects or node in unlisted], topology)
     history: list[HistoryLine] = []
-    with suppress(LabError):
+    with suppress_and_log(LabError):
         history = patroni.history(*running)
     led = _status(patroni, leader, topology)  # after the reports, which have positions too
     system = str(led.get("database_system_identifier", ""))

@@ -102,7 +102,7 @@ class StatesReader:
             if state in ("running", "frozen"):
                 found = self._containers.freezer_file(name)
                 if found is not None:
-                    with contextlib.suppress(OSError):
+                    with contextlib.suppress(OSError):  # without the open file, the state is looked up again
                         self._files[name] = _Kept(found)
         return self._found[name]
 

@@ -9,7 +9,6 @@ database without Patroni and to an etcd that does not answer, whose contents are
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import json
 from collections.abc import Mapping
@@ -18,6 +17,7 @@ from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.errors import EtcdUnreachableError, LabError
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.cluster_state import health
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
@@ -116,7 +116,7 @@ def expectations(lab: Lab) -> Expected:
 def _etcd_digest(lab: Lab) -> str:
     told: dict[str, dict[str, str]] = {}
     for node in lab.topology.etcd:
-        with contextlib.suppress(EtcdUnreachableError):
+        with suppress_and_log(EtcdUnreachableError):
             told[node] = lab.etcd.contents(node)
     if not told:
         raise DiskError("etcd does not answer")

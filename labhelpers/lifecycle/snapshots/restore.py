@@ -20,7 +20,7 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import STATE
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
@@ -152,7 +153,7 @@ class Transition:
         else:
             tell(said := tr("The lab had been put at {where!r} and was not ready yet.", where=where.name))
         # If a state does not become healthy, it must still be possible to leave it.
-        with suppress(LabError), self._failure_is_final():
+        with suppress_and_log(LabError), self._failure_is_final():
             self._start()
             self._confirm()
         self._note_settled(None)  # somebody may have changed the nodes since the interruption
@@ -303,7 +304,7 @@ def _kill(lab: Lab) -> None:
     containers = lab.containers
 
     def freeze(node: str) -> None:
-        with suppress(RootCommandFailedError):  # it is stopped
+        with suppress_and_log(RootCommandFailedError):  # it is stopped
             containers.freeze(node)
 
     with ThreadPoolExecutor(len(lab.topology.names)) as pool:

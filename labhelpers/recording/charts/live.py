@@ -6,7 +6,6 @@ what the first one did. Nothing is sent unless something has changed.
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import threading
 import time
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.interactive import in_batch
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.recording.chart_place import chart_place_of
 from labhelpers.recording.charts.bands import Window, trace_arrays
 from labhelpers.recording.charts.chart_data import ChartData
@@ -103,7 +103,7 @@ class LiveFigure:
             try:
                 self.update()
             except Exception as error:  # a failed drawing must not end the recording
-                with contextlib.suppress(Exception):  # nor must the report of it
+                with suppress_and_log(Exception):  # nor must the report of it
                     self._tell(error)
             self._stopping.wait(max(self._every - (time.monotonic() - begin), 0.02))
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,6 +19,7 @@ from invoke.exceptions import CommandTimedOut, Failure, WatcherError
 from invoke.watchers import StreamWatcher
 
 from labhelpers.common.i18n import language, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.nodes.remote_command import behind, for_any_shell, new_mark
 from labhelpers.trainer.classroom.ansible import no_course, why_unreachable
 from labhelpers.trainer.classroom.inventory import SSH_PORT, TraineeHost
@@ -147,7 +147,7 @@ def _known_hosts() -> HostKeys:
 
     known, file = HostKeys(), Path.home() / ".ssh" / "known_hosts"
     for line in file.read_text(encoding="utf-8", errors="replace").splitlines() if file.exists() else ():
-        with suppress(InvalidHostKey, SSHException, ValueError):
+        with suppress_and_log(InvalidHostKey, SSHException, ValueError):
             entry = HostKeyEntry.from_line(line.strip())
             for name in entry.hostnames if entry else ():
                 known.add(name, entry.key.get_name(), entry.key)
