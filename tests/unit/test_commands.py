@@ -11,10 +11,12 @@ from pathlib import Path
 
 import click
 import pytest
+from IPython.core.interactiveshell import InteractiveShell
 
 from labhelpers.cli.classroom import class_
 from labhelpers.cli.main import COMMANDS, load_command, workshop
 from labhelpers.common.i18n import LANGUAGES, Language
+from labhelpers.jupyter.magics import load
 
 ROOT = Path(__file__).parents[2]
 EXAMPLE_WIDTH = 76
@@ -99,3 +101,9 @@ def test_the_list_of_commands_imports_no_slow_library() -> None:
     script = "import sys, labhelpers.cli.main as m; m.workshop(['-h'], standalone_mode=False); print(*sys.modules)"
     modules = set(in_language("en", "-c", script).splitlines()[-1].split())
     assert not modules & {"IPython", "ansible", "fabric", "httpx", "nbformat", "pandas", "plotly", "psycopg", "rich"}
+
+
+def test_the_former_name_of_the_case_study_magic_works() -> None:
+    shell = InteractiveShell.instance()
+    load(shell)
+    assert shell.find_line_magic("commission") == shell.find_line_magic("case_study") is not None
