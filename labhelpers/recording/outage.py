@@ -16,10 +16,10 @@ from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import seconds as written
 from labhelpers.common.i18n import tr
-from labhelpers.incidents.prediction import Prediction
 from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
 from labhelpers.recording.history import Recording
 from labhelpers.recording.stalls import Stall, notable, running_seconds, stalls_between
+from labhelpers.simulation.prediction import Prediction
 
 LEAST_GAP_SECONDS = 0.3
 """A client's pause shorter than this is its pace, not an outage."""

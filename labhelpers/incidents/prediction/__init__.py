@@ -7,7 +7,6 @@ question     what the simulation is asked; clusters that differ only in their na
 answers      the answer: from the table, from memory, or from a process of its own
 runs         what that process does: it simulates, and sums the runs up
 sketch       what the reading edition's simulator shows
-outcome      a prediction: its interval, its words, its verdict
 
 >>> predict(healthy(("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")).ask(Fault("freeze", ("pg-1",)))).leaders
 ('pg-2', 'pg-3')
@@ -17,9 +16,9 @@ from __future__ import annotations
 
 from labhelpers.incidents.prediction.cache import BackgroundPredictor, cached_prediction, predict
 from labhelpers.incidents.prediction.from_lab import PredictionInput, healthy
-from labhelpers.incidents.prediction.outcome import Mechanism, Prediction
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.simulation.patroni_settings import Settings, Timing
+from labhelpers.simulation.prediction import Mechanism, Prediction
 
 __all__ = [
     "BackgroundPredictor",

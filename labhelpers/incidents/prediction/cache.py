@@ -19,9 +19,9 @@ from pathlib import Path
 
 from labhelpers.common.child_environment import as_child, for_python, python_argv
 from labhelpers.common.state_files import decode, read
-from labhelpers.incidents.prediction.outcome import Prediction
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.simulation.model import RUNS
+from labhelpers.simulation.prediction import Prediction
 
 TABLE = Path(__file__).with_name("table.json")
 

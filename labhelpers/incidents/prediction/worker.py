@@ -14,9 +14,9 @@ from dataclasses import asdict, replace
 
 from patroni.version import __version__
 
-from labhelpers.incidents.prediction.outcome import Mechanism, Prediction
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.simulation import ImpossibleStateError, NotSimulatedError, Trace, simulate
+from labhelpers.simulation.prediction import Mechanism, Prediction
 from labhelpers.simulation.summary import span
 from labhelpers.simulation.trace import PAUSE_SECONDS, OutcomeKind
 

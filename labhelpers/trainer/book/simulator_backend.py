@@ -12,12 +12,12 @@ from typing import Any
 
 from labhelpers.common.i18n import plural
 from labhelpers.incidents.prediction.from_lab import DEBIANS, healthy
-from labhelpers.incidents.prediction.outcome import Prediction
 from labhelpers.incidents.prediction.query import SimQuery, parts_of
 from labhelpers.incidents.prediction.worker import summed_up
 from labhelpers.simulation import Fault, Trace, simulate
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.patroni_settings import TIMES, Settings
+from labhelpers.simulation.prediction import Prediction
 
 GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""
