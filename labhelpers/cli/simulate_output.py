@@ -15,7 +15,8 @@ from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.effects import OutcomeSummary, ScenarioResult, differ, surprises
+from labhelpers.simulation.report.effects import ScenarioResult, differ, surprises
+from labhelpers.simulation.summary import OutcomeSummary
 
 NAME, OUTAGE = 25, 8
 """Column widths of the fault and the outage, in characters. A row fits into 80."""

@@ -23,6 +23,8 @@ MOST_NODES = 9
 """Of each kind. etcd recommends no more than seven (https://etcd.io/docs/v3.5/faq/)."""
 CLIENT = "client"
 """In a partition, the machine of the clients."""
+COMMIT_EVERY_SECONDS = 0.25
+"""Seconds between two commits of a simulated client. Each member has one client."""
 SLOW_BYTES_PER_SECOND = 32_000
 """256 kbit/s, as on the lab's slow link."""
 

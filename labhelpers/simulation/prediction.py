@@ -8,14 +8,11 @@ from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.i18n import seconds as written
-from labhelpers.simulation.trace import Line
+from labhelpers.simulation.trace import Line, Mechanism
 
 UNNOTICED_SECONDS = 1.0
-"""Where writes go on, a client may still pause for so long."""
+"""The shortest pause of a client, in seconds, that counts as an outage."""
 
-Mechanism: TypeAlias = Literal[
-    "none", "failover", "restart", "read-only", "standby", "two-leaders", "orphan-waits", "until-healed", "unknown"
-]
 Measure: TypeAlias = Literal["pause", "first commit", "last commit", "promotion"]
 
 

@@ -9,7 +9,15 @@ from typing import Literal
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.faults import Faults
 from labhelpers.simulation.engine.world import World
-from labhelpers.simulation.model import Fault, ImpossibleStateError, InitialState, SimulatedCluster, refuse_unknown
+from labhelpers.simulation.model import (
+    RUNS,
+    Fault,
+    ImpossibleStateError,
+    InitialState,
+    SimulatedCluster,
+    refuse_unknown,
+)
+from labhelpers.simulation.summary import SimulationSummary
 from labhelpers.simulation.trace import Key, Line, Outcome, State, Trace, judge, place_of
 
 ATTEMPTS = 20
@@ -53,6 +61,28 @@ def simulate(
     raise ImpossibleStateError(
         tr("In the simulation, {leader} never leads after these faults.", leader=situation.leader or "—")
     )
+
+
+def predict(
+    cluster: SimulatedCluster, faults: Sequence[Fault], situation: InitialState, runs: int = RUNS
+) -> SimulationSummary:
+    """Simulate the same faults with the seeds 0 to ``runs - 1``, and summarise the runs.
+
+    Args:
+        cluster: The members, the etcd members and the settings.
+        faults: The faults, with times in seconds from now.
+        situation: The state of the cluster now.
+        runs: The number of runs.
+
+    Returns:
+        The outcome of each run, and the trace of a typical one.
+
+    Raises:
+        UsageError: The cluster lacks a node that the faults or the state name.
+        NotSimulatedError: The faults need something that the simulation leaves out.
+        ImpossibleStateError: No run reaches the given state.
+    """
+    return SimulationSummary.of([simulate(cluster, faults, situation, seed) for seed in range(runs)])
 
 
 class _Run:

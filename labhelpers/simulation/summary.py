@@ -1,72 +1,170 @@
-"""What a fault will do: many runs, from the same state."""
+"""Summarises simulated runs. No other module aggregates them.
+
+:class:`SimulationSummary` is the result of the public API, :func:`effects` makes the rows of ``workshop simulate``, and
+:func:`prediction_from` makes the prediction for an incident in the lab. All three group the runs and round their times
+in the same way. Importing this module does not import Patroni.
+"""
 
 from __future__ import annotations
 
 import math
-from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from operator import attrgetter
+from typing import TypeAlias, TypeVar
 
-from labhelpers.simulation.model import RUNS, Fault, InitialState, SimulatedCluster
-from labhelpers.simulation.run import simulate
+from labhelpers.simulation.model import COMMIT_EVERY_SECONDS
+from labhelpers.simulation.prediction import UNNOTICED_SECONDS, Prediction
 from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 
 LATER_SECONDS = 0.5
-"""What a real client may add to the simulated time: its pace, and its login. ``BENCHMARKS.md`` says how often the lab's
+"""Seconds that a real client's pace and login may add to a simulated time. ``BENCHMARKS.md`` says how often the lab's
 times were inside the interval."""
+
+Span: TypeAlias = tuple[float, float]
+_Run = TypeVar("_Run", Outcome, Trace)
+
+
+def span(times: Sequence[float]) -> tuple[int, int]:
+    """Return the interval, in whole seconds, in which a real cluster does what simulated ones did at ``times``."""
+    return math.floor(round(min(times), 1)), math.ceil(round(max(times), 1) + LATER_SECONDS)
+
+
+def _grouped(runs: Iterable[_Run], key: Callable[[_Run], Hashable]) -> list[list[_Run]]:
+    """Group the runs by ``key``, the largest group first. Equally large groups keep their order of appearance."""
+    groups = defaultdict(list)
+    for run in runs:
+        groups[key(run)].append(run)
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+@dataclass(frozen=True, slots=True)
+class OutcomeSummary:
+    """The runs that ended with the same kind of outcome.
+
+    Attributes:
+        kind: The kind of outcome.
+        share: The fraction of all runs that ended so.
+        writers: The members that accept writes in the end, the most frequent first. They are alternatives, unless
+            ``kind`` is ``both``.
+        outage: Seconds in which no client could write. ``(0, 0)`` if it was too short to notice, None if it lasts
+            until an operator intervenes.
+        stops_after: Seconds until the last writer stopped, if the outage does not end and did not begin at once.
+        lost_seconds: Seconds of acknowledged commits that were lost in the worst run.
+        twice_seconds: Seconds in which two members accepted writes in the worst run.
+    """
+
+    kind: OutcomeKind
+    share: float
+    writers: tuple[str, ...]
+    outage: Span | None
+    stops_after: Span | None
+    lost_seconds: float
+    twice_seconds: float
+
+    def is_bad(self, synchronous: bool) -> bool:
+        """Return whether no member writes, two do, or more commits are lost than the replication mode allows."""
+        allowed = 0.0 if synchronous else UNNOTICED_SECONDS
+        return self.outage is None or self.twice_seconds >= UNNOTICED_SECONDS or self.lost_seconds > allowed
+
+
+def effects(outcomes: Sequence[Outcome]) -> tuple[OutcomeSummary, ...]:
+    """Return one summary for each kind among the outcomes of several runs, the most frequent first."""
+    return tuple(_effect(group, len(group) / len(outcomes)) for group in _grouped(outcomes, attrgetter("kind")))
+
+
+def _effect(outcomes: Sequence[Outcome], share: float) -> OutcomeSummary:
+    writers = Counter(name for outcome in outcomes for name in outcome.writers)
+    outages = [outcome.outage_seconds for outcome in outcomes if outcome.outage_seconds is not None]
+    outage = span(outages) if len(outages) == len(outcomes) else None
+    stops = [outcome.seconds for outcome in outcomes if outcome.seconds is not None]
+    return OutcomeSummary(
+        kind=outcomes[0].kind,
+        share=share,
+        writers=tuple(sorted(writers, key=lambda name: (-writers[name], name))),
+        outage=(0.0, 0.0) if outage and max(outages) < UNNOTICED_SECONDS else outage,
+        stops_after=span(stops) if outage is None and stops and max(stops) >= UNNOTICED_SECONDS else None,
+        lost_seconds=max(outcome.lost for outcome in outcomes) * COMMIT_EVERY_SECONDS,
+        twice_seconds=max(outcome.twice_seconds for outcome in outcomes),
+    )
 
 
 @dataclass(frozen=True, slots=True)
 class SimulationSummary:
-    """``outcomes``: one for each run. ``typical``: the run in the middle of the most frequent outcome."""
+    """The result of several runs of the same faults.
+
+    Attributes:
+        outcomes: The outcome of each run.
+        typical: The median run among those with the most frequent kind of outcome.
+    """
 
     outcomes: tuple[Outcome, ...]
     typical: Trace
 
+    @classmethod
+    def of(cls, traces: Sequence[Trace]) -> SimulationSummary:
+        """Summarise one or more runs."""
+        majority = sorted(_grouped(traces, attrgetter("outcome.kind"))[0], key=lambda run: run.outcome.seconds or 0)
+        return cls(tuple(trace.outcome for trace in traces), majority[len(majority) // 2])
+
     @property
     def kind(self) -> OutcomeKind:
-        """The most frequent outcome."""
+        """The most frequent kind of outcome."""
         return self.typical.outcome.kind
 
     @property
     def shares(self) -> dict[OutcomeKind, float]:
-        """How often each outcome comes, the most frequent first."""
-        counted = Counter(one.kind for one in self.outcomes)
-        return {kind: count / len(self.outcomes) for kind, count in counted.most_common()}
+        """The fraction of the runs for each kind of outcome, the most frequent first."""
+        return {effect.kind: effect.share for effect in effects(self.outcomes)}
 
     @property
     def seconds(self) -> tuple[float, ...]:
-        """When the change came in each run with the most frequent outcome, in order; empty if there is none."""
-        return tuple(sorted(one.seconds for one in self.outcomes if one.kind == self.kind and one.seconds is not None))
+        """Sorted seconds from the fault to the change, in the runs of the most frequent kind. Empty if none came."""
+        return tuple(sorted(run.seconds for run in self.outcomes if run.kind == self.kind and run.seconds is not None))
 
     @property
-    def interval(self) -> tuple[float, float] | None:
-        """Between which seconds after the fault a real cluster will do it; None: nothing changes."""
+    def interval(self) -> Span | None:
+        """The seconds after the fault between which a real cluster will change, or None if nothing changes."""
         return span(self.seconds) if self.seconds else None
 
     @property
     def leaders(self) -> dict[str, float]:
-        """Who writes after the most frequent outcome, with its share."""
-        runs = [one for one in self.outcomes if one.kind == self.kind]
-        counted = Counter(name for one in runs for name in one.writers)
-        return {name: count / len(runs) for name, count in counted.most_common()}
+        """The members that write in the end, each with its fraction of the runs of the most frequent kind."""
+        runs = [run for run in self.outcomes if run.kind == self.kind]
+        writers = Counter(name for run in runs for name in run.writers)
+        return {name: count / len(runs) for name, count in writers.most_common()}
 
     @property
     def loses(self) -> float:
-        """In which share of the runs acknowledged commits are lost."""
-        return sum(one.lost > 0 for one in self.outcomes) / len(self.outcomes)
+        """The fraction of all runs in which acknowledged commits are lost."""
+        return sum(run.lost > 0 for run in self.outcomes) / len(self.outcomes)
 
 
-def span(times: Sequence[float]) -> tuple[int, int]:
-    """Between which whole seconds a real cluster will do what simulated ones did at these."""
-    return math.floor(round(min(times), 1)), math.ceil(round(max(times), 1) + LATER_SECONDS)
+def prediction_from(traces: Sequence[Trace]) -> Prediction:
+    """Return the prediction for the most frequent mechanism in these runs, with the rarer ones in ``otherwise``."""
+    most_frequent, *others = map(_prediction, _grouped(traces, attrgetter("mechanism")))
+    return replace(most_frequent, otherwise=tuple(others))
 
 
-def predict(
-    cluster: SimulatedCluster, faults: Sequence[Fault], situation: InitialState, runs: int = RUNS
-) -> SimulationSummary:
-    """Run it so often, and sum up. Raises what :func:`labhelpers.simulation.run.simulate` raises."""
-    stories = [simulate(cluster, faults, situation, seed) for seed in range(runs)]
-    [(kind, _)] = Counter(story.outcome.kind for story in stories).most_common(1)
-    alike = sorted((story for story in stories if story.outcome.kind == kind), key=lambda one: one.outcome.seconds or 0)
-    return SimulationSummary(tuple(story.outcome for story in stories), alike[len(alike) // 2])
+def _prediction(traces: Sequence[Trace]) -> Prediction:
+    from patroni.version import __version__
+
+    typical = sorted(traces, key=attrgetter("change_seconds"))[len(traces) // 2]
+    reason = typical.reason
+    file, _, line = reason.source.partition(":") if reason else ("", "", "")
+    prediction = Prediction(
+        typical.mechanism,
+        leaders=tuple(sorted({name for trace in traces for name in trace.final_leaders})),
+        loses=any(trace.outcome.lost for trace in traces),
+        old_leader=typical.leader or "",
+        reason=replace(reason, at=round(reason.at, 1)) if reason else None,
+        url=f"https://github.com/patroni/patroni/blob/v{__version__}/patroni/ha.py#L{line}" if file == "ha.py" else "",
+        runs=len(traces),
+        seed=typical.seed,
+    )
+    if not prediction.has_interval:
+        return prediction
+    times = sorted(trace.change_seconds for trace in traces)
+    low, high = span(times)
+    return replace(prediction, low_seconds=low, high_seconds=high, simulated=tuple(round(at, 1) for at in times))

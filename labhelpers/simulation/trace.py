@@ -29,6 +29,22 @@ read-only   the leader writes for a while, and then nobody does
 nobody      nobody writes from the first moment on
 """
 
+Mechanism: TypeAlias = Literal[
+    "none", "failover", "restart", "read-only", "standby", "two-leaders", "orphan-waits", "until-healed", "unknown"
+]
+"""The cause of an outcome: :attr:`Trace.mechanism` refines the outcome's kind with the members' states.
+
+Both sets of words are file formats: ``workshop simulate --json`` prints kinds, and journals store mechanisms.
+"""
+_USUAL_MECHANISM: Mapping[OutcomeKind, Mechanism] = {
+    "steady": "none",
+    "resumed": "standby",
+    "another": "failover",
+    "both": "two-leaders",
+    "read-only": "read-only",
+    "nobody": "until-healed",
+}
+
 
 @dataclass(frozen=True, slots=True)
 class Line:
@@ -91,6 +107,38 @@ class Trace:
     """Who runs in the end, reaches the majority of etcd, may be promoted, and has every acknowledged commit."""
     seconds: float
     """For how long it was watched."""
+
+    @property
+    def change_seconds(self) -> float:
+        """Seconds from the fault to the change. A very short restart shows only as a gap between two commits."""
+        return self.outcome.seconds or self.outcome.outage_seconds or 0.0
+
+    @property
+    def final_primaries(self) -> set[str]:
+        """The members whose PostgreSQL is a primary at the end of the run."""
+        roles = {state.member: state.role for state in self.states}
+        return {member for member, role in roles.items() if role == "primary"}
+
+    @property
+    def final_leaders(self) -> set[str]:
+        """The member that writes in the end (of two, the new one), or else a primary that holds the leader key."""
+        writers = set(self.outcome.writers)
+        return writers - {self.leader} or writers or self.final_primaries & {self.keys[-1].holder}
+
+    @property
+    def mechanism(self) -> Mechanism:
+        """The cause of the outcome."""
+        kind = self.outcome.kind
+        was_down = any(state.member == self.leader and state.role is None for state in self.states)
+        if kind in ("steady", "resumed") and was_down:
+            return "restart"
+        if kind == "another" and self.leader in self.final_primaries:
+            last_commit = max(self.acknowledged[self.leader], default=0.0)
+            if last_commit > self.change_seconds - 2 * PAUSE_SECONDS:
+                return "orphan-waits"
+        if kind == "read-only" and (self.final_primaries or self.change_seconds < PAUSE_SECONDS):
+            return "until-healed"
+        return _USUAL_MECHANISM[kind]
 
     @property
     def told(self) -> list[Line]:

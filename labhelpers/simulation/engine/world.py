@@ -14,11 +14,15 @@ from labhelpers.simulation.engine.member import SCOPE, SimulatedNode, member_dat
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
 from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
 from labhelpers.simulation.engine.scheduler import START, Scheduler
-from labhelpers.simulation.model import CLIENT, ImpossibleStateError, InitialState, SimulatedCluster
+from labhelpers.simulation.model import (
+    CLIENT,
+    COMMIT_EVERY_SECONDS,
+    ImpossibleStateError,
+    InitialState,
+    SimulatedCluster,
+)
 from labhelpers.simulation.trace import decision
 
-COMMIT_EVERY_SECONDS = 0.25
-"""The pace of the clients, one for each member."""
 ROUNDS_TO_SETTLE = 2
 """After so many rounds all members take part, and a synchronous standby is chosen."""
 GOLDEN = 0.618033988749895

@@ -1,68 +1,17 @@
-"""What becomes of the cluster after a fault, summed up from its runs; and what of it surprises people."""
+"""Judges the summarised runs of scenarios: whether two results differ, and which results are surprising."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import tr
+from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.scenarios import Scenario
-from labhelpers.simulation.trace import Line, Outcome, OutcomeKind, Trace
+from labhelpers.simulation.summary import OutcomeSummary, SimulationSummary, effects
+from labhelpers.simulation.trace import Line, Outcome, Trace
 
-NOTICED_SECONDS = 1.0
-"""No person notices a shorter outage."""
 DIFFERENT_SECONDS = 2.0
-
-Span = tuple[float, float]
-
-
-@dataclass(frozen=True, slots=True)
-class OutcomeSummary:
-    """What happened in ``share`` of the runs."""
-
-    kind: OutcomeKind
-    share: float
-    writers: tuple[str, ...]
-    """Who writes in the end, the most frequent first. They are alternatives, unless the kind is ``both``."""
-    outage: Span | None
-    """For how many seconds no client could write; (0, 0): nobody noticed anything; None: it does not end by itself."""
-    stops_after: Span | None
-    """When the last one stopped writing, if the outage has no end and did not begin at once."""
-    lost_seconds: float
-    """Acknowledged commits of so long a time are gone, at worst. 0: none."""
-    twice_seconds: float
-    """For how long two members accepted writes at once, at worst."""
-
-    def is_bad(self, synchronous: bool) -> bool:
-        """Nobody writes, two do, or more is lost than the mode allows."""
-        allowed = 0.0 if synchronous else NOTICED_SECONDS
-        return self.outage is None or self.twice_seconds >= NOTICED_SECONDS or self.lost_seconds > allowed
-
-
-def effects(outcomes: Sequence[Outcome]) -> tuple[OutcomeSummary, ...]:
-    """One for each kind of outcome, the most frequent first. Only a process that simulates should call it: it imports
-    Patroni."""
-    kinds = Counter(outcome.kind for outcome in outcomes).most_common()
-    return tuple(_effect([one for one in outcomes if one.kind == kind], count / len(outcomes)) for kind, count in kinds)
-
-
-def _effect(alike: Sequence[Outcome], share: float) -> OutcomeSummary:
-    from labhelpers.simulation.engine.world import COMMIT_EVERY_SECONDS
-    from labhelpers.simulation.summary import span
-
-    writers = Counter(name for outcome in alike for name in outcome.writers)
-    order = sorted(writers, key=lambda name: (-writers[name], name))
-    outages = [outcome.outage_seconds for outcome in alike if outcome.outage_seconds is not None]
-    outage = span(outages) if len(outages) == len(alike) else None
-    stops = [outcome.seconds for outcome in alike if outcome.seconds is not None]
-    return OutcomeSummary(
-        alike[0].kind, share, tuple(order),
-        (0.0, 0.0) if outages and outage and max(outages) < NOTICED_SECONDS else outage,
-        span(stops) if outage is None and stops and max(stops) >= NOTICED_SECONDS else None,
-        max(outcome.lost for outcome in alike) * COMMIT_EVERY_SECONDS,
-        max(outcome.twice_seconds for outcome in alike),
-    )  # fmt: skip
 
 
 def differ(one: Sequence[OutcomeSummary], other: Sequence[OutcomeSummary]) -> bool:
@@ -94,6 +43,11 @@ class ScenarioResult:
     typical: Trace | None
     failure: str = ""
 
+    @classmethod
+    def of(cls, scenario: Scenario, summary: SimulationSummary) -> ScenarioResult:
+        """Return the result of a scenario whose runs have all finished."""
+        return cls(scenario, summary.outcomes, effects(summary.outcomes), summary.typical)
+
     @property
     def told(self) -> list[Line]:
         """Patroni's log of the typical run."""
@@ -122,7 +76,7 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
     twice = {
         result.scenario.name: max((one.twice_seconds for one in result.effects), default=0.0) for result in results
     }
-    twice = {name: seconds for name, seconds in twice.items() if seconds >= NOTICED_SECONDS}
+    twice = {name: seconds for name, seconds in twice.items() if seconds >= UNNOTICED_SECONDS}
     if twice:
         text = tr("Two nodes accept writes at once, and what one of them acknowledges will be lost.")
         yield Surprise("two-writers", text, tuple(twice))

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labhelpers.common.i18n import plural, tr
+from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.effects import NOTICED_SECONDS, OutcomeSummary, ScenarioResult, Span
+from labhelpers.simulation.report.effects import ScenarioResult
+from labhelpers.simulation.summary import OutcomeSummary, Span
 
 SHOWN_NAMES = 2
 
@@ -46,7 +48,7 @@ def loss_text(effect: OutcomeSummary) -> str:
     """What is lost of the acknowledged commits; empty: nothing."""
     if not effect.lost_seconds:
         return ""
-    if effect.lost_seconds < NOTICED_SECONDS:
+    if effect.lost_seconds < UNNOTICED_SECONDS:
         return tr("the last ones")
     return tr("the last {seconds} s", seconds=round(effect.lost_seconds))
 

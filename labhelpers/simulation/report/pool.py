@@ -14,7 +14,7 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import InitialState
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.effects import ScenarioResult, effects
+from labhelpers.simulation.report.effects import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 
 MOST_PROCESSES = 8
@@ -34,13 +34,13 @@ class SimulationJob:
 
         situation = InitialState(self.described.leader)
         try:
-            told = predict(self.described.cluster, self.scenario.faults, situation, self.runs)
+            summary = predict(self.described.cluster, self.scenario.faults, situation, self.runs)
         except LabError:
             raise
         except Exception as error:  # Patroni's, or a stand-in's: the other faults are told all the same
             [*_, said] = ["", *str(error).strip().splitlines()]
             return ScenarioResult(self.scenario, (), (), None, f"{type(error).__name__}: {said}")
-        return ScenarioResult(self.scenario, told.outcomes, effects(told.outcomes), told.typical)
+        return ScenarioResult.of(self.scenario, summary)
 
 
 def require_all(results: Iterable[ScenarioResult]) -> None:

@@ -13,11 +13,11 @@ from typing import Any
 from labhelpers.common.i18n import plural
 from labhelpers.incidents.prediction.from_lab import DEBIANS, healthy
 from labhelpers.incidents.prediction.query import SimQuery, parts_of
-from labhelpers.incidents.prediction.worker import summed_up
 from labhelpers.simulation import Fault, Trace, simulate
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.patroni_settings import TIMES, Settings
 from labhelpers.simulation.prediction import Prediction
+from labhelpers.simulation.summary import prediction_from
 
 GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""
@@ -65,5 +65,5 @@ def sketches(
     stories = []
     for seed in range(RUNS):
         stories.append(simulate(*parts_of(question.text), seed))
-        prediction = summed_up(stories)
+        prediction = prediction_from(stories)
         yield sketch(question, prediction, stories[prediction.seed])
