@@ -16,7 +16,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
-from typing import ClassVar, TypeAlias, cast
+from typing import ClassVar, TypeAlias, cast, get_args
 
 import msgspec
 
@@ -467,3 +467,12 @@ Action: TypeAlias = (
 )  # fmt: skip
 """Each has ``inject``, which returns the time of the fault (monotonic seconds) if that is not the end of the act, and
 ``undo``."""
+
+
+def action_for(fault: Fault) -> Action:
+    """Return the action that causes a fault on a lab: the inverse of the actions' property ``fault``."""
+    if fault.kind == "partition":
+        return Partition(fault.groups, fault.one_way)
+    if fault.kind == "freeze":
+        return Freeze(fault.nodes)
+    return next(action for action in get_args(Action) if action.__struct_config__.tag == fault.kind)(*fault.nodes)

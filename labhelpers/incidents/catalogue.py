@@ -1,31 +1,22 @@
-"""The catalogue of incidents, with one declaration for each.
+"""The incidents that the lab offers, with their texts for the panel and the command line.
 
-A declaration names the targets, the act (which has an inverse), and what to watch. The outcome is predicted from the
-act and the cluster (:mod:`labhelpers.incidents.prediction`).
+The target and the fault of each are declared in :mod:`labhelpers.simulation.named_incidents`. The outcome is predicted
+from the fault and the cluster (:mod:`labhelpers.incidents.prediction`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Literal, TypeAlias
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.incidents import actions
-from labhelpers.incidents.actions import Action
+from labhelpers.incidents.actions import Action, action_for
 from labhelpers.incidents.journal import Group, Incident
 from labhelpers.incidents.lab_state import LabState
-from labhelpers.incidents.network import CLIENT
 from labhelpers.incidents.prediction import SimQuery
 from labhelpers.lab.nodes.topology import Topology
-
-TargetKind: TypeAlias = Literal[
-    "leader", "replica", "postgres", "etcd-all", "etcd-majority", "etcd-follower", "etcd-leader", "groups"
-]
-"""The possible targets of an incident. ``postgres``: any member, by default the leader. ``groups``: the sides of a
-partition."""
+from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind
 
 _WATCH = {
     "leader-key": LazyText("the leader key"),
@@ -47,51 +38,35 @@ class IncidentSpec:
     explanation: LazyText
     button: LazyText
     undo_button: LazyText
-    target: TargetKind
-    act: Callable[..., Action]  # of the topology and of each group of nodes
     watch: tuple[str, ...]  # what to look at, keys of _WATCH
+
+    @property
+    def target(self) -> TargetKind:
+        """The nodes that the incident affects."""
+        return NAMED_INCIDENTS[self.id].target
 
     @property
     def freezes(self) -> bool:
         """Whether the incident only freezes whole nodes, and can be described as frozen and thawed."""
-        return self.act is _freeze
+        return NAMED_INCIDENTS[self.id].kind == "freeze"
 
     @property
     def to_watch(self) -> str:
         """What to look at, in words."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)
 
+    def act(self, topology: Topology, *groups: Group) -> Action:
+        """Return the action that injects the incident.
+
+        Args:
+            topology: The lab's nodes.
+            *groups: The target nodes as one group, or the sides of a partition.
+        """
+        return action_for(NAMED_INCIDENTS[self.id].fault(topology.postgres, topology.etcd, *groups))
+
     def question(self, before: LabState, *groups: Group) -> SimQuery | None:
         """What does it do if it strikes these nodes in that situation?"""
         return before.as_predicted_from().ask(self.act(before.topology, *groups).fault)
-
-
-def _freeze(_: Topology, nodes: Group) -> Action:
-    return actions.Freeze(nodes)
-
-
-def _on_node(act: Callable[[str], Action]) -> Callable[[Topology, Group], Action]:
-    return lambda _, nodes: act(*nodes)
-
-
-def _cut_from_etcd(topology: Topology, leader: Group) -> Action:
-    return actions.Partition((leader, topology.etcd))
-
-
-def _cut_from_replicas(topology: Topology, leader: Group) -> Action:
-    return actions.Partition((leader, tuple(topology.replicas(*leader))))
-
-
-def _cut_from_client(_: Topology, leader: Group) -> Action:
-    return actions.Partition(((CLIENT,), leader))
-
-
-def _partition(_: Topology, *groups: Group) -> Action:
-    return actions.Partition(groups)
-
-
-def _one_way_partition(_: Topology, *groups: Group) -> Action:
-    return actions.Partition(groups, one_way=True)
 
 
 _FREEZE = LazyText("Freeze {nodes}")
@@ -103,150 +78,150 @@ _KINDS = (
         "primary-frozen",
         LazyText("Freeze the primary"),
         LazyText("{nodes} stops between two instructions: its TCP sessions stay open and nobody answers."),
-        _FREEZE, _THAW, "leader", _freeze, ("leader-key", "leader", "timeline", "client"),
+        _FREEZE, _THAW, ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "primary-power-cut",
         LazyText("Power cut"),
         LazyText("The leader's node loses its power: {nodes}."),
         LazyText("Cut {nodes}"), _RESTORE_POWER,
-        "leader", _on_node(actions.PowerCut), ("leader-key", "leader", "timeline", "client"),
+        ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "postgres-crash",
         LazyText("PostgreSQL crash"),
         LazyText("SIGKILL of the postmaster on the leader, {nodes}."),
         LazyText("Crash {nodes}"), LazyText("Close"),
-        "leader", _on_node(actions.CrashPostgres), ("members", "timeline", "client"),
+        ("members", "timeline", "client"),
     ),
     IncidentSpec(
         "primary-cut-from-etcd",
         LazyText("Cut off from etcd"),
         LazyText("The leader, {nodes}, no longer reaches etcd."),
         LazyText("Cut {nodes} off"), _JOIN,
-        "leader", _cut_from_etcd, ("leader-key", "leader", "timeline", "client"),
+        ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "dcs-lost",
         LazyText("Lose the whole DCS"),
         LazyText("{nodes} frozen: nobody can be leader."),
         LazyText("Freeze 3 nodes"), LazyText("Thaw etcd"),
-        "etcd-all", _freeze, ("etcd", "members", "client"),
+        ("etcd", "members", "client"),
     ),
     IncidentSpec(
         "dcs-majority-lost",
         LazyText("Lose two etcd nodes"),
         LazyText("{nodes} frozen: one of three is not a quorum."),
-        _FREEZE, _THAW, "etcd-majority", _freeze, ("etcd", "members", "client"),
+        _FREEZE, _THAW, ("etcd", "members", "client"),
     ),
     IncidentSpec(
         "etcd-node-lost",
         LazyText("Lose one etcd node"),
         LazyText("{nodes} frozen, two of three left: the quorum holds."),
-        _FREEZE, _THAW, "etcd-follower", _freeze, ("etcd", "client"),
+        _FREEZE, _THAW, ("etcd", "client"),
     ),
     IncidentSpec(
         "etcd-leader-lost",
         LazyText("Lose etcd's leader"),
         LazyText("{nodes}, etcd's own leader, frozen: etcd elects another."),
-        _FREEZE, _THAW, "etcd-leader", _freeze, ("etcd", "client"),
+        _FREEZE, _THAW, ("etcd", "client"),
     ),
     IncidentSpec(
         "replica-lag",
         LazyText("Lagging replica"),
         LazyText("{nodes} stops replaying; it still receives."),
         LazyText("Pause {nodes}"), LazyText("Resume {nodes}"),
-        "replica", _on_node(actions.PauseReplay), ("lag",),
+        ("lag",),
     ),
     IncidentSpec(
         "replica-slow-link",
         LazyText("Slow link"),
         LazyText("Traffic to {nodes} is limited to 256 kbit/s."),
         LazyText("Slow {nodes}"), LazyText("Full speed"),
-        "replica", _on_node(actions.SlowLink), ("lag",),
+        ("lag",),
     ),
     IncidentSpec(
         "replica-frozen",
         LazyText("Freeze a replica"),
         LazyText("{nodes} frozen; the leader continues."),
-        _FREEZE, _THAW, "replica", _freeze, ("members", "lag", "client"),
+        _FREEZE, _THAW, ("members", "lag", "client"),
     ),
     IncidentSpec(
         "replica-power-cut",
         LazyText("Power cut of a replica"),
         LazyText("{nodes} loses its power."),
         LazyText("Cut {nodes}"), _RESTORE_POWER,
-        "replica", _on_node(actions.PowerCut), ("members", "client"),
+        ("members", "client"),
     ),
     IncidentSpec(
         "patroni-crash",
         LazyText("Patroni crash"),
         LazyText("SIGKILL of Patroni on {nodes}: PostgreSQL continues without it and stays writable."),
         LazyText("Kill Patroni"), LazyText("Start it again"),
-        "postgres", _on_node(actions.CrashPatroni), ("leader-key", "leader", "timeline", "client"),
+        ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "patroni-frozen",
         LazyText("Patroni frozen"),
         LazyText("SIGSTOP of Patroni alone on {nodes}: after the ttl, two leaders."),
         LazyText("Stop Patroni"), LazyText("Let it go on"),
-        "postgres", _on_node(actions.StopPatroni), ("leader-key", "leader", "timeline", "client"),
+        ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "postgres-hung",
         LazyText("PostgreSQL hangs"),
         LazyText("SIGSTOP of all of PostgreSQL on {nodes}: its Patroni waits for an answer."),
         LazyText("Suspend PostgreSQL"), LazyText("Let it go on"),
-        "leader", _on_node(actions.HangPostgres), ("leader-key", "leader", "timeline", "client"),
+        ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "primary-cut-from-replicas",
         LazyText("Cut off from the replicas"),
         LazyText("{nodes} still holds the leader key; nobody streams from it."),
         LazyText("Cut {nodes} off"), _JOIN,
-        "leader", _cut_from_replicas, ("lag", "members", "client"),
+        ("lag", "members", "client"),
     ),
     IncidentSpec(
         "primary-cut-from-client",
         LazyText("Cut off from the client"),
         LazyText("The client no longer reaches {nodes}; the cluster sees nothing wrong."),
         LazyText("Cut {nodes} off"), _JOIN,
-        "leader", _cut_from_client, ("client",),
+        ("client",),
     ),
     IncidentSpec(
         "primary-shutdown",
         LazyText("Clean shutdown"),
         LazyText("systemctl poweroff on {nodes}: the leader key is released."),
         LazyText("Power {nodes} off"), _RESTORE_POWER,
-        "leader", _on_node(actions.Shutdown), ("leader-key", "leader", "timeline", "client"),
+        ("leader-key", "leader", "timeline", "client"),
     ),
     IncidentSpec(
         "small-disk",
         LazyText("Small disk for the WAL"),
         LazyText("PostgreSQL on {nodes} is restarted, with only 320 MB for its WAL."),
         LazyText("Shrink the disk"), LazyText("Give the room back"),
-        "leader", _on_node(actions.SmallDisk), ("members", "client"),
+        ("members", "client"),
     ),
     IncidentSpec(
         "wal-writer",
         LazyText("WAL writer"),
         LazyText("A job on {nodes} writes a WAL file a second, until it is stopped."),
         LazyText("Start the job"), LazyText("Stop the job"),
-        "leader", _on_node(actions.WriteWal), ("lag", "client"),
+        ("lag", "client"),
     ),
     IncidentSpec(
         "partition",
         LazyText("Network partition"),
         LazyText("{nodes}: the two sides no longer hear each other."),
         LazyText("Cut the network"), LazyText("Join it again"),
-        "groups", _partition, ("leader-key", "leader", "etcd", "members", "client"),
+        ("leader-key", "leader", "etcd", "members", "client"),
     ),
     IncidentSpec(
         "one-way-partition",
         LazyText("One-way partition"),
         LazyText("{nodes}: what the first side sends no longer arrives on the second."),
         LazyText("Cut one way"), LazyText("Join it again"),
-        "groups", _one_way_partition, ("leader-key", "leader", "etcd", "members", "client"),
+        ("leader-key", "leader", "etcd", "members", "client"),
     ),
 )  # fmt: skip
 

@@ -12,11 +12,12 @@ from dataclasses import dataclass
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LazyText, state_text, tr
-from labhelpers.incidents.catalogue import TargetKind, title_of
+from labhelpers.incidents.catalogue import title_of
 from labhelpers.incidents.errors import IncidentNotPossibleError
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.lab.nodes.topology import Role, Topology
+from labhelpers.simulation.named_incidents import TargetKind
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
 """The only two incidents that a node can have at the same time: one matters because of the other."""

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from labhelpers.incidents.catalogue import TargetKind, freezing
+from labhelpers.incidents.catalogue import freezing
 from labhelpers.recording.events import Mark
 from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import BEFORE_SECONDS, last_holder
+from labhelpers.simulation.named_incidents import TargetKind
 
 TOGETHER_SECONDS = 10.0
 """Freezes that begin within this time of each other are one incident, even if the first was already thawed."""

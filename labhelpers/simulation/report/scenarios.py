@@ -1,14 +1,15 @@
-"""All that can happen to a cluster. Names that ``workshop break`` has too mean the same here."""
+"""The scenarios that ``workshop simulate`` runs on a cluster: named incidents, a double loss, and losses of sites."""
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import Fault
+from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 
 SECONDS_BETWEEN = 10.0
@@ -24,9 +25,11 @@ class Scenario:
     faults: tuple[Fault, ...]
 
 
-def scenarios_for(described: ClusterSpec) -> tuple[Scenario, ...]:
-    """In the order in which they are told."""
-    return (*_of_the_leader(described), *_of_others(described), *_of_etcd(described), *_of_sites(described))
+def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
+    """Return the scenarios that apply to a cluster, in the order of the report's rows."""
+    replicas = tuple(name for name in spec.cluster.members if name != spec.leader)
+    members = _incidents(spec, {"leader": (spec.leader,), "postgres": (spec.leader,), "replica": replicas[:1]})
+    return (*members, *_double_loss(spec, replicas), *_incidents(spec, _etcd_targets(spec)), *_of_sites(spec))
 
 
 def scenario_named(described: ClusterSpec, name: str) -> Scenario:
@@ -44,55 +47,36 @@ def scenario_named(described: ClusterSpec, name: str) -> Scenario:
     return all_of_them[name]
 
 
-def _of_the_leader(described: ClusterSpec) -> Iterator[Scenario]:
-    cluster, leader = described.cluster, described.leader
-    alone = (leader,)
-    others = tuple(name for name in cluster.members if name != leader)
-    far_etcd = tuple(name for name in cluster.etcd if name != leader)
-    yield Scenario("primary-frozen", tr("The leader's machine freezes."), (Fault("freeze", alone),))
-    yield Scenario("primary-power-cut", tr("The leader's machine loses its power."), (Fault("power-cut", alone),))
-    yield Scenario("primary-shutdown", tr("The leader's machine is shut down."), (Fault("shutdown", alone),))
-    yield Scenario("postgres-crash", tr("The leader's PostgreSQL crashes."), (Fault("crash-postgres", alone),))
-    yield Scenario("postgres-hung", tr("The leader's PostgreSQL no longer answers."), (Fault("hang-postgres", alone),))
-    yield Scenario("patroni-crash", tr("The leader's Patroni dies."), (Fault("crash-patroni", alone),))
-    yield Scenario("patroni-frozen", tr("The leader's Patroni hangs."), (Fault("stop-patroni", alone),))
-    if far_etcd:
-        cut = Fault("partition", groups=(alone, far_etcd))
-        yield Scenario("primary-cut-from-etcd", tr("The leader no longer reaches etcd."), (cut,))
-    if others:
-        cut = Fault("partition", groups=(alone, others))
-        yield Scenario("primary-cut-from-replicas", tr("The leader no longer reaches the replicas."), (cut,))
-    if others and far_etcd and set(others) != set(far_etcd):
-        cut = Fault("partition", groups=(alone, tuple(dict.fromkeys((*others, *far_etcd)))))
-        yield Scenario("primary-isolated", tr("The leader reaches no other machine, but its clients do."), (cut,))
+def _incidents(spec: ClusterSpec, targets: Mapping[TargetKind, tuple[str, ...]]) -> Iterator[Scenario]:
+    """Yield the named incidents for which ``targets`` has nodes."""
+    members, etcd = tuple(spec.cluster.members), spec.cluster.etcd
+    replicas, other_etcd = set(members) - {spec.leader}, set(etcd) - {spec.leader}
+    # A partition needs another side, and isolation must differ from the two smaller partitions.
+    applies = {"etcd": other_etcd, "replicas": replicas, "cluster": replicas and other_etcd and replicas != other_etcd}
+    for name, incident in NAMED_INCIDENTS.items():
+        nodes = targets.get(incident.target)
+        if incident.scenario_title and nodes and (incident.cut_from is None or applies[incident.cut_from]):
+            yield Scenario(name, str(incident.scenario_title), (incident.fault(members, etcd, nodes),))
 
 
-def _of_others(described: ClusterSpec) -> Iterator[Scenario]:
-    others = [name for name in described.cluster.members if name != described.leader]
-    if others:
-        yield Scenario("replica-frozen", tr("A replica's machine freezes."), (Fault("freeze", (others[0],)),))
-    if len(others) > 1:
-        losses = Fault("power-cut", (others[0],), at=-SECONDS_BETWEEN), Fault("power-cut", (described.leader,))
-        yield Scenario(
-            "replica-then-primary",
-            tr("A replica loses its power, and the leader {seconds:g} s later.", seconds=SECONDS_BETWEEN), losses,
-        )  # fmt: skip
+def _double_loss(spec: ClusterSpec, replicas: tuple[str, ...]) -> Iterator[Scenario]:
+    if len(replicas) > 1:
+        losses = Fault("power-cut", replicas[:1], at=-SECONDS_BETWEEN), Fault("power-cut", (spec.leader,))
+        title = tr("A replica loses its power, and the leader {seconds:g} s later.", seconds=SECONDS_BETWEEN)
+        yield Scenario("replica-then-primary", title, losses)
 
 
-def _of_etcd(described: ClusterSpec) -> Iterator[Scenario]:
-    """Where etcd runs on the members' machines, its majority is lost with theirs."""
-    cluster = described.cluster
-    etcd = [name for name in cluster.etcd if name not in cluster.members]
-    majority = len(cluster.etcd) // 2 + 1
-    quorum_is_lost_with = len(cluster.etcd) - majority + 1
-    if len(etcd) > 1:
-        yield Scenario("etcd-node-lost", tr("One etcd node freezes."), (Fault("freeze", (etcd[0],)),))
-    able = [name for name in (*etcd, *cluster.etcd) if name != described.leader]
-    lost = tuple(dict.fromkeys(able))[:quorum_is_lost_with]
-    if 1 <= len(lost) == quorum_is_lost_with < max(len(cluster.etcd), 2):
-        yield Scenario("dcs-majority-lost", tr("etcd loses its majority."), (Fault("freeze", lost),))
-    if etcd and len(etcd) == len(cluster.etcd):
-        yield Scenario("dcs-lost", tr("All etcd nodes freeze."), (Fault("freeze", tuple(etcd)),))
+def _etcd_targets(spec: ClusterSpec) -> dict[TargetKind, tuple[str, ...]]:
+    """Choose etcd members, preferring those on machines of their own. A target is empty if the cluster lacks it."""
+    etcd = spec.cluster.etcd
+    dedicated = tuple(name for name in etcd if name not in spec.cluster.members)
+    losses_to_break_quorum = len(etcd) - len(etcd) // 2
+    candidates = tuple(name for name in dict.fromkeys((*dedicated, *etcd)) if name != spec.leader)
+    return {
+        "etcd-follower": dedicated[:1] if len(dedicated) > 1 else (),
+        "etcd-majority": candidates[:losses_to_break_quorum],
+        "etcd-all": dedicated if dedicated == etcd else (),
+    }
 
 
 def _of_sites(described: ClusterSpec) -> Iterator[Scenario]:
