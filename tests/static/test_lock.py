@@ -19,6 +19,7 @@ from tests.static.test_packaging import named_in_pyproject
 
 ROOT = clone_root()
 LOCK = (ROOT / "labhelpers" / "requirements.lock").read_text(encoding="utf-8")
+SIMULATOR_LOCK = (ROOT / "labhelpers" / "requirements-simulate.lock").read_text(encoding="utf-8")
 PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 PYTHONS = ("3.11", "3.12", "3.13")
 SOURCES = ("python-etcd", "ydiff")
@@ -54,9 +55,22 @@ def test_container_image_has_the_same_packages_but_those_for_tests() -> None:
     assert needed <= packages.keys() and not only_for_tests & packages.keys() and only_for_tests < ours.keys()
 
 
-def test_lock_names_no_host() -> None:
-    assert "://" not in LOCK
-    assert not re.search(r"^\s*--(index|extra|find|trusted)", LOCK, re.MULTILINE)
+def test_simulator_lock_is_a_small_part_of_the_lock() -> None:
+    packages = locked(SIMULATOR_LOCK)
+    assert packages == {name: entry for name, entry in locked().items() if name in packages}
+    assert len({*packages, "pip", "setuptools", "patroni-workshop"}) <= 45
+
+
+def test_simulator_lock_has_its_dependency_group_and_the_build_backend() -> None:
+    group = {str(Requirement(item)) for item in PYPROJECT["dependency-groups"]["simulate"]}
+    assert set(PYPROJECT["build-system"]["requires"]) <= group <= named_in_pyproject()
+    assert {canonicalize_name(Requirement(item).name) for item in group} <= locked(SIMULATOR_LOCK).keys()
+
+
+@pytest.mark.parametrize("lock", [LOCK, SIMULATOR_LOCK], ids=["course", "simulator"])
+def test_lock_names_no_host(lock: str) -> None:
+    assert "://" not in lock
+    assert not re.search(r"^\s*--(index|extra|find|trusted)", lock, re.MULTILINE)
 
 
 def locked_for(python: str) -> dict[NormalizedName, str]:

@@ -202,6 +202,8 @@ import os, signal, sys
 import psutil  # its part for Linux needs some of it
 for name in ("fcntl", "grp", "pwd", "resource", "termios", "lxc", "fabric", "invoke", "paramiko", "ansible"):
     sys.modules[name] = None
+for name in ("IPython", "ipywidgets", "jupyter_core", "nbformat", "numpy", "pandas", "plotly", "traitlets"):
+    sys.modules[name] = None
 for name in ("geteuid", "getuid", "getgroups", "fchown", "chown", "O_NOFOLLOW", "O_CLOEXEC", "O_DIRECTORY", "uname"):
     delattr(os, name)
 for name in ("SIGKILL", "SIGHUP", "SIGUSR1", "SIGALRM", "SIGSTOP", "SIGCONT"):
