@@ -162,6 +162,9 @@ class _Postmaster(PostmasterProcess):
 
 
 _RealGlobalConfig: Any = type(global_config)
+# global_config is a module. Python 3.14 reads a module's attribute straight from its __dict__ if it is there, and would
+# skip the property below: every member would then run with an empty dynamic configuration.
+vars(global_config).pop("_GlobalConfig__config", None)
 
 
 class _GlobalConfig(_RealGlobalConfig):
