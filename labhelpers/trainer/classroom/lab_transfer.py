@@ -61,7 +61,9 @@ def fetch(
 ) -> tuple[HostResult, Path]:
     """Fetch the seat's lab as a save; returns the seat's answer and the file."""
     into = _directory(classroom)
-    answers = ansible.play(classroom, "give_lab.yml", {"save": FETCHED, "into": str(into)}, only=[seat], report=report)
+    answers = ansible.play(
+        classroom, "give_lab.yml", {"snapshot": FETCHED, "into": str(into)}, only=[seat], report=report
+    )
     return answers[seat], into / f"{seat}.tar.gz"
 
 
@@ -139,7 +141,7 @@ def give_back(
     classroom: Classroom, seat: str, file: Path, report: ansible.HostProgressCallback = ansible.no_progress
 ) -> HostResult:
     """Put the seat's lab into the state of the file. Its present one is kept there as an automatic save."""
-    variables = {"save": RETURNED, "archive": str(file)}
+    variables = {"snapshot": RETURNED, "archive": str(file)}
     answer = ansible.play(classroom, "take_lab.yml", variables, only=[seat], report=report)[seat]
     if answer.ok:
         file.unlink()

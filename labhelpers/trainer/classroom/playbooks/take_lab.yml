@@ -1,4 +1,4 @@
-# Sends a save, the file `archive`, to each machine, and puts the lab there into its state. What was there is kept first.
+# Sends a snapshot, the file `archive`, to each machine, and puts the lab there into its state. What was there is kept first.
 - name: Return the labs
   hosts: all
   gather_facts: false
@@ -6,24 +6,24 @@
   environment:
     WORKSHOP_LANGUAGE: "{{ spoken | default('en') }}"
   tasks:
-    - name: Copy the save
+    - name: Copy the snapshot
       ansible.builtin.copy:
         src: "{{ archive }}"
         dest: ~/.patroni-workshop-lab.tar.gz
         mode: "600"
 
-    - name: Import the save
+    - name: Import the snapshot
       ansible.builtin.shell:
         cmd: |
           set -eu
-          if ./workshop snapshots --json | grep -q '"name": "{{ save }}"'; then ./workshop snapshots --delete {{ save }}; fi
+          if ./workshop snapshots --json | grep -q '"name": "{{ snapshot }}"'; then ./workshop snapshots --delete {{ snapshot }}; fi
           ./workshop snapshots --import ~/.patroni-workshop-lab.tar.gz
           rm ~/.patroni-workshop-lab.tar.gz
         chdir: ~/patroni-workshop
       changed_when: true
 
-    - name: Go to the save
+    - name: Go to the snapshot
       ansible.builtin.command:
-        argv: [./workshop, goto, "{{ save }}"]
+        argv: [./workshop, goto, "{{ snapshot }}"]
         chdir: ~/patroni-workshop
       changed_when: true
