@@ -20,7 +20,7 @@ from labhelpers.course.challenges import engine, faults
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing
 from labhelpers.course.challenges.engine import Meter
-from labhelpers.course.challenges.model import Challenge, RepairableFault
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault
 from labhelpers.course.challenges.state import UnderWay, note, read_under_way, reminder, require_no_challenge
 from labhelpers.course.checks import chapters, find_check
 from labhelpers.jupyter.magics.base import NotebookSession

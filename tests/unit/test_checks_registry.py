@@ -16,8 +16,8 @@ from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.chapters.ch08 import _pending
 from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
 from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, registry, run_check
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import run_probes
 from labhelpers.course.checks.registry import CheckResult
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.checkview import failed_html, merged, result_text

@@ -12,8 +12,8 @@ from psycopg.conninfo import conninfo_to_dict
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.experiments import client_routing
-from labhelpers.course.experiments.client_routing import WAYS, RoutingExperiment, compare, state_of
+from labhelpers.course.chapters.ch17 import client_routing
+from labhelpers.course.chapters.ch17.client_routing import WAYS, RoutingExperiment, compare, state_of
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.recording.events import Attempt, ClientInfo, Mark
 from labhelpers.recording.history import Recording

@@ -10,7 +10,7 @@ import pytest
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.authoring.source import Chapter, read_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.checks.tasks import QUESTIONS, LookupTask
+from labhelpers.course.toolkit.tasks import QUESTIONS, LookupTask
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 

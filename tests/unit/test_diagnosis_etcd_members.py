@@ -9,7 +9,7 @@ import pytest
 
 from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import EtcdUnreachableError, LabError
-from labhelpers.course.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
+from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.lab.clients.etcd import Etcd, encode
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import read

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from labhelpers.course.challenges.model import Challenge, Script
+from labhelpers.course.toolkit.challenge import Challenge, Script
 
 UNIT = "patroni@17-main"
 

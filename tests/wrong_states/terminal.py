@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pexpect
 
-from labhelpers.course.challenges.model import Script
+from labhelpers.course.toolkit.challenge import Script
 
 COLUMNS = 200
 

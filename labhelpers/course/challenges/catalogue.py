@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.challenges import faults
-from labhelpers.course.challenges.model import Challenge
-from labhelpers.course.challenges.verification import ARCHIVE, RESTARTS, SLOT_COPIES, SWITCHOVERS
+from labhelpers.course.toolkit.challenge import Challenge
+from labhelpers.course.toolkit.verification import ARCHIVE, RESTARTS, SLOT_COPIES, SWITCHOVERS
 
 _ALL = (
     Challenge(

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import on_cell, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_cluster import cluster_findings
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import on_cell
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import on_cell
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.patroni_answers import HistoryLine
 

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.checks.etcd_remedies import rejoin_instructions
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import all_running, on_cell
+from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import all_running, on_cell
 from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_cluster import cluster_findings, heal_only_the_diverged
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import on_cell, run_probes
+from labhelpers.course.chapters.ch04.cluster import cluster_findings, heal_only_the_diverged
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import on_cell, run_probes
 from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
-    from labhelpers.course.checks.probes import Facts
+    from labhelpers.course.toolkit.probes import Facts
     from labhelpers.lab.lab import Lab
 
 HOME = "pg-1"

@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni_config import read_yaml
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, leader_or_first, on_cell, run_probes
+from labhelpers.course.chapters.ch04.patroni_config import read_yaml
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import Facts, leader_or_first, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
 

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch08 import parameters_of
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, leader_or_first, node_finding, on_cell, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import Facts, leader_or_first, node_finding, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_cluster import cluster_findings
-from labhelpers.course.chapters.ch04_patroni_config import read_yaml
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch04.patroni_config import read_yaml
 from labhelpers.course.chapters.ch09 import held, stores_archiving
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import leader_or_first, on_cell, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.pgbackrest import STANZA
 

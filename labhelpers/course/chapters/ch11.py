@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch07 import HOME
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import on_cell
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import on_cell
 from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 

@@ -9,8 +9,8 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch07 import HOME
 from labhelpers.course.chapters.ch08 import parameters_of
 from labhelpers.course.chapters.ch09 import AS_POSTGRES
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import accepts_writes, leader_or_first, on_cell, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import accepts_writes, leader_or_first, on_cell, run_probes
 from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import on_cell
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import on_cell
 from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:

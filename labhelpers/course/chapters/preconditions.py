@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch03 import cluster as etcd_cluster
-from labhelpers.course.chapters.ch04_cluster import cluster_findings
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
 from labhelpers.course.chapters.ch07 import rewind_findings
 from labhelpers.course.chapters.ch08 import PARAMETER, parameters_of
 from labhelpers.course.chapters.ch09 import backup as full_backup
 from labhelpers.course.chapters.ch09 import stores_archiving
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import all_running, leader_or_first, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import all_running, leader_or_first, run_probes
 from labhelpers.course.checks.registry import CheckResult, check, run_check
 
 if TYPE_CHECKING:

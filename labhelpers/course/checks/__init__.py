@@ -20,7 +20,7 @@ patroni_config  ``dcs.yml``, and Patroni's configuration made from it
 
 from __future__ import annotations
 
-from labhelpers.course.checks.finding import Finding
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.checks.registry import (
     Check,
     CheckFailedError,

@@ -26,8 +26,8 @@ from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreac
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import NODE_AWAY, no_answer, why_silent
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import NODE_AWAY, no_answer, why_silent
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:

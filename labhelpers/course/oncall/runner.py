@@ -17,7 +17,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.engine import next_hint
-from labhelpers.course.challenges.model import carry_out
+from labhelpers.course.toolkit.challenge import carry_out
 from labhelpers.course.checks import Finding, run_check
 from labhelpers.course.oncall import report, shell_history, state
 from labhelpers.course.oncall.attribution import Count, divide

@@ -28,7 +28,7 @@ from labhelpers.course.checks import (
     find_check,
     nothing_to_check,
 )
-from labhelpers.course.checks.probes import NODE_AWAY
+from labhelpers.course.toolkit.probes import NODE_AWAY
 from labhelpers.course.execution import start_states
 from labhelpers.incidents import auto_undo
 from labhelpers.jupyter.magics import checkview

@@ -11,7 +11,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.interactive import in_batch
 from labhelpers.course.checks import CheckFailedError, CheckResult, find_check, run_check
-from labhelpers.course.checks.tasks import QUESTIONS
+from labhelpers.course.toolkit.tasks import QUESTIONS
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.checkview import task_html, task_text

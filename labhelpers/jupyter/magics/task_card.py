@@ -12,7 +12,7 @@ import ipywidgets
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckResult, run_check
-from labhelpers.course.checks.tasks import QUESTIONS
+from labhelpers.course.toolkit.tasks import QUESTIONS
 from labhelpers.jupyter.magics.checkview import merged, task_html
 from labhelpers.lab import progress_log
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import MAIN, command_hint
 from labhelpers.common.errors import PatroniRefusedError, PostgresUnreachableError, ServiceUnreachableError, letting_in
 from labhelpers.common.i18n import tr
-from labhelpers.course.checks.finding import Finding
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
 
 if TYPE_CHECKING:

@@ -8,15 +8,15 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04_patroni_config import (
+from labhelpers.course.chapters.ch04.patroni_config import (
     PatroniFault,
     config_faults,
     dcs_faults,
     read_yaml,
     replication_login,
 )
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import installed, on_cell, run_probes, started
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import installed, on_cell, run_probes, started
 from labhelpers.course.checks.registry import check
 
 if TYPE_CHECKING:

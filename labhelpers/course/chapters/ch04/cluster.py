@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.checks.etcd_remedies import etcd_wide_findings
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import (
+from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import (
     Facts,
     all_running,
     hanging,

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.i18n import LazyText
 
 if TYPE_CHECKING:
-    from labhelpers.course.challenges.verification import Proof
+    from labhelpers.course.toolkit.verification import Proof
     from labhelpers.lab.lab import Lab
     from labhelpers.lab.nodes.topology import Topology
 

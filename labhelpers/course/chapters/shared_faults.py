@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from labhelpers.course.challenges.model import A_REPLICA, RepairableFault, Script, changed
+from labhelpers.course.toolkit.challenge import A_REPLICA, RepairableFault, Script, changed
 
 ETCD = "/etc/default/etcd"
 ETCD_DATA = "/var/lib/etcd/default"

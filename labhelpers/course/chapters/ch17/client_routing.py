@@ -156,7 +156,7 @@ def set_up(lab: Lab) -> None:
     node = lab.nodes[lab.topology.backup[0]]
     node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
     for name in ("haproxy.cfg", "pgbouncer.ini"):
-        text = resources.files("labhelpers.course.experiments").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
+        text = resources.files("labhelpers.course.chapters.ch17").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
         node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
     script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""
     node.run(script, env={"PASSWORD": lab.secret("app")})

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import run_check
-from labhelpers.course.checks.probes import selected
+from labhelpers.course.toolkit.probes import selected
 from labhelpers.lab.clients.pgbackrest import STANZA
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import PROBE_SECONDS, lxc_option, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import PROBE_SECONDS, lxc_option, run_probes
 from labhelpers.course.checks.registry import TASK, check
 
 if TYPE_CHECKING:

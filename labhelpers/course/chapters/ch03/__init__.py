@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch03_etcd_config import EtcdFault, faults, parse_environment
-from labhelpers.course.checks.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import Facts, on_cell, run_probes
+from labhelpers.course.chapters.ch03.etcd_config import EtcdFault, faults, parse_environment
+from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import Facts, on_cell, run_probes
 from labhelpers.course.checks.registry import check
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch09 import read_ini
-from labhelpers.course.checks.finding import Finding
-from labhelpers.course.checks.probes import leader_or_first, on_cell, run_probes
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
 from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.lab.clients.postgres import SqlError
 

@@ -1,1 +1,0 @@
-"""Experiments that belong to one chapter each: client routing, alerts and logical slot failover."""

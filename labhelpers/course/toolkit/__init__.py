@@ -1,0 +1,1 @@
+"""The classes and helpers with which chapters declare their checks, tasks, challenges and case studies."""
