@@ -34,7 +34,6 @@ OWNERS: dict[str, Any] = {
 
 EXCUSED = {
     "checks.cannot_tell": "a sentence with whatever chapter it is given",
-    "checks.check": "declares a check, at load time",
     "checks.leaves_no_trace": "no chapter leaves one where there is none",
     "checks.nothing_to_check": "declares a chapter without checks, at load time",
     "etcd.patroni_key": "makes a key's name; what reads it is tried",

@@ -24,7 +24,9 @@ import pytest
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_numbers
-from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
+from labhelpers.course.chapters.loader import load_chapter
+from labhelpers.course.chapters.preconditions import ALREADY_DONE
+from labhelpers.course.checks.registry import start_results
 from labhelpers.course.execution import start_states
 from labhelpers.incidents import eventlog
 from labhelpers.incidents.catalogue import CATALOGUE
@@ -121,7 +123,9 @@ def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
         assert incidents.active(lab) == []
         results = start_results(lab, chapter)
         assert all(result.passed for result in results), [result.findings for result in results]
-        assert (arrival.save.expected.replicas == 2) == ("start.healthy" in STARTS.get(chapter, ()) or chapter == "90")
+        assert (arrival.save.expected.replicas == 2) == (
+            "start.healthy" in load_chapter(chapter).requires or chapter == "90"
+        )
         if arrival.save.expected.replicas is not None:
             assert streaming_by_postgresql(lab) == len(lab.topology.postgres) - 1
 

@@ -27,7 +27,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files
-from labhelpers.course.chapters.preconditions import start_results
+from labhelpers.course.checks.registry import start_results
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.up import ensure_up

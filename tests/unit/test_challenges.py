@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import re
 import subprocess
 from collections import Counter
@@ -16,13 +17,14 @@ from labhelpers.cli.main import main
 from labhelpers.common.errors import BusyError, LabError, UsageError
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.challenges import engine, faults
+from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing
 from labhelpers.course.challenges.engine import Meter
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault
 from labhelpers.course.challenges.state import UnderWay, note, read_under_way, reminder, require_no_challenge
+from labhelpers.course.chapters import shared_faults
 from labhelpers.course.checks import chapters, find_check
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.course import CourseMagics
 from labhelpers.lab.lab import Lab
@@ -34,7 +36,10 @@ from labhelpers.recording.session import Session
 from tests.support.scripted_lab import ScriptedNodes
 
 LAB = "test-x"
-FAULTS = {name: fault for name, fault in vars(faults).items() if isinstance(fault, RepairableFault)}
+MODULES = [shared_faults, *(importlib.import_module(f"labhelpers.course.chapters.ch{number}") for number in chapters())]
+FAULTS = {
+    name: fault for module in MODULES for name, fault in vars(module).items() if isinstance(fault, RepairableFault)
+}
 SPANNING = {"07", "09", "10"}
 """Chapters that end with a challenge of several chapters' work."""
 UNDER_WAY = UnderWay("1a2b3c4d", "noon-reboot", 7, {"arbiter": "e2"}, "0a1b2c3d", "mine", True, began_at=1e9)

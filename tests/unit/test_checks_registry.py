@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import importlib
+import pkgutil
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -12,13 +14,16 @@ from click.testing import CliRunner
 from labhelpers.cli.check import check as check_command
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES
+from labhelpers.course import chapters as chapter_package
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.chapters.ch08 import _pending
-from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
+from labhelpers.course.chapters.loader import NUMBERS, all_chapters
+from labhelpers.course.chapters.preconditions import ALREADY_DONE
 from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, registry, run_check
+from labhelpers.course.checks.registry import start_results
+from labhelpers.course.toolkit.check import Check, CheckResult
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import run_probes
-from labhelpers.course.checks.registry import CheckResult
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.checkview import failed_html, merged, result_text
 from labhelpers.jupyter.magics.course import CourseMagics, wrong_state
@@ -44,9 +49,19 @@ def test_every_check_has_a_title_in_both_languages() -> None:
             assert english and french and english != french
 
 
+def test_every_chapter_module_and_every_check_is_registered() -> None:
+    names = [module.name for module in pkgutil.walk_packages(chapter_package.__path__, f"{chapter_package.__name__}.")]
+    assert {name.split(".")[3][2:] for name in names if name.split(".")[3].startswith("ch")} == set(NUMBERS)
+    assert tuple(chapter.number for chapter in all_chapters()) == NUMBERS
+    for name in names:
+        for value in vars(importlib.import_module(name)).values():
+            if isinstance(value, Check):
+                assert find_check(value.name) is value
+
+
 def test_starts_name_checks_that_there_are() -> None:
-    for names in STARTS.values():
-        for name in names:
+    for chapter in all_chapters():
+        for name in chapter.requires:
             assert find_check(name).chapter == "start"
 
 

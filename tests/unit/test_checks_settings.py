@@ -9,7 +9,7 @@ import pytest
 
 from labhelpers.course.chapters.ch10 import judge_methods
 from labhelpers.course.checks import run_check
-from labhelpers.course.checks.registry import CheckResult
+from labhelpers.course.toolkit.check import CheckResult
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import topology
 

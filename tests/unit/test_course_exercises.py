@@ -9,8 +9,9 @@ import pytest
 
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.authoring.source import Chapter, read_chapter
+from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.checks import checks_of, find_check, run_check
-from labhelpers.course.toolkit.tasks import QUESTIONS, LookupTask
+from labhelpers.course.toolkit.tasks import LookupTask
 from tests.support import scripted_lab
 from tests.support.tasks import complaint
 
@@ -50,12 +51,17 @@ def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
     assert {name for name in used if name.startswith("task.")} == {check.name for check in checks_of("task")}
 
 
+def test_a_chapter_declares_the_tasks_of_its_cards_in_their_order() -> None:
+    for chapter in read_course():
+        cards = [cell.text.split()[1] for cell in chapter.cells if cell.text.startswith("%task task.")]
+        assert [task.name for task in load_chapter(chapter.number).tasks] == list(dict.fromkeys(cards)), chapter.name
+
+
 @pytest.mark.parametrize(("given", "right"), [("30", True), ("30 s", True), ("30 secondes", True), ("30 ms", False)])
 def test_an_answer_may_have_its_unit(given: str, right: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    find_check("task.ttl")
     monkeypatch.setattr(LookupTask, "answers", lambda *_: ["30"])
-    monkeypatch.setattr(QUESTIONS["task.ttl"], "given", given)
-    assert run_check(scripted_lab.lab(), "task.ttl").passed == right
+    assert run_check(scripted_lab.lab(), "task.ttl", answers={"task.ttl": given}).passed == right
+    assert not run_check(scripted_lab.lab(), "task.ttl").passed  # the answer is not kept
 
 
 def test_a_task_that_cannot_fail_and_an_answer_that_nothing_shows_are_noticed() -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.challenges.case_studies import AcceptanceTest
 from labhelpers.course.challenges.verdict import Verdict, is_trial_over, longest_pause
+from labhelpers.course.toolkit.case_study import AcceptanceTest
 from labhelpers.recording.events import Attempt
 
 pytestmark = pytest.mark.usefixtures("english")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.challenges import faults
+from labhelpers.course.chapters import ch04, ch05, shared_faults
 from tests.wrong_states.case import (
     WHOLE,
     Case,
@@ -68,26 +68,26 @@ CASES: tuple[Case, ...] = (
           psql("alter role replicator password 'something-else'",
               "alter role replicator password 'rep-pass'"), fast=True),
     wrong("one node has the wrong replication password", "04.replication", "role-password", "pg-3",
-          faulty(faults.REPLICATION_PASSWORD, node="pg-3", password="rep-pas")),
+          faulty(shared_faults.REPLICATION_PASSWORD, node="pg-3", password="rep-pas")),
     wrong("Patroni does not start with its node", "04.enabled", "patroni-not-enabled", "pg-3",
           on("pg-3", "systemctl disable patroni@17-main", "systemctl enable patroni@17-main")),
     wrong("Patroni is stopped on a replica", "04.cluster", "patroni-stopped", "pg-3",
           on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
     wrong("a replica is frozen", "04.cluster", "node-frozen", "pg-2", container("freeze", "unfreeze", "pg-2")),
-    wrong("the cluster is paused", "04.cluster", "paused", None, faulty(faults.PAUSED), fast=True),
+    wrong("the cluster is paused", "04.cluster", "paused", None, faulty(shared_faults.PAUSED), fast=True),
     wrong("the REST API asks for a password", "04.cluster", "rest-protected", "pg-2",
-          faulty(faults.PROTECTED_API, node="pg-2", account="u", password="p")),
+          faulty(shared_faults.PROTECTED_API, node="pg-2", account="u", password="p")),
     wrong("a replica was not wiped", "04.cluster", "replica-not-wiped", "pg-3",
           on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main"), put_aside(DATA, "pg-3"),
           on("pg-3", f"runuser -u postgres -- /usr/lib/postgresql/17/bin/initdb -D {DATA} >/dev/null; "
              "systemctl start patroni@17-main", "systemctl stop patroni@17-main")),
     wrong("a replica can't log in to the leader", "05.timelines", "member-state", "pg-2",
-          faulty(faults.REPLICATION_PASSWORD, node="pg-2", password="rep_pass")),
-    right("another node leads", "04.cluster", WHOLE, faulty(faults.LEADER_ELSEWHERE, node="pg-3"), WHOLE),
+          faulty(shared_faults.REPLICATION_PASSWORD, node="pg-2", password="rep_pass")),
+    right("another node leads", "04.cluster", WHOLE, faulty(ch05.LEADER_ELSEWHERE, node="pg-3"), WHOLE),
     wrong("another node leads than at the beginning", "05.leader", "leader-elsewhere", "pg-2",
-          WHOLE, faulty(faults.LEADER_ELSEWHERE, node="pg-2"), WHOLE, fast=True),
+          WHOLE, faulty(ch05.LEADER_ELSEWHERE, node="pg-2"), WHOLE, fast=True),
     wrong("pg_hba lets the client in from another network", "04.client", "hba-missing", "pg-1",
-          faulty(faults.ANOTHER_NETWORK, network="192.168.56.0/24")),
+          faulty(ch04.ANOTHER_NETWORK, network="192.168.56.0/24")),
     wrong("the client's password differs", "04.client", "client-password", None,
           Step(lambda lab: lab.nodes.run([lab.patroni.leader() or "pg-1"],
               "psql -Xc \"alter role app password 'x'\"", user="postgres"),

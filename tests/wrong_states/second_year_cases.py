@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.challenges import faults
+from labhelpers.course.chapters import ch19, ch20, ch21, ch22, ch23, ch24
 from tests.wrong_states.case import WHOLE, Case, Step, faulty, psql, stored, wrong
 
 _PAUSED = stored({"pause": True}, {"pause": None})
@@ -14,20 +14,20 @@ CASES: tuple[Case, ...] = (
     *(wrong(f"the maintenance of chapter {number} goes on", f"{number}.home", "paused", None, _PAUSED)
       for number in (20, 23)),
     wrong("a sequence was forgotten", "19.sequences", "sequence-behind", None,
-          faulty(faults.SEQUENCE_BEHIND, rows="120"), fast=True),
+          faulty(ch19.SEQUENCE_BEHIND, rows="120"), fast=True),
     wrong("statistics were forgotten", "19.statistics", "no-statistics", None,
-          faulty(faults.NO_STATISTICS, rows="20000"), fast=True),
+          faulty(ch19.NO_STATISTICS, rows="20000"), fast=True),
     wrong("an update that does not run", "20.running", "not-restarted", "pg-3",
-          faulty(faults.NOT_RESTARTED, node="pg-3"), fast=True),
-    wrong("a standby of nobody", "21.writes", "standby-cluster", None, faulty(faults.STANDBY_CLUSTER, port="5441"),
+          faulty(ch20.NOT_RESTARTED, node="pg-3"), fast=True),
+    wrong("a standby of nobody", "21.writes", "standby-cluster", None, faulty(ch21.STANDBY_CLUSTER, port="5441"),
           fast=True).given(WHOLE),
     wrong("a fourth arbiter that never came", "22.members", "member-too-many", None,
-          faulty(faults.FOURTH_ETCD_MEMBER, port="2380"), fast=True),
-    wrong("a forgotten nofailover", "23.candidates", "never-leads", "pg-2", faulty(faults.NEVER_LEADS, node="pg-2")),
+          faulty(ch22.FOURTH_ETCD_MEMBER, port="2380"), fast=True),
+    wrong("a forgotten nofailover", "23.candidates", "never-leads", "pg-2", faulty(ch23.NEVER_LEADS, node="pg-2")),
     wrong("replicas that replay tomorrow", "23.replay", "replay-delayed", None,
-          faulty(faults.DELAYED_REPLAY, delay="1d"), fast=True),
+          faulty(ch23.DELAYED_REPLAY, delay="1d"), fast=True),
     wrong("a logical slot on one node", "24.slots", "slot-stays", None, _DROP_SLOT,
-          faulty(faults.SLOT_STAYS, on="on"), fast=True).given(WHOLE),
+          faulty(ch24.SLOT_STAYS, on="on"), fast=True).given(WHOLE),
     wrong("a failover slot that nobody copies", "24.slots", "slots-not-copied", None, _DROP_SLOT,
-          faulty(faults.SLOT_NOT_COPIED, off="off")).given(WHOLE),
+          faulty(ch24.SLOT_NOT_COPIED, off="off")).given(WHOLE),
 )  # fmt: skip

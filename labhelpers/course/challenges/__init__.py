@@ -7,16 +7,7 @@ node.
     engine.begin(lab, "sleeping-arbiter")    # save, draw, break; the lab's challenge.json has the state
     engine.await_solution(lab, print)        # until the repair is done and holds
 
-declaration    the classes for faults and challenges, and the random values
-faults         all faults, each with its repair
-catalogue      all challenges
-proofs         the tests that a repaired lab must pass
-under_way      the record of a lab's present challenge
-engine         begin, look, hint, give up, wait for the end
-conversation   the common part of the command and the magic
-commissions    what customers ask for, and the faults that test it
-acceptance     tests the trainee's settings against a commission
-verdict        when a trial is over, and whether the cluster has passed it
+The chapters declare the challenges and case studies (:mod:`labhelpers.course.chapters`); this package runs them.
 """
 
 from __future__ import annotations

@@ -16,9 +16,9 @@ from labhelpers.common.locks import take
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
-from labhelpers.course.toolkit.challenge import Challenge, carry_out
 from labhelpers.course.challenges.state import UnderWay, current, forget, mark, note, read_under_way, unmark
 from labhelpers.course.checks import CheckResult, Finding, run_check
+from labhelpers.course.toolkit.challenge import Challenge, carry_out
 from labhelpers.course.toolkit.probes import NODE_AWAY
 from labhelpers.lab import exam_mode, progress_log
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress

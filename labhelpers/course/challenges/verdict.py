@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import decimal, seconds, tr
-from labhelpers.course.challenges.case_studies import AcceptanceTest
+from labhelpers.course.toolkit.case_study import AcceptanceTest
 from labhelpers.recording.events import Attempt
 
 CALM_SECONDS = 3.0

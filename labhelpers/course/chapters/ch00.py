@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import all_running, run_probes
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import LookupTask, question
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAVES_NO_TRACE = True
 
 
 @check("00.nodes", title=LazyText("The nodes run and answer"))
@@ -23,3 +23,20 @@ def nodes(lab: Lab) -> Iterator[Finding]:
     down = {finding.node for finding in stopped}
     _, silent = run_probes(lab, [name for name in lab.topology.names if name not in down], {"up": "true"})
     yield from silent
+
+
+CHAPTER = ChapterSpec(
+    "00",
+    requires=("start.nodes",),
+    checks=(nodes,),
+    leaves_no_trace=True,
+    tasks=(
+        question(
+            "debian-name",
+            LazyText("Find the name of the nodes' Debian release"),
+            LookupTask("pg-1", ". /etc/os-release; echo $VERSION_CODENAME"),
+            LazyText("It is in the file /etc/os-release."),
+            "ssh pg-1 cat /etc/os-release",
+        ),
+    ),
+)

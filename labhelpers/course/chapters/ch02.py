@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
@@ -109,3 +111,33 @@ def parse_hosts(text: str) -> dict[str, str]:
         for name in names:
             table.setdefault(name, address)
     return table
+
+
+CHAPTER = ChapterSpec(
+    "02",
+    requires=("start.nodes",),
+    checks=(nodes, hosts, scratch_gone),
+    tasks=(
+        question(
+            "first-address",
+            LazyText("Find the address of pg-1"),
+            LookupTask("pg-1", "hostname -I | xargs"),
+            LazyText("SSH calls it HostName."),
+            "ssh -G pg-1",
+        ),
+        question(
+            "kernel",
+            LazyText("Find the version of the kernel on e1"),
+            LookupTask("e1", "uname -r"),
+            LazyText("Log in there first."),
+            "ssh e1 uname -r",
+        ),
+        question(
+            "backup-address",
+            LazyText("Find the address of backup"),
+            LookupTask("pg-1", "getent hosts backup | cut -d ' ' -f 1"),
+            LazyText("It is in /etc/hosts on each node."),
+            "ssh pg-1 cat /etc/hosts",
+        ),
+    ),
+)

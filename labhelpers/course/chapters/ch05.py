@@ -6,10 +6,15 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.clients.patroni_answers import HistoryLine
 
 if TYPE_CHECKING:
@@ -20,14 +25,14 @@ SWITCHOVERS = 3
 
 @check("05.timelines", title=LazyText("Everybody follows the leader's timeline"))
 def timelines(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
+    yield from cluster_findings.body(lab)
 
 
 @check("05.history", title=LazyText("Each node has been the leader"))
 def history(lab: Lab) -> Iterator[Finding]:
     seen = lab.patroni.cluster().leader
     if seen is None:
-        yield from cluster_findings(lab)
+        yield from cluster_findings.body(lab)
         return
     lines = lab.patroni.history()
     leader, timeline = seen.node, seen.timeline
@@ -89,7 +94,7 @@ def _unknown(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader:
 def leader(lab: Lab) -> Iterator[Finding]:
     wanted, found = lab.topology.postgres[0], lab.patroni.leader()
     if found is None:
-        yield from cluster_findings(lab)
+        yield from cluster_findings.body(lab)
     elif found != wanted:
         yield Finding(
             "leader-elsewhere",
@@ -100,3 +105,51 @@ def leader(lab: Lab) -> Iterator[Finding]:
             tr("Switch over to {wanted}.", wanted=wanted),
             _switchover(lab, found, wanted),
         )
+
+
+LEADER_ELSEWHERE = RepairableFault(
+    cause="configuration",
+    draws={"node": A_REPLICA},
+    wrong=(
+        Script("leader", "patronictl switchover --candidate $node --force", "postgres"),
+        Script("node", "until curl -sf -o /dev/null http://$(hostname):8008/primary; do sleep 0.5; done"),
+    ),
+    repair=(Script("leader", "patronictl switchover --candidate pg-1 --force", "postgres"),),
+)
+
+CHAPTER = ChapterSpec(
+    "05",
+    requires=("start.nodes", "start.healthy"),
+    checks=(timelines, history, leader),
+    tasks=(
+        shared_tasks.LEADER,
+        shared_tasks.PG_2_LEADS,
+        question(
+            "ended-timeline",
+            LazyText("Find the timeline that ended when pg-3 took over"),
+            LookupTask("pg-1", "api cluster . >/dev/null && api history 'map(select(.[4] == \"pg-3\")) | last[0]'"),
+            LazyText("Look for the last line with pg-3 as the new leader."),
+            "patronictl history",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "after-the-maintenance",
+            LazyText(
+                "Maintenance on pg-1 ended on Monday, and the application still writes to {node}. On Tuesday {node} "
+                "was down for ten minutes, and no other node took over."
+            ),
+            (LEADER_ELSEWHERE, PAUSED),
+            ("05.leader", "04.cluster"),
+        ),
+        Challenge(
+            "refused-orders",
+            LazyText(
+                "{node} streams and looks healthy in every list. But it refuses every command that a colleague sends "
+                "from another node: restart, reload, rebuild."
+            ),
+            (PROTECTED_API,),
+            ("05.leader", "04.cluster"),
+        ),
+    ),
+)

@@ -7,17 +7,21 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.shared_faults import ASLEEP, ETCD_MEMBERS
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import all_running, on_cell
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import state, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAVES_NO_TRACE = True
 
 
 @check("06.arbiters", title=LazyText("The three etcd members run and agree"))
@@ -60,9 +64,6 @@ def _silent(lab: Lab, node: str, error: EtcdUnreachableError, trouble: Problem |
     )
 
 
-alias_check("06.cluster", of="04.cluster")
-
-
 @check("06.writers", title=LazyText("One PostgreSQL node accepts writes, and it is the leader"))
 def writers(lab: Lab) -> Iterator[Finding]:
     leader = lab.patroni.leader()
@@ -85,3 +86,59 @@ def writers(lab: Lab) -> Iterator[Finding]:
             "systemctl is-active patroni@17-main; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
         ),
     )
+
+
+NO_SPACE = RepairableFault(
+    cause="etcd",
+    draws={"arbiter": ETCD_MEMBERS},
+    wrong=(
+        Script("arbiter", "curl -sf http://127.0.0.1:2379/v3/maintenance/alarm "
+               "-d '{\"action\": \"ACTIVATE\", \"alarm\": \"NOSPACE\"}'"),
+    ),
+    repair=(Script("arbiter", "etcdctl alarm disarm"),),
+)  # fmt: skip
+"""etcd answers and has a majority, but accepts no writes."""
+
+CHAPTER = ChapterSpec(
+    "06",
+    requires=("start.nodes", "start.healthy"),
+    checks=(etcd_members, cluster_findings.alias("06.cluster"), writers),
+    leaves_no_trace=True,
+    tasks=(
+        shared_tasks.LEADER,
+        task(
+            "arbiters-run",
+            LazyText("No etcd member is frozen"),
+            state("e1 e2 e3", "running"),
+            LazyText("Click the card's button again, or type on this machine, not on a node."),
+            "sudo lxc-ls -f; sudo lxc-unfreeze -n …",
+        ),
+        task(
+            "arbiters-frozen",
+            LazyText("The three etcd members are frozen"),
+            state("e1 e2 e3", "frozen"),
+            LazyText("Type it on this machine, not on a node. In a cell, begin with %%host."),
+            "sudo lxc-freeze -n …",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "noon-reboot",
+            LazyText(
+                "An etcd member is to be rebooted at noon, which was harmless last week. Today the monitoring warns "
+                "that it would make every PostgreSQL node read-only."
+            ),
+            (ASLEEP,),
+            ("06.arbiters", "06.cluster"),
+        ),
+        Challenge(
+            "carved-in-stone",
+            LazyText(
+                "The etcd members agree, there is a leader, and both replicas stream. Yet every switchover fails, and "
+                "so does every change of the configuration."
+            ),
+            (NO_SPACE,),
+            ("06.arbiters", "06.cluster"),
+        ),
+    ),
+)

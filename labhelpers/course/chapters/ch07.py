@@ -7,10 +7,16 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04.cluster import cluster_findings, heal_only_the_diverged
+from labhelpers.course.chapters.shared_faults import ASLEEP, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
+from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
@@ -61,15 +67,12 @@ SQL"""
 )
 
 
-alias_check("07.cluster", of="04.cluster")
-
-
 @check("07.home", title=LazyText("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
     """The reasons why the experiments can't start with pg-1 as the leader."""
     seen = lab.patroni.cluster()
     if seen.leader is None:
-        yield from cluster_findings(lab)
+        yield from cluster_findings.body(lab)
     elif seen.leader.node != HOME:
         yield Finding(
             "not-home",
@@ -212,3 +215,116 @@ def _history(lab: Lab, node: str) -> tuple[int, int]:
     status = lab.patroni.node_status(node, timeout=10) or {}
     _, rows = lab.postgres.query(node, "select count(*) from commits")
     return int(rows[0][0]), int(status.get("timeline") or 0)
+
+
+_REWIND_ROLE = (
+    "role=$(python3 -c \"import yaml; print(yaml.safe_load(open('/etc/patroni/17-main.yml'))['postgresql']"
+    "['authentication']['rewind']['username'])\")\n"
+)
+
+
+def _of_rewind(statement: str) -> Script:
+    """SQL on the role that the node's configuration names, ``$role``."""
+    return Script("leader", f'{_REWIND_ROLE}psql -X -v ON_ERROR_STOP=1 -c "{statement}"', "postgres")
+
+
+REWIND_RIGHTS = RepairableFault(
+    cause="postgresql",
+    draws={
+        "function": (
+            "pg_read_binary_file(text)",
+            "pg_ls_dir(text, boolean, boolean)",
+            "pg_stat_file(text, boolean)",
+        )
+    },
+    wrong=(_of_rewind("revoke execute on function $function from $role"),),
+    repair=(
+        _of_rewind(
+            "grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
+            "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to $role"
+        ),
+    ),
+)
+
+
+def _rewind_login(name: str) -> Script:
+    """The node logs in for pg_rewind with another name."""
+    script = f'name={name}\nsed -i -E "/^    rewind:/,/password:/s/(username: *)[^ ]+/\\1$name/" $f'
+    return changed("node", PATRONI, script)
+
+
+REWIND_LOGIN = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA, "login": ("rewinder", "pg_rewind", "replicator", "postgres")},
+    wrong=(_rewind_login("$login"), Script("node", f"systemctl reload {UNIT}")),
+    repair=(
+        _rewind_login("$(runuser -u postgres -- psql -XAtc \"select rolname from pg_roles where rolname ~ 'rewind'\")"),
+        Script("node", f"systemctl reload {UNIT}"),
+    ),
+)
+
+CHAPTER = ChapterSpec(
+    "07",
+    requires=("start.nodes", "start.healthy"),
+    checks=(cluster_findings.alias("07.cluster"), home, rewind_findings, one_history),
+    tasks=(
+        shared_tasks.TTL,
+        shared_tasks.PG_1_FROZEN,
+        shared_tasks.PROMOTED_MEMBER,
+        shared_tasks.PG_1_RUNS,
+        task(
+            "pg-1-follows",
+            LazyText("pg-1 streams on the leader's timeline"),
+            on("pg-1", "streams && api cluster '[.members[].timeline] | length == 3 and (unique | length == 1)'"),
+            LazyText("The command takes the names of the cluster and of the member."),
+            "patronictl reinit 17-main … --force",
+        ),
+        task(
+            "rewind-rule",
+            LazyText("The dynamic configuration has the rule for rewind"),
+            on(
+                "pg-1",
+                "api cluster . && api config '.postgresql.pg_hba | any(test(\"^host +(postgres|all) +rewind \"))'",
+            ),
+            LazyText("In a terminal, edit-config opens an editor. Add a line below pg_hba."),
+            "sudo -iu postgres patronictl edit-config",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "slow-return",
+            LazyText(
+                "After last night's failover, the old primary came back as a full copy, hours later. The month "
+                "before, it was back within a minute."
+            ),
+            (REWIND_RIGHTS,),
+            ("07.rewind", "07.cluster"),
+        ),
+        Challenge(
+            "copied-again",
+            LazyText(
+                "Each time {node} fails as the leader, it has to be copied again from scratch. The two others come "
+                "back by themselves within a minute."
+            ),
+            (REWIND_LOGIN,),
+            ("07.rewind", "07.cluster"),
+        ),
+        Challenge(
+            "after-the-storm",
+            LazyText(
+                "After a power failure, three people repaired things in the night, each of them in a hurry. In the "
+                "morning the application works, and nobody would bet that it survives the next failure."
+            ),
+            (REPLICATION_PASSWORD, PAUSED, ASLEEP),
+            ("06.arbiters", "04.replication", "07.home", "07.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "We count clicks, and can lose a few. But if a machine fails, we must be back in less than half a minute."
+        ),
+        may_lose=True,
+        always=acceptance_tests(30, "primary-frozen"),
+        drawn=acceptance_tests(30, "primary-power-cut", "postgres-crash", "replica-power-cut"),
+    ),
+)

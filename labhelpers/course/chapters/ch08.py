@@ -6,10 +6,15 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04.patroni_config import read_yaml
+from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config, run_sql
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import Facts, leader_or_first, on_cell, run_probes
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
 
 if TYPE_CHECKING:
@@ -218,3 +223,80 @@ def timeouts(lab: Lab) -> Iterator[Finding]:
 
 def _listed(settings: Mapping[str, Any]) -> str:
     return ", ".join(f"{name}: {value}" for name, value in settings.items())
+
+
+SHORT_LEASE = RepairableFault(
+    cause="configuration",
+    draws={"ttl": ("20", "21", "22"), "retry": ("10", "12", "15")},
+    wrong=(edit_config("ttl=$ttl", "retry_timeout=$retry"),),
+    repair=(edit_config("ttl=30", "loop_wait=10", "retry_timeout=10"),),
+)
+"""Too short for both retries, so Patroni's loop runs every second or two instead of every ten."""
+
+ALTERED_SYSTEM = RepairableFault(
+    cause="postgresql",
+    draws={"value": ("64kB", "128kB", "256kB", "512kB")},
+    wrong=(run_sql("alter system set work_mem = '$value'", "select pg_reload_conf()"),),
+    repair=(run_sql("alter system reset work_mem", "select pg_reload_conf()"),),
+)
+"""A setting made by ALTER SYSTEM, only on the leader."""
+
+CHAPTER = ChapterSpec(
+    "08",
+    requires=("start.nodes", "start.healthy", "start.default-connections"),
+    checks=(applied, one_source, timeouts),
+    tasks=(
+        shared_tasks.TTL,
+        task(
+            "connections-stored",
+            LazyText("max_connections is 123 in the dynamic configuration"),
+            on("pg-2", "api config '.postgresql.parameters.max_connections | tostring == \"123\"'"),
+            LazyText("PostgreSQL's settings are below postgresql.parameters."),
+            "patronictl edit-config --force -p …=…",
+        ),
+        task(
+            "work-mem",
+            LazyText("All three instances use a work_mem of 8 MB"),
+            on("postgres", "shows work_mem 8MB"),
+            LazyText("pg_settings tells where each instance takes its value from."),
+            "patronictl edit-config; select setting, sourcefile from pg_settings where name = 'work_mem'",
+        ),
+        task(
+            "own-work-mem",
+            LazyText("Patroni on pg-3 has read the new line"),
+            on("pg-3", "grep -E '^ +work_mem:' /etc/patroni/17-main.yml && shows work_mem 12MB"),
+            LazyText("It belongs to the last section of the file, indented by four spaces."),
+            "nano /etc/patroni/17-main.yml; systemctl reload patroni@17-main",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "one-of-three",
+            LazyText(
+                "The same query sorts on disk on one node, and in memory on the two others. The dynamic configuration "
+                "is the same for the three."
+            ),
+            (ALTERED_SYSTEM,),
+            ("08.one-source", "04.cluster"),
+        ),
+        Challenge(
+            "busy-arbiters",
+            LazyText(
+                "Since Monday the etcd members have had several times as many requests as before. Nodes and clients "
+                "are still the same."
+            ),
+            (SHORT_LEASE,),
+            ("08.timeouts", "04.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "An extension of ours crashes PostgreSQL now and then. That must not cost more than ten seconds, and "
+            "neither may the loss of a replica or of an etcd member."
+        ),
+        may_lose=True,
+        always=acceptance_tests(10, "postgres-crash"),
+        drawn=acceptance_tests(10, "replica-frozen", "replica-power-cut", "etcd-node-lost"),
+        needs=("04.client",),
+    ),
+)

@@ -8,10 +8,16 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch08 import parameters_of
+from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, changed, run_sql
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import Facts, leader_or_first, node_finding, on_cell, run_probes
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.verification import WELL_SECONDS, Proof, switch_over_to_each_node
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.simulation.patroni_settings import is_on
@@ -419,3 +425,88 @@ def backup(lab: Lab) -> Iterator[Finding]:
             tr("Find the damaged page, and take a new full backup."),
             take,
         )
+
+
+PGBACKREST = "/etc/pgbackrest.conf"
+
+
+def _instance(version: str) -> Script:
+    script = f'sed -i "s#^pg1-path=.*#pg1-path=/var/lib/postgresql/{version}/main#" $f'
+    return changed("leader", PGBACKREST, script)
+
+
+NO_ARCHIVE = RepairableFault(
+    cause="backup",
+    draws={"version": ("14", "15", "16")},
+    wrong=(
+        _instance("$version"),
+        run_sql("select pg_logical_emit_message(false, 'archive', 'now')", "select pg_switch_wal()"),
+    ),
+    repair=(_instance("17"), Script("leader", "pgbackrest --stanza=main check", "postgres")),
+)
+"""pgBackRest looks for the leader's WAL in the directory of another version."""
+
+
+def _each_archives(lab: Lab) -> None:
+    def archive(node: str) -> None:
+        lab.nodes[node].run(f"pgbackrest --stanza={STANZA} check", user="postgres", timeout=WELL_SECONDS)
+
+    switch_over_to_each_node(lab, archive)
+
+
+ARCHIVE = Proof(LazyText("each node becomes leader once, and archives"), _each_archives)
+
+CHAPTER = ChapterSpec(
+    "09",
+    requires=("start.nodes", "start.healthy", "start.no-archiving"),
+    checks=(config, keys, stanza, archiving, leader_script, backup),
+    tasks=(
+        question(
+            "leader-key",
+            LazyText("Read the leader's name in the leader key"),
+            LookupTask("pg-1", "api cluster '.members[] | select(.role == \"leader\").name | ., @base64'"),
+            LazyText("The field value is encoded."),
+            "echo … | base64 -d",
+        ),
+        task(
+            "archiving-stored",
+            LazyText("Archiving is in the dynamic configuration"),
+            on(
+                "pg-1",
+                "api cluster . && api config '.postgresql.parameters | (.archive_mode | . == true or . =="
+                ' "on") and (.archive_command | test("archive-push.*%p"))\'',
+            ),
+            LazyText("PostgreSQL's settings are below postgresql.parameters."),
+            "patronictl edit-config --force -p …=…",
+        ),
+        shared_tasks.PG_2_LEADS,
+        shared_tasks.PG_1_LEADS,
+    ),
+    challenges=(
+        Challenge(
+            "growing-disk",
+            LazyText(
+                "The leader's disk fills up, a little more each hour. The application writes as much as it always has."
+            ),
+            (NO_ARCHIVE,),
+            ("09.config", "09.archiving", "04.cluster"),
+            ARCHIVE,
+        ),
+        Challenge(
+            "nobody-to-copy",
+            LazyText("Last night's backup failed, for the first time in months. It did not know which node to copy."),
+            (ANOTHER_SCOPE,),
+            ("09.leader-script", "04.cluster"),
+        ),
+        Challenge(
+            "restore-drill",
+            LazyText(
+                "The yearly restore drill is tomorrow, and last night's backup has failed. Somebody worked on the "
+                "cluster last week, and since then it has not survived a single failure of its leader."
+            ),
+            (NO_ARCHIVE, ANOTHER_SCOPE, PAUSED),
+            ("07.home", "09.config", "09.archiving", "09.leader-script", "04.cluster"),
+            ARCHIVE,
+        ),
+    ),
+)

@@ -9,9 +9,13 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04.cluster import cluster_findings
 from labhelpers.course.chapters.ch04.patroni_config import read_yaml
 from labhelpers.course.chapters.ch09 import held, stores_archiving
+from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, ASLEEP, PAUSED
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config, run_sql
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.lab.clients.pgbackrest import STANZA
 
 if TYPE_CHECKING:
@@ -34,7 +38,7 @@ _COUNT = (
 
 @check("10.cluster", title=LazyText("The cluster is whole, on one timeline"))
 def cluster(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
+    yield from cluster_findings.body(lab)
 
 
 @check("10.rows", title=LazyText("The dropped table is back on every node"))
@@ -245,3 +249,117 @@ def _write_method(lab: Lab, node: str, path: str) -> str:
         f"sed -i 's/^  create_replica_methods*:.*/  {body}\\n  create_replica_methods:\\n    - pgbackrest/' $f\n"
         f"systemctl reload {lab.topology.patroni_unit}",
     )
+
+
+RECOVERY_TARGET = RepairableFault(
+    cause="configuration",
+    draws={"year": ("2031", "2035", "2038", "2042")},
+    # The inner quotes: without them patronictl reads a date, and JSON has none.
+    wrong=(edit_config("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
+    repair=(edit_config("postgresql.recovery_conf.recovery_target_time=null"),),
+)
+"""A recovery target for all replicas that are started from now on."""
+
+DELETED_ROW = RepairableFault(
+    cause="postgresql",
+    draws={"customer": tuple(str(number) for number in range(2, 1000))},
+    wrong=(run_sql("delete from customers where id = $customer", database="app"),),
+    repair=(
+        run_sql(
+            "delete from customers where id > 1000",
+            "insert into customers select n, 'customer ' || n from generate_series(1, 1000) n "
+            "where not exists (select from customers where id = n)",
+            database="app",
+        ),
+    ),
+)
+
+CHAPTER = ChapterSpec(
+    "10",
+    requires=("start.nodes", "start.healthy", "start.backup"),
+    checks=(cluster, rows, config_kept, backup_after, method),
+    tasks=(
+        question(
+            "backup-label",
+            LazyText("Find the label of the newest backup"),
+            LookupTask(
+                "backup", "runuser -u postgres -- pgbackrest info --output=json | jq -r '.[0].backup[-1].label'"
+            ),
+            LazyText("Ask pgBackRest, as postgres on backup."),
+            "pgbackrest --stanza main info",
+        ),
+        question(
+            "orders",
+            LazyText("Count the orders"),
+            LookupTask("pg-1", "sql 'select count(*) from orders' -d app"),
+            LazyText("The table orders is in the database app."),
+            "sudo -iu postgres psql -d app",
+        ),
+        task(
+            "replicas-stopped",
+            LazyText("Patroni is stopped on both replicas"),
+            on("pg-2 pg-3", "ended patroni@17-main"),
+            LazyText("The service is called patroni@17-main."),
+            "systemctl stop",
+        ),
+        task(
+            "restored",
+            LazyText("pg-1 is restored, with a moment as its target"),
+            on(
+                "pg-1",
+                "cd /var/lib/postgresql/17/main && [ -e recovery.signal ] && [ -e global/pg_control ] && "
+                "grep ^recovery_target_time postgresql.auto.conf && grep "
+                "'^recovery_target_action.*promote' postgresql.auto.conf",
+            ),
+            LazyText("Work as postgres. The moment contains a space, so quote it."),
+            "pgbackrest --stanza main --delta --type=time --target=… --target-action=promote restore",
+        ),
+        task(
+            "cluster-forgotten",
+            LazyText("The DCS has forgotten 17-main"),
+            on("e1", 'keys=$(etcdctl get --prefix --keys-only /postgresql-common/17-main/) && [ -z "$keys" ]'),
+            LazyText("patronictl has a command for it, which takes the cluster's name."),
+            "patronictl remove",
+        ),
+        task(
+            "replicas-started",
+            LazyText("Patroni runs on pg-2 and pg-3"),
+            on("pg-2 pg-3", "active patroni@17-main"),
+            LazyText("First empty /var/lib/postgresql/17/main there, and never on pg-1."),
+            "rm -r; systemctl start",
+        ),
+        task(
+            "restore-command",
+            LazyText("All members have a restore_command"),
+            on("pg-1", "api config '.postgresql.recovery_conf.restore_command | test(\"archive-get.*%f.*%p\")'"),
+            LazyText("It belongs below postgresql.recovery_conf."),
+            "patronictl edit-config --force -s …=…",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "date-with-the-past",
+            LazyText(
+                "The restore went well, and the cluster is whole again. An auditor claims that from {year} on, no "
+                "replica will follow the leader any more."
+            ),
+            (RECOVERY_TARGET,),
+            ("10.config-kept", "10.cluster"),
+        ),
+        Challenge(
+            "missing-customer",
+            LazyText("Customer {customer} has not been able to log in since the restore. The other 999 can."),
+            (DELETED_ROW,),
+            ("10.rows", "10.cluster"),
+        ),
+        Challenge(
+            "handed-over",
+            LazyText(
+                "Your predecessor restored the cluster on his last day, and left no note. It works; find what he did "
+                "not finish."
+            ),
+            (RECOVERY_TARGET, ANOTHER_SCOPE, PAUSED, ASLEEP),
+            ("06.arbiters", "07.home", "09.leader-script", "10.config-kept", "10.cluster"),
+        ),
+    ),
+)

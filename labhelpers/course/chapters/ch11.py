@@ -6,20 +6,20 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch07 import HOME
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import HOME, home
+from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
+from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acceptance_tests, isolated_leader
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, edit_config
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell
-from labhelpers.course.checks.registry import alias_check, check
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAVES_NO_TRACE = True
-
-
-alias_check("11.cluster", of="04.cluster")
-alias_check("11.home", of="07.home")
 
 
 @check("11.settings", title=LazyText("Replication is as it was before"))
@@ -34,3 +34,75 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("Turn it off again."),
             on_cell(HOME, "patronictl edit-config --force -s synchronous_mode=null", "--user postgres"),
         )
+
+
+SYNCHRONOUS = RepairableFault(
+    cause="configuration",
+    draws={"mode": ("true", "quorum")},
+    wrong=(edit_config("synchronous_mode=$mode", "synchronous_mode_strict=true", "synchronous_node_count=2"),),
+    repair=(edit_config("synchronous_mode=null", "synchronous_mode_strict=null", "synchronous_node_count=null"),),
+)
+"""A commit waits for both replicas."""
+
+TWO_PRIMARIES = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA},
+    # It must not archive: a node that restarts would find a newer timeline in the archive and follow it.
+    wrong=(
+        Script("node", f"systemctl kill --kill-whom=main -s KILL {UNIT}"),
+        Script("node", f"echo \"archive_command = 'false'\" >>{DATA}/postgresql.auto.conf\n"
+               f"{BIN}/pg_ctl -D {DATA} reload\n{BIN}/pg_ctl -D {DATA} -w promote", "postgres"),
+    ),
+    repair=(
+        Script("node", f"{BIN}/pg_ctl -D {DATA} -w -m immediate stop\nrm -rf {DATA}", "postgres"),
+        Script("node", f"systemctl start {UNIT}"),
+    ),
+)  # fmt: skip
+"""A replica whose Patroni has died was promoted by hand."""
+
+CHAPTER = ChapterSpec(
+    "11",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(cluster_findings.alias("11.cluster"), home.alias("11.home"), settings),
+    leaves_no_trace=True,
+    tasks=(
+        shared_tasks.TIMELINE,
+        shared_tasks.SYNCHRONOUS,
+        shared_tasks.PG_1_FROZEN,
+        shared_tasks.PG_1_RUNS,
+        shared_tasks.STANDBY,
+        shared_tasks.PG_1_LEADS,
+    ),
+    challenges=(
+        Challenge(
+            "waiting-application",
+            LazyText(
+                "Whenever a replica hangs, the application hangs too. Before last week's experiments, nobody noticed "
+                "it."
+            ),
+            (SYNCHRONOUS,),
+            ("11.settings", "11.cluster"),
+        ),
+        Challenge(
+            "sold-twice",
+            LazyText(
+                "The shop has sold its last chair twice within a minute. Both orders were confirmed, each on a "
+                "different PostgreSQL node."
+            ),
+            (TWO_PRIMARIES,),
+            ("06.writers", "11.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "No acknowledged order may be lost. One PostgreSQL node may die, or be cut off from the other nodes, "
+            "at any time. An outage of half a minute is acceptable."
+        ),
+        may_lose=False,
+        always=(isolated_leader(30),),
+        drawn=(
+            *acceptance_tests(30, "primary-frozen", "primary-power-cut"),
+            AcceptanceTest("replica-frozen", 30, "{replica}"),
+        ),
+    ),
+)

@@ -9,16 +9,22 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch06 import writers
+from labhelpers.course.chapters.ch07 import home
+from labhelpers.course.chapters.ch11 import settings
+from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-
-alias_check("12.writers", of="06.writers")
 
 
 @check("12.restart", title=LazyText("systemd starts a killed Patroni again"))
@@ -103,6 +109,73 @@ def watchdog(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("12.cluster", of="04.cluster")
-alias_check("12.home", of="07.home")
-alias_check("12.settings", of="11.settings")
+FROZEN_PATRONI = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA},
+    wrong=(
+        Script("node", f"systemctl kill --kill-whom=main -s STOP {UNIT}"),
+        Script("leader", "while patronictl list -f json | jq -e \"any(.[]; .Member == \\\"$node\\\")\" >/dev/null; do\n"
+               "  sleep 1\ndone", "postgres"),
+    ),
+    repair=(Script("node", f"systemctl kill --kill-whom=main -s CONT {UNIT}"),),
+)  # fmt: skip
+"""For systemd it is active. Its key in the DCS lives for another ttl."""
+
+NO_WATCHDOG = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA, "device": ("/dev/no-watchdog", "/dev/lost-watchdog", "/dev/old-watchdog")},
+    wrong=(
+        changed("node", PATRONI, 'printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
+        Script("node", f"systemctl reload {UNIT}\n"
+               "until curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
+    ),
+    repair=(
+        changed("node", PATRONI, "sed -i '/^watchdog:/,/^[^ ]/{/^watchdog:/d; /^ /d}' $f"),
+        Script("node", f"systemctl reload {UNIT}\n"
+               "while curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
+    ),
+)  # fmt: skip
+"""It requires a device that there is not. Never a real one: it would be the host's."""
+
+CHAPTER = ChapterSpec(
+    "12",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(
+        writers.alias("12.writers"),
+        restart,
+        alive,
+        watchdog,
+        cluster_findings.alias("12.cluster"),
+        home.alias("12.home"),
+        settings.alias("12.settings"),
+    ),
+    tasks=(
+        question(
+            "patroni-pid",
+            LazyText("Find the number of Patroni's process on pg-1"),
+            LookupTask("pg-1", "systemctl show -P MainPID patroni@17-main"),
+            LazyText("systemd calls it the Main PID."),
+            "systemctl status patroni@17-main",
+        ),
+        shared_tasks.SYNCHRONOUS,
+    ),
+    challenges=(
+        Challenge(
+            "off-the-list",
+            LazyText(
+                "{node} answers every query, and systemd says that all its services are active. Yet the cluster's "
+                "list has not shown it since lunch."
+            ),
+            (FROZEN_PATRONI,),
+            ("12.alive", "12.cluster"),
+        ),
+        Challenge(
+            "passed-over",
+            LazyText(
+                "{node} streams without delay, and yet it is refused as the next leader. The other replica is accepted."
+            ),
+            (NO_WATCHDOG,),
+            ("12.watchdog", "12.cluster"),
+        ),
+    ),
+)

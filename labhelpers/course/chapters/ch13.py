@@ -6,14 +6,21 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import home
+from labhelpers.course.chapters.ch11 import settings
+from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
+from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.checks.registry import alias_check, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 _UNREACHABLE = """\
 for way in {ways}; do
@@ -46,6 +53,76 @@ def network(lab: Lab) -> Iterator[Finding]:
             )
 
 
-alias_check("13.cluster", of="04.cluster")
-alias_check("13.home", of="07.home")
-alias_check("13.settings", of="11.settings")
+ONE_ETCD_MEMBER_LEFT = RepairableFault(
+    cause="network",
+    draws={"node": A_REPLICA, "arbiter": ETCD_MEMBERS},
+    wrong=(
+        Script("node", """\
+for name in e1 e2 e3; do
+  [ $name = $arbiter ] || ip route replace blackhole $(getent hosts $name | cut -d ' ' -f 1)
+done"""),
+    ),
+    repair=(Script("node", "ip route flush type blackhole"),),
+)  # fmt: skip
+"""A replica reaches only one arbiter."""
+
+CLOSED_API = RepairableFault(
+    cause="network",
+    draws={"node": A_REPLICA, "table": ("hardening", "baseline", "audit")},
+    # The lab itself asks from the gateway's address.
+    wrong=(
+        Script("node", """\
+gateway=$(ip route show default | cut -d ' ' -f 3)
+nft -f - <<END
+table inet $table {
+  chain input {
+    type filter hook input priority 0;
+    iifname != "lo" ip saddr != $gateway tcp dport 8008 drop
+  }
+}
+END"""),
+    ),
+    repair=(Script("node", "nft flush ruleset"),),
+)  # fmt: skip
+"""The other members can't ask a replica's Patroni how far behind it is, so they don't accept it as a candidate."""
+
+CHAPTER = ChapterSpec(
+    "13",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(network, cluster_findings.alias("13.cluster"), home.alias("13.home"), settings.alias("13.settings")),
+    leaves_no_trace=True,
+    tasks=(shared_tasks.LEADER, shared_tasks.TIMELINE, shared_tasks.SYNCHRONOUS),
+    challenges=(
+        Challenge(
+            "nobody-else-noticed",
+            LazyText(
+                "When {arbiter} was rebooted last night, all went on as usual, except that {node} was missing from "
+                "the cluster's list until {arbiter} was back. This morning the list is complete."
+            ),
+            (ONE_ETCD_MEMBER_LEFT,),
+            ("13.network", "13.cluster"),
+        ),
+        Challenge(
+            "second-choice",
+            LazyText(
+                "{node} streams without delay, and the list shows it in perfect health. But every switchover to it is "
+                "refused, and the other replica is accepted."
+            ),
+            (CLOSED_API,),
+            ("13.network", "13.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "Our network fails in every way. Even if the leader and any one replica are cut off together, no "
+            "order may be lost, and we must sell again within 50 seconds."
+        ),
+        may_lose=False,
+        always=(AcceptanceTest("partition", 50, "{leader},{replica} {other},etcd,backup", 60.0),),
+        drawn=(
+            isolated_leader(50),
+            AcceptanceTest("primary-cut-from-etcd", 50, shows_within=45),
+            AcceptanceTest("etcd-leader-lost", 50),
+        ),
+    ),
+)

@@ -7,16 +7,20 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch07 import HOME
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import HOME, home
+from labhelpers.course.chapters.shared_faults import PROTECTED_API
+from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import accepts_writes, on_cell
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAVES_NO_TRACE = True
 
 
 @check("14.writer", title=LazyText("One PostgreSQL node accepts writes"))
@@ -36,10 +40,6 @@ def writer(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("14.cluster", of="04.cluster")
-alias_check("14.home", of="07.home")
-
-
 @check("14.settings", title=LazyText("Failsafe mode is off, as before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     if Settings.from_config(lab.patroni.config()).failsafe:
@@ -52,3 +52,69 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("Turn it off again."),
             on_cell(HOME, "patronictl edit-config --force -s failsafe_mode=null", "--user postgres"),
         )
+
+
+FAILSAFE = RepairableFault(
+    cause="configuration",
+    draws={"setting": ("true", "on", "yes")},
+    wrong=(edit_config("failsafe_mode=$setting"),),
+    repair=(edit_config("failsafe_mode=null"),),
+)
+"""A leader without the DCS goes on, as long as every member accepts it."""
+
+CHAPTER = ChapterSpec(
+    "14",
+    requires=("start.nodes", "start.healthy"),
+    checks=(writer, cluster_findings.alias("14.cluster"), home.alias("14.home"), settings),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "failsafe",
+            LazyText("Failsafe mode is on"),
+            on("pg-1", "api config .failsafe_mode && api failsafe 'length == 3'"),
+            LazyText("The setting is failsafe_mode, at the top of the dynamic configuration."),
+            "patronictl edit-config --force -s …=true",
+        ),
+        question(
+            "writer",
+            LazyText("Find the node that accepts writes"),
+            LookupTask(
+                "pg-1",
+                "for node in pg-1 pg-2 pg-3; do curl -s -m 3 $node:8008/patroni | jq -r 'select(.role == "
+                '"primary").patroni.name\'; done',
+            ),
+            LazyText("patronictl needs the DCS. Each member's own REST API does not."),
+            "curl pg-1:8008/patroni",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "monthly-drill",
+            LazyText(
+                "Each month somebody cuts the leader off from the etcd members, and a replica takes over. This month "
+                "nobody took over, and the application noticed nothing."
+            ),
+            (FAILSAFE,),
+            ("14.settings", "14.cluster"),
+        ),
+        Challenge(
+            "long-weekend",
+            LazyText(
+                "A colleague changed two settings, so that the application could write over a weekend without etcd. "
+                "On Saturday it could not, and now both changes have to be undone."
+            ),
+            (PROTECTED_API, FAILSAFE),
+            ("14.settings", "14.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "Another team runs etcd, and it is often away for a minute. Neither that nor a crash of "
+            "PostgreSQL may stop us for more than twenty seconds."
+        ),
+        may_lose=False,
+        always=(AcceptanceTest("dcs-lost", 20, shows_within=60), AcceptanceTest("postgres-crash", 20)),
+        drawn=acceptance_tests(20, "dcs-majority-lost", "primary-cut-from-etcd", shows_within=60),
+        needs=("04.client",),
+    ),
+)

@@ -6,17 +6,22 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch07 import HOME
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import HOME, home
 from labhelpers.course.chapters.ch09 import AS_POSTGRES
+from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_sql
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import on, task
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 _WEAK = ("off", "local")
 """Values of ``synchronous_commit`` with which no commit waits for a standby; with ``off``, not for the disk either."""
@@ -73,10 +78,6 @@ def promise(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("15.cluster", of="04.cluster")
-alias_check("15.home", of="07.home")
-
-
 @check("15.settings", title=LazyText("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
     config = lab.patroni.config()
@@ -98,3 +99,73 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("Remove them again."),
             on_cell(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
         )
+
+
+ABSENT_STANDBY = RepairableFault(
+    cause="postgresql",
+    draws={"name": ("paris", "lyon", "standby2", "pg4")},
+    wrong=(run_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
+    repair=(run_sql("alter system reset synchronous_standby_names", "select pg_reload_conf()"),),
+)
+"""Commits wait for a standby that there is not. Patroni's own configuration asks for none."""
+
+WAIVED_PROMISE = RepairableFault(
+    cause="postgresql",
+    draws={"whose": ("role app", "database app")},
+    wrong=(run_sql("alter $whose set synchronous_commit = off"),),
+    repair=(run_sql("alter role app reset synchronous_commit", "alter database app reset synchronous_commit"),),
+)
+"""The application's commits are acknowledged before they are on any disk."""
+
+CHAPTER = ChapterSpec(
+    "15",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(commits, promise, cluster_findings.alias("15.cluster"), home.alias("15.home"), settings),
+    leaves_no_trace=True,
+    tasks=(
+        shared_tasks.STANDBY,
+        task(
+            "quorum",
+            LazyText("Both replicas are quorum standbys"),
+            on("pg-1", "api cluster '.members | map(select(.role == \"quorum_standby\")) | length == 2'"),
+            LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
+            "patronictl edit-config --force -s …=quorum",
+        ),
+        task(
+            "new-leader",
+            LazyText("The last replica is the leader"),
+            on("e1", "curl -sf -m 2 pg-2:8008/primary || curl -sf -m 2 pg-3:8008/primary"),
+            LazyText("Type it on the one PostgreSQL node that runs."),
+            "patronictl failover --candidate … --force",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "endless-checkout",
+            LazyText(
+                "Since this morning nobody can finish an order: the last click gets no answer. Reading works, the "
+                "disks have room, and every list shows a leader and two streaming replicas."
+            ),
+            (ABSENT_STANDBY,),
+            ("15.commits", "15.cluster"),
+        ),
+        Challenge(
+            "confirmed-and-gone",
+            LazyText(
+                "PostgreSQL crashed on the leader and was back after a few seconds, on the same node. Since then, "
+                "orders are missing that the shop had confirmed."
+            ),
+            (WAIVED_PROMISE,),
+            ("15.promise", "15.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "No acknowledged payment may be lost. The loss of the leader may cost 50 seconds, but that of a "
+            "replica only five."
+        ),
+        may_lose=False,
+        always=(isolated_leader(50), AcceptanceTest("replica-frozen", 5, "{replica}")),
+        drawn=(AcceptanceTest("primary-power-cut", 50), AcceptanceTest("replica-power-cut", 5, "{other}")),
+    ),
+)

@@ -6,18 +6,22 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch07 import HOME
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import HOME, home
 from labhelpers.course.chapters.ch08 import parameters_of
 from labhelpers.course.chapters.ch09 import AS_POSTGRES
+from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import accepts_writes, leader_or_first, on_cell, run_probes
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 KEEP = "max_slot_wal_keep_size"
 _LAG = "maximum_lag_on_failover"
@@ -39,10 +43,6 @@ def writer(lab: Lab) -> Iterator[Finding]:
             tr("If Patroni promotes nobody by itself, a person may: patronictl has a command for it."),
             "patronictl failover --help",
         )
-
-
-alias_check("16.cluster", of="04.cluster")
-alias_check("16.home", of="07.home")
 
 
 @check("16.slots", title=LazyText("Somebody reads from each slot of the leader"))
@@ -90,3 +90,69 @@ def settings(lab: Lab) -> Iterator[Finding]:
             tr("Set them back. null removes a setting."),
             on_cell(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
         )
+
+
+TIGHT_LIMIT = RepairableFault(
+    cause="configuration",
+    draws={"limit": ("0", "1", "16", "100")},
+    wrong=(edit_config("maximum_lag_on_failover=$limit"),),
+    repair=(edit_config("maximum_lag_on_failover=1048576"),),
+)
+"""While somebody writes, every replica is further behind than these few bytes."""
+
+CHAPTER = ChapterSpec(
+    "16",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(writer, cluster_findings.alias("16.cluster"), home.alias("16.home"), slots, settings),
+    leaves_no_trace=True,
+    tasks=(
+        question(
+            "lag-limit",
+            LazyText("Find the limit, in bytes"),
+            LookupTask("pg-1", "api config '.maximum_lag_on_failover // 1048576'"),
+            LazyText("Its name begins with maximum_lag."),
+            "sudo -iu postgres patronictl show-config",
+        ),
+        task(
+            "pg-3-stopped",
+            LazyText("Patroni is stopped on pg-3"),
+            on("pg-3", "ended patroni@17-main"),
+            LazyText("The service is called patroni@17-main."),
+            "systemctl stop",
+        ),
+        task(
+            "no-second-start",
+            LazyText("primary_start_timeout is 0"),
+            on("pg-1", "api config '.primary_start_timeout | tostring == \"0\"'"),
+            LazyText("It is a setting of Patroni, at the top of the dynamic configuration."),
+            "patronictl edit-config --force -s …=…",
+        ),
+        task(
+            "slots-limited",
+            LazyText("A slot keeps 128 MB at most, and primary_start_timeout is gone"),
+            on("pg-1", "shows max_slot_wal_keep_size 128MB && api config '.primary_start_timeout == null'"),
+            LazyText("The value null removes a setting."),
+            "patronictl edit-config --force -p …=… -s …=null",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "only-on-sundays",
+            LazyText(
+                "Last night the leader died while the shop was busy, and nobody took over. In every drill, on a quiet "
+                "Sunday, another node took over within a minute."
+            ),
+            (TIGHT_LIMIT,),
+            ("16.settings", "16.cluster"),
+        ),
+        Challenge(
+            "hungry-disk",
+            LazyText(
+                "The leader's disk fills a little more each day. The tables have not grown, both replicas stream, and "
+                "the archive, where there is one, works."
+            ),
+            (UNREAD_SLOT,),
+            ("16.slots", "16.cluster"),
+        ),
+    ),
+)

@@ -6,14 +6,17 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_sql
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import leader_or_first, on_cell, selected
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 _BEHIND = r"""
 select format('select %L from %s where last_value + is_called::int <= (select max(%I) from %s)',
@@ -57,4 +60,105 @@ def statistics(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("19.cluster", of="04.cluster")
+SEQUENCE_BEHIND = RepairableFault(
+    cause="postgresql",
+    draws={"rows": ("120", "350", "800")},
+    wrong=(
+        run_sql("create table if not exists invoices (id serial primary key)",
+             "insert into invoices select generate_series(1, $rows) on conflict do nothing",
+             "alter sequence invoices_id_seq restart", database="app"),
+    ),
+    repair=(run_sql("select setval('invoices_id_seq', max(id)) from invoices", database="app"),),
+)  # fmt: skip
+
+NO_STATISTICS = RepairableFault(
+    cause="postgresql",
+    draws={"rows": ("20000", "30000", "50000")},
+    wrong=(
+        run_sql("create table if not exists articles (id int) with (autovacuum_enabled = off)",
+             "insert into articles select generate_series(1, $rows)",
+             "delete from pg_statistic where starelid = 'articles'::regclass", database="app"),
+    ),
+    repair=(run_sql("analyze", database="app"),),
+)  # fmt: skip
+
+CHAPTER = ChapterSpec(
+    "19",
+    requires=("start.nodes", "start.healthy"),
+    checks=(sequences, statistics, cluster_findings.alias("19.cluster")),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "fifteen-installed",
+            LazyText("PostgreSQL 15 is installed"),
+            on("pg-1 pg-2", "installed postgresql-15"),
+            LazyText("apt-get also takes the paths of files."),
+            "apt-get install /srv/packages/…/*.deb",
+        ),
+        question(
+            "old-shop-leader",
+            LazyText("Find the leader of 15-shop"),
+            LookupTask("e1", "etcdctl get --print-value-only /postgresql-common/15-shop/leader"),
+            LazyText("patronictl can show any cluster of the same DCS."),
+            "patronictl list 15-shop",
+        ),
+        task(
+            "shop-published",
+            LazyText("The shop publishes its tables"),
+            on(
+                "pg-1",
+                "holds \"select count(*) >= 2 from pg_publication_tables where pubname = 'upgrade'\" -p 5433 -d app",
+            ),
+            LazyText("Connect to the database app on pg-1, port 5433, as postgres."),
+            "CREATE PUBLICATION … FOR ALL TABLES",
+        ),
+        task(
+            "shop-sequence",
+            LazyText("The next order gets a new number"),
+            on(
+                "pg-3",
+                "holds 'select last_value + is_called::int > (select max(id) from orders) from orders_id_seq' -p 5433 "
+                "-d app",
+            ),
+            LazyText("Compare orders_id_seq with the highest id."),
+            "setval()",
+        ),
+        task(
+            "shop-upgraded",
+            LazyText("The shop's only leader runs version 17"),
+            on(
+                "pg-1",
+                "api=8009; leads && api patroni '.server_version >= 170000' && ! curl -sf -m 3 pg-2:8009/primary",
+            ),
+            LazyText("A member that is stopped cannot take over."),
+            "systemctl stop patroni@15-shop; upgrade; shop join 17",
+        ),
+        task(
+            "shop-tuned",
+            LazyText("Statistics, index and collation are up to date"),
+            on(
+                "pg-1",
+                'holds "select collversion = pg_collation_actual_version(c.oid) and exists (select from '
+                "pg_stats where tablename = 'orders') and exists (select from pg_class where relname = "
+                "'orders_customer_key' and relfilenode <> oid) from pg_collation c where collname = 'fr'\""
+                " -p 5433 -d app",
+            ),
+            LazyText("The warning above names the last of three commands."),
+            "ANALYZE; REINDEX; ALTER COLLATION",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "first-invoice",
+            LazyText("Since the upgrade, no new row goes into the table invoices. All the old ones are there."),
+            (SEQUENCE_BEHIND,),
+            ("19.sequences", "19.cluster"),
+        ),
+        Challenge(
+            "slow-monday",
+            LazyText("Since the upgrade, queries on the table articles get bad plans. Its rows have not changed."),
+            (NO_STATISTICS,),
+            ("19.statistics", "19.cluster"),
+        ),
+    ),
+)

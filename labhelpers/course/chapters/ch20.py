@@ -6,14 +6,20 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import home
+from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, printed
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 _OUTDATED = """\
 started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
@@ -35,5 +41,69 @@ def running(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("20.cluster", of="04.cluster")
-alias_check("20.home", of="07.home")
+NOT_RESTARTED = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA},
+    wrong=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_4.0*.deb"),),
+    repair=(Script("node", f"systemctl restart {UNIT}"),),
+)
+
+CHAPTER = ChapterSpec(
+    "20",
+    requires=("start.nodes", "start.healthy"),
+    checks=(running, cluster_findings.alias("20.cluster"), home.alias("20.home")),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "patroni-updated",
+            LazyText("The new Patroni is installed"),
+            on(
+                "postgres",
+                "installed patroni && dpkg --compare-versions $(dpkg-query -W -f '${Version}' patroni) ge 4.1",
+            ),
+            LazyText("apt-get also takes the paths of files."),
+            "apt-get install /srv/packages/…/*.deb",
+        ),
+        question(
+            "running-version",
+            LazyText("Find the version that runs"),
+            LookupTask("pg-1", "api patroni .patroni.version"),
+            LazyText("Ask the process, not the program on the disk."),
+            "curl pg-1:8008/patroni",
+        ),
+        task(
+            "replicas-updated",
+            LazyText("Both replicas stream with the new Patroni"),
+            on("pg-2 pg-3", "streams && api patroni '.patroni.version >= \"4.1\"'"),
+            LazyText("patronictl restart would only restart PostgreSQL."),
+            "systemctl daemon-reload; systemctl restart",
+        ),
+        task(
+            "first-updated",
+            LazyText("pg-1 streams with the new Patroni"),
+            on("pg-1", "streams && api patroni '.patroni.version >= \"4.1\"'"),
+            LazyText("Once it is a replica, clients do not notice its restart."),
+            "patronictl switchover; systemctl restart",
+        ),
+        shared_tasks.PAUSED,
+    ),
+    challenges=(
+        Challenge(
+            "closed-ticket",
+            LazyText(
+                "A security update is installed on all three PostgreSQL nodes. The scanner still reports one of them."
+            ),
+            (NOT_RESTARTED,),
+            ("20.running", "20.cluster"),
+        ),
+        Challenge(
+            "quiet-since-patch-day",
+            LazyText(
+                "A colleague was called away in the middle of an update. Since then, the cluster has not passed a"
+                " single failover drill."
+            ),
+            (NOT_RESTARTED, PAUSED),
+            ("20.running", "20.cluster"),
+        ),
+    ),
+)

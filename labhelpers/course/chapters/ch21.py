@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, edit_config
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import leader_or_first, on_cell
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import on, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAVES_NO_TRACE = True
 
 
 @check("21.writes", title=LazyText("The cluster follows no other"))
@@ -31,4 +35,89 @@ def writes(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("21.cluster", of="04.cluster")
+STANDBY_CLUSTER = RepairableFault(
+    cause="configuration",
+    draws={"port": ("5441", "5442", "5443")},
+    wrong=(
+        edit_config("standby_cluster.host=backup", "standby_cluster.port=$port"),
+        Script("pg-1", "until curl -s pg-1:8008/cluster | grep -q standby_leader; do sleep 0.5; done"),
+        Script("leader", "until pg_isready -q; do sleep 0.5; done"),
+    ),
+    repair=(Script("pg-1", "patronictl edit-config --force -s standby_cluster=null", "postgres"),),
+)
+"""The cluster follows a site that is not there."""
+
+SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")})
+
+CHAPTER = ChapterSpec(
+    "21",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(writes, cluster_findings.alias("21.cluster")),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "site-slot",
+            LazyText("Paris has a permanent slot for Lyon"),
+            on(
+                "pg-1",
+                "api config '.slots | has(\"lyon\")' && holds \"select slot_type = 'physical' from "
+                "pg_replication_slots where slot_name = 'lyon'\"",
+            ),
+            LazyText("The section is called slots. Each slot has a name and a type."),
+            "patronictl edit-config -s slots.….type=…",
+        ),
+        task(
+            "site-rules",
+            LazyText("Lyon lets app and rewind in"),
+            on("pg-3", "admits app app && admits rewind postgres"),
+            LazyText("Copy the two lines from the difference above."),
+            "patronictl edit-config 17-lyon",
+        ),
+        task(
+            "paris-writes",
+            LazyText("Paris writes, and Lyon follows"),
+            on(
+                "pg-3",
+                "api patroni '.role == \"standby_leader\"' && streams && { curl -sf -m 3 pg-1:8008/primary "
+                "|| curl -sf -m 3 pg-2:8008/primary; }",
+            ),
+            LazyText("The same three steps, with the sites exchanged."),
+            "patronictl edit-config 17-lyon; patronictl edit-config 17-main",
+        ),
+        task(
+            "lyon-writes",
+            LazyText("Lyon accepts writes"),
+            on("pg-3", "leads"),
+            LazyText("It is the last of the three steps."),
+            "patronictl edit-config 17-lyon",
+        ),
+        task(
+            "no-site-slot",
+            LazyText("The slot for Lyon is gone"),
+            on(
+                "pg-1 pg-2",
+                "api config '.slots.lyon == null' && holds \"select count(*) = 0 from pg_replication_slots"
+                " where slot_name = 'lyon'\"",
+            ),
+            LazyText("If you drop it by SQL, Patroni creates it again."),
+            "patronictl edit-config",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "after-the-exercise",
+            LazyText(
+                "The disaster drill is over, and the second site is switched off. Every PostgreSQL node answers, and "
+                "none takes an order."
+            ),
+            (STANDBY_CLUSTER,),
+            ("21.writes", "21.cluster"),
+        ),
+        Challenge(
+            "closed-branch",
+            LazyText("The second site was closed last month. Since then, the disks here have been filling up."),
+            (SLOT_OF_A_SITE,),
+            ("16.slots", "21.cluster"),
+        ),
+    ),
+)

@@ -6,14 +6,19 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch03 import RESTARTS
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import on, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
-
-LEAVES_NO_TRACE = True
 
 
 @check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
@@ -32,4 +37,101 @@ def members(lab: Lab) -> Iterator[Finding]:
             )
 
 
-alias_check("22.cluster", of="04.cluster")
+FOURTH_ETCD_MEMBER = RepairableFault(
+    cause="etcd",
+    draws={"port": ("2380", "2382", "12380")},
+    wrong=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
+    repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
+)
+"""It was announced and never started, so that a majority needs all three others."""
+
+NO_COMPACTION = RepairableFault(
+    cause="etcd",
+    draws={"node": ETCD_MEMBERS},
+    wrong=(changed("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"), Script("node", "systemctl restart etcd")),
+    repair=(
+        changed("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
+        Script("node", "systemctl restart etcd"),
+    ),
+)
+
+CHAPTER = ChapterSpec(
+    "22",
+    requires=("start.nodes", "start.healthy"),
+    checks=(members, cluster_findings.alias("22.cluster")),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "arbiter-replaced",
+            LazyText("Three healthy etcd members form one cluster"),
+            on(
+                "etcd", "[ \"$(etcdctl member list | grep -c ', started,')\" = 3 ] && etcdctl endpoint health --cluster"
+            ),
+            LazyText("Talk to e1. When you add the member, etcdctl prints the settings that e3 needs."),
+            "etcdctl member list, remove, add --peer-urls=…",
+        ),
+        task(
+            "cluster-back",
+            LazyText("A leader and two streaming replicas"),
+            on(
+                "postgres",
+                "leads || { streams && api patroni '.cluster_unlocked | not' && api patroni 'now - .dcs_last_seen < "
+                "10'; }",
+            ),
+            LazyText("Each of the three Patronis has to forget."),
+            "systemctl restart",
+        ),
+        task(
+            "etcd-users",
+            LazyText("etcd knows root and patroni"),
+            on(
+                "e1",
+                "etcdctl user get root | grep 'Roles:.* root' && [ \"$(etcdctl user get patroni --detail |"
+                " grep -c 'prefix /postgresql-common')\" -ge 2 ]",
+            ),
+            LazyText("A permission belongs to a role, and a role is granted to a user."),
+            "etcdctl user add, user grant-role, role add, role grant-permission --prefix=true",
+        ),
+        shared_tasks.PAUSED,
+        task(
+            "dcs-secured",
+            LazyText("Patroni reaches etcd with TLS and a password"),
+            on(
+                "postgres",
+                "grep -E '^ +protocol: .?https' /etc/patroni/17-main.yml && api cluster '.members | "
+                "length == 3' && api patroni 'now - .dcs_last_seen < 8'",
+            ),
+            LazyText("The four lines stand beside hosts. The protocol is https."),
+            "systemctl restart patroni@17-main; journalctl -u patroni@17-main",
+        ),
+        task(
+            "resumed",
+            LazyText("No member is in maintenance mode"),
+            on("postgres", "api patroni '.pause | not'"),
+            LazyText("It is the opposite of pause."),
+            "patronictl resume",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "fourth-chair",
+            LazyText(
+                "Somebody began to replace an etcd member, then gave up. All three are healthy, yet etcd no longer "
+                "survives the loss of one."
+            ),
+            (FOURTH_ETCD_MEMBER,),
+            ("22.members", "22.cluster"),
+            RESTARTS,
+        ),
+        Challenge(
+            "six-months",
+            LazyText(
+                "An etcd member was set up again from an old recipe. Whenever it is etcd's leader, etcd's data only "
+                "grows."
+            ),
+            (NO_COMPACTION,),
+            ("03.compaction", "22.cluster"),
+            RESTARTS,
+        ),
+    ),
+)

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.checks.registry import check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -46,3 +47,6 @@ def never_leads(lab: Lab) -> Iterator[Finding]:
         on_cell(node, f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
                     f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}"),
     )  # fmt: skip
+
+
+CHAPTER = ChapterSpec("90", checks=(never_leads,))

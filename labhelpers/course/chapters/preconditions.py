@@ -15,56 +15,14 @@ from labhelpers.course.chapters.ch07 import rewind_findings
 from labhelpers.course.chapters.ch08 import PARAMETER, parameters_of
 from labhelpers.course.chapters.ch09 import backup as full_backup
 from labhelpers.course.chapters.ch09 import stores_archiving
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import all_running, leader_or_first, run_probes
-from labhelpers.course.checks.registry import CheckResult, check, run_check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 ALREADY_DONE = "already-done"
-
-_HEALTHY = ("start.nodes", "start.healthy")
-STARTS: dict[str, tuple[str, ...]] = {
-    "00": ("start.nodes",),
-    "02": ("start.nodes",),
-    "03": ("start.nodes", "start.no-etcd"),
-    "04": ("start.nodes", "start.no-patroni", "start.etcd"),
-    "05": _HEALTHY,
-    "06": _HEALTHY,
-    "07": _HEALTHY,
-    "08": (*_HEALTHY, "start.default-connections"),
-    "09": (*_HEALTHY, "start.no-archiving"),
-    "10": (*_HEALTHY, "start.backup"),
-    "11": (*_HEALTHY, "start.rewind"),
-    "12": (*_HEALTHY, "start.rewind"),
-    "13": (*_HEALTHY, "start.rewind"),
-    "14": _HEALTHY,
-    "15": (*_HEALTHY, "start.rewind"),
-    "16": (*_HEALTHY, "start.rewind"),
-    "17": (*_HEALTHY, "start.rewind"),
-    "18": _HEALTHY,
-    "19": _HEALTHY,
-    "20": _HEALTHY,
-    "21": (*_HEALTHY, "start.rewind"),
-    "22": _HEALTHY,
-    "23": (*_HEALTHY, "start.rewind"),
-    "24": _HEALTHY,
-}
-"""The checks that must pass before a chapter begins, from cause to consequence.
-
-Chapters that are not named work on any lab.
-"""
-
-
-def start_results(lab: Lab, chapter: str) -> list[CheckResult]:
-    """The checks of the chapter's start, up to the first that fails."""
-    results = []
-    for name in STARTS.get(chapter, ()):
-        results.append(run_check(lab, name))
-        if not results[-1].passed:
-            break
-    return results
 
 
 def _done(node: str, found: str) -> Finding:
@@ -83,7 +41,7 @@ def no_etcd(lab: Lab) -> Iterator[Finding]:
 
 @check("start.etcd", title=LazyText("one etcd cluster with a leader"))
 def etcd(lab: Lab) -> Iterator[Finding]:
-    yield from etcd_cluster(lab)
+    yield from etcd_cluster.body(lab)
 
 
 @check("start.no-patroni", title=LazyText("no Patroni yet"))
@@ -102,7 +60,7 @@ def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[F
 
 @check("start.healthy", title=LazyText("a leader and two streaming replicas"))
 def healthy(lab: Lab) -> Iterator[Finding]:
-    yield from cluster_findings(lab)
+    yield from cluster_findings.body(lab)
 
 
 @check("start.default-connections", title=LazyText("max_connections at its default"))
@@ -122,9 +80,13 @@ def no_archiving(lab: Lab) -> Iterator[Finding]:
 
 @check("start.backup", title=LazyText("a backup to restore"))
 def backup(lab: Lab) -> Iterator[Finding]:
-    yield from full_backup(lab)
+    yield from full_backup.body(lab)
 
 
 @check("start.rewind", title=LazyText("pg_rewind ready to use"))
 def rewind(lab: Lab) -> Iterator[Finding]:
-    yield from rewind_findings(lab)
+    yield from rewind_findings.body(lab)
+
+
+CHECKS = (nodes, no_etcd, etcd, no_patroni, healthy, default_connections, no_archiving, backup, rewind)
+"""The checks that a chapter may name in ``requires``."""

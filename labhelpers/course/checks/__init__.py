@@ -1,33 +1,14 @@
-"""Checks that teach: what is wrong, on which node, what was expected, and how to go on.
+"""Finds and runs the checks that the chapters declare.
 
->>> from labhelpers.course.checks import checks_of, run_check
->>> run_check(lab, "03.cluster").passed
-True
-
-registry        named checks, how they are found and run
-chNN            those of one chapter, found by the module's name
-ch04_cluster    chapter 04, its second half
-preconditions   the states that chapters start from
-tasks           the checks of tasks whose result does not last, and of questions
-tasks_building  those of chapters 02 to 10
-tasks_breaking  those of chapters 11 to 17
-tasks_running   those of chapters 18 to 24
-probes          many facts in one round trip, and the findings that every check shares
-etcd_remedies   the remedies for findings about etcd
-etcd_config     ``/etc/default/etcd``, read as systemd and etcd do
-patroni_config  ``dcs.yml``, and Patroni's configuration made from it
+A failing check says what is wrong, on which node, what was expected, and how to continue.
 """
 
 from __future__ import annotations
 
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.checks.registry import (
-    Check,
     CheckFailedError,
-    CheckResult,
     cannot_tell,
     chapters,
-    check,
     check_in_order,
     check_patiently,
     checks_of,
@@ -36,6 +17,8 @@ from labhelpers.course.checks.registry import (
     nothing_to_check,
     run_check,
 )
+from labhelpers.course.toolkit.check import Check, CheckResult
+from labhelpers.course.toolkit.finding import Finding
 
 __all__ = [
     "Check",
@@ -44,7 +27,6 @@ __all__ = [
     "Finding",
     "cannot_tell",
     "chapters",
-    "check",
     "check_in_order",
     "check_patiently",
     "checks_of",

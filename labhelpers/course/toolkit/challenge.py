@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText
+from labhelpers.course.toolkit.verification import SWITCHOVERS, Proof
 
 if TYPE_CHECKING:
-    from labhelpers.course.toolkit.verification import Proof
     from labhelpers.lab.lab import Lab
     from labhelpers.lab.nodes.topology import Topology
 
@@ -39,6 +39,33 @@ def changed(where: str, path: str, script: str) -> Script:
     return Script(where, f'f={path}\nbefore=$(md5sum <$f)\n{script}\n[ "$(md5sum <$f)" != "$before" ]')
 
 
+def edit_config(*settings: str) -> Script:
+    """Build a script that changes the dynamic configuration.
+
+    Args:
+        *settings: Assignments for ``patronictl edit-config -s``, such as ``ttl=30``.
+
+    Returns:
+        A script for the leader.
+    """
+    options = " ".join(f"-s {setting}" for setting in settings)
+    return Script("leader", f"patronictl edit-config --force {options}", "postgres")
+
+
+def run_sql(*statements: str, database: str = "postgres") -> Script:
+    """Build a script that runs SQL and stops at the first error.
+
+    Args:
+        *statements: SQL statements, in which the shell expands the drawn values.
+        database: The database to connect to.
+
+    Returns:
+        A script for the leader.
+    """
+    options = " ".join(f'-c "{statement}"' for statement in statements)
+    return Script("leader", f"psql -X -v ON_ERROR_STOP=1 -d {database} {options}", "postgres")
+
+
 @dataclass(frozen=True, slots=True)
 class RepairableFault:
     """A fault and its repair. ``draws`` has the choices for each value.
@@ -61,11 +88,12 @@ class Challenge:
     """
 
     name: str
-    chapter: str
     tells: LazyText
     faults: tuple[RepairableFault, ...]
     checks: tuple[str, ...]
-    proof: Proof
+    proof: Proof = SWITCHOVERS
+    chapter: str = ""
+    """The number of the chapter that declares it, set by :class:`ChapterSpec`."""
 
     def symptom(self, values: Mapping[str, str]) -> str:
         return self.tells.translate(**values)

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.check import TASK, Check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import PROBE_SECONDS, lxc_option, run_probes
-from labhelpers.course.checks.registry import TASK, check
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -57,24 +57,34 @@ def state(nodes: str, wanted: str) -> Goal:
     return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != wanted]
 
 
-def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> None:
-    """Register the check ``task.<name>``."""
+def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> Check:
+    """Declare a task in which the trainee changes the lab.
 
-    @check(f"{TASK}.{name}", title=title)
+    Args:
+        name: The check's name without ``task.``.
+        title: What holds when the task is done.
+        goal: Returns the nodes on which it does not hold yet.
+        hint: The first hint: where to look.
+        tool: The second hint: the command to use.
+
+    Returns:
+        The check ``task.<name>``.
+    """
+
     def body(lab: Lab) -> Iterator[Finding]:
         here = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
         for node in goal(lab):
             yield _open(node, tr("not done yet"), title, hint, here)
 
+    return Check(f"{TASK}.{name}", title, body)
 
-@dataclass(slots=True)
+
+@dataclass(frozen=True, slots=True)
 class LookupTask:
     """A task that is to find something out. On ``node``, the ``script`` prints each right answer on a line."""
 
     node: str
     script: str
-    given: str = ""
-    """The trainee's answer in this process."""
 
     def answers(self, lab: Lab) -> list[str]:
         """Raises :class:`LabError` if the lab has none at present."""
@@ -84,20 +94,44 @@ class LookupTask:
         return found.splitlines()
 
 
-QUESTIONS: dict[str, LookupTask] = {}
-"""By the name of their check."""
+@dataclass(frozen=True, slots=True)
+class QuestionCheck(Check):
+    """The check of a question. It fails unless it is given the trainee's answer with :meth:`with_answer`.
+
+    Attributes:
+        lookup: Finds the right answers.
+        judge: Yields the findings for a lab and an answer.
+    """
+
+    lookup: LookupTask
+    judge: Callable[[Lab, str], Iterator[Finding]]
+
+    def with_answer(self, answer: str) -> QuestionCheck:
+        """Return a copy of the check that judges this answer."""
+        return replace(self, body=lambda lab: self.judge(lab, answer))
 
 
-def question(name: str, title: LazyText, asked: LookupTask, hint: LazyText, tool: str) -> None:
-    """Register the check ``task.<name>``, which passes once the right answer was given."""
-    QUESTIONS[f"{TASK}.{name}"] = asked
+def question(name: str, title: LazyText, lookup: LookupTask, hint: LazyText, tool: str) -> QuestionCheck:
+    """Declare a task in which the trainee looks something up.
 
-    @check(f"{TASK}.{name}", title=title)
-    def body(lab: Lab) -> Iterator[Finding]:
-        if not asked.given:
+    Args:
+        name: The check's name without ``task.``.
+        title: What to find.
+        lookup: Finds the right answers.
+        hint: The first hint: where to look.
+        tool: The second hint: the command to use.
+
+    Returns:
+        The check ``task.<name>``.
+    """
+
+    def judge(lab: Lab, answer: str = "") -> Iterator[Finding]:
+        if not answer:
             yield _open("", tr("no answer yet"), title, hint, tool)
-        elif _plain(asked.given) not in map(_plain, asked.answers(lab)):
-            yield _open("", tr("it is not {answer}", answer=asked.given), title, hint, tool)
+        elif _plain(answer) not in map(_plain, lookup.answers(lab)):
+            yield _open("", tr("it is not {answer}", answer=answer), title, hint, tool)
+
+    return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
 
 
 def _plain(answer: str) -> str:

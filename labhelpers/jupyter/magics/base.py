@@ -32,6 +32,8 @@ class NotebookSession:
     chapter: str | None = None
     task: str | None = None
     """The check of the task that the trainee works on."""
+    answers: dict[str, str] = field(default_factory=dict)
+    """The trainee's last answer to each question, by the name of its check."""
     predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)
     passed: dict[str, set[str]] = field(default_factory=dict)

@@ -17,7 +17,8 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.chapters.preconditions import ALREADY_DONE, STARTS, start_results
+from labhelpers.course.chapters.loader import load_chapter
+from labhelpers.course.chapters.preconditions import ALREADY_DONE
 from labhelpers.course.checks import (
     Check,
     CheckFailedError,
@@ -28,8 +29,9 @@ from labhelpers.course.checks import (
     find_check,
     nothing_to_check,
 )
-from labhelpers.course.toolkit.probes import NODE_AWAY
+from labhelpers.course.checks.registry import start_results
 from labhelpers.course.execution import start_states
+from labhelpers.course.toolkit.probes import NODE_AWAY
 from labhelpers.incidents import auto_undo
 from labhelpers.jupyter.magics import checkview
 from labhelpers.jupyter.magics.arguments import parse
@@ -173,7 +175,7 @@ class CourseMagics(WorkshopMagics):
         results: list[CheckResult] = []
         html, plain = "", []
         canvas = NotebookCanvas()
-        for result in check_in_order(lab, [each.name for each in wanted]):
+        for result in check_in_order(lab, [each.name for each in wanted], self.session.answers):
             first_failure = not result.passed and all(before.passed for before in results)
             results.append(result)
             self.write_down(result.to_ledger())
@@ -208,7 +210,7 @@ class CourseMagics(WorkshopMagics):
             return
         lab = self.session.lab()
         require_no_challenge(lab)
-        results = (check_patiently(lab, each.name) for each in wanted)
+        results = (check_patiently(lab, each.name, self.session.answers) for each in wanted)
         failing = next((result for result in results if not result.passed), None)
         if failing is None:
             said = tr("No hint is needed: the check passes.")
@@ -268,7 +270,7 @@ class CourseMagics(WorkshopMagics):
 
 def start_text(chapter: str, results: Sequence[CheckResult], *, wrong: bool) -> str:
     """The state that the chapter starts from, in a few words."""
-    if not STARTS.get(chapter):
+    if not load_chapter(chapter).requires:
         return tr("starts from any state")
     titles = ", ".join(str(result.check.title) for result in results[1:] or results)
     if wrong:

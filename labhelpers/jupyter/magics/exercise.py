@@ -11,7 +11,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.interactive import in_batch
 from labhelpers.course.checks import CheckFailedError, CheckResult, find_check, run_check
-from labhelpers.course.toolkit.tasks import QUESTIONS
+from labhelpers.course.toolkit.tasks import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.checkview import task_html, task_text
@@ -41,8 +41,7 @@ class ExerciseMagics(WorkshopMagics):
     def task(self, line: str) -> None:
         """Show a card that notices by itself when that check passes, and gives hints until then."""
         name = self.session.task = find_check(parse(self.task, line).name).name
-        if name in QUESTIONS:
-            QUESTIONS[name].given = ""
+        self.session.answers.pop(name, None)
         lab = self.session.lab()
         result = run_check(lab, name)
         if in_batch():
@@ -53,7 +52,7 @@ class ExerciseMagics(WorkshopMagics):
 
         if self._card:
             self._card.close()
-        self._card = TaskCard(result, lambda: Lab(lab.topology), self.write_down)
+        self._card = TaskCard(result, lambda: Lab(lab.topology), self.write_down, self.session.answers)
         draw_widget(NotebookCanvas(), self._card.widget, task_html(result), task_text(result))
 
     @no_var_expand
@@ -63,9 +62,9 @@ class ExerciseMagics(WorkshopMagics):
     def answer(self, line: str) -> None:
         """Answer the question of the present task, as in the field on its card."""
         given, name = " ".join(parse(self.answer, line).words), self.session.task
-        if name is None or name not in QUESTIONS:
+        if name is None or not isinstance(find_check(name), QuestionCheck):
             raise UsageError(tr("No question is open. Run the cell %task below the question first."))
-        QUESTIONS[name].given = given
+        self.session.answers[name] = given
         result = self._look(name, 0.0)
         if not result.passed:
             raise CheckFailedError([result])
@@ -80,14 +79,15 @@ class ExerciseMagics(WorkshopMagics):
 
         The solution of a question only looks, so it always runs.
         """
-        name = find_check(parse(self.solution, line).name).name
+        check = find_check(parse(self.solution, line).name)
+        name = check.name
         self.session.task = None
         canvas = NotebookCanvas()
-        if name in QUESTIONS:
+        if isinstance(check, QuestionCheck):
             if not self._look(name, 0.0).passed:
                 self.write_down(progress_log.SolutionEntry(name))
             self._run(name, cell)
-            _say(canvas, tr("The answer: {answer}", answer=QUESTIONS[name].answers(self.session.lab())[0]))
+            _say(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab())[0]))
             return
         if not in_batch():  # there, nobody has just tried
             _say(canvas, tr("Looking for up to {seconds:g} s whether it is done …", seconds=DONE_SECONDS))
@@ -106,7 +106,7 @@ class ExerciseMagics(WorkshopMagics):
         NotebookCanvas().draw(task_html(result), task_text(result))
 
     def _look(self, name: str, timeout: float) -> CheckResult:
-        result = run_check(self.session.lab(), name, timeout=timeout)
+        result = run_check(self.session.lab(), name, timeout=timeout, answers=self.session.answers)
         if self._card:
             self._card.show(result)
         return result

@@ -12,7 +12,7 @@ import ipywidgets
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckResult, run_check
-from labhelpers.course.toolkit.tasks import QUESTIONS
+from labhelpers.course.toolkit.tasks import QuestionCheck
 from labhelpers.jupyter.magics.checkview import merged, task_html
 from labhelpers.lab import progress_log
 
@@ -27,26 +27,32 @@ LOOK_FOR_SECONDS = 3600.0
 class TaskCard:
     """Shows the ``result`` of a task's check and keeps it up to date.
 
-    ``open_lab`` gives connections of its own, because a cell's command may occupy the notebook's.
+    ``open_lab`` gives connections of its own, because a cell's command may occupy the notebook's. ``answers`` is the
+    notebook session's record of answers, which the card shares with ``%answer`` and ``%hint``.
     """
 
     def __init__(
-        self, result: CheckResult, open_lab: Callable[[], Lab], write_down: Callable[[progress_log.Line], None]
+        self,
+        result: CheckResult,
+        open_lab: Callable[[], Lab],
+        write_down: Callable[[progress_log.Line], None],
+        answers: dict[str, str],
     ) -> None:
         self._result, self._open_lab, self._write_down = result, open_lab, write_down
         self._name, self._hints = result.check.name, 0
+        self._answers = answers
         self._closed = threading.Event()
         self._text = ipywidgets.HTML()
         self._hint = ipywidgets.Button(description=tr("Hint"))
         self._hint.on_click(lambda _: self._give_hint())
         self._controls = ipywidgets.HBox([self._hint])
-        if self._name in QUESTIONS:
+        if isinstance(result.check, QuestionCheck):
             field = ipywidgets.Text(placeholder=tr("Your answer, then Enter"), continuous_update=False)
             field.observe(lambda change: self._answer(change.new), "value")
             self._controls.children = (field, self._hint)
         self.widget = ipywidgets.VBox([self._text, self._controls])
         self._draw()
-        if not result.passed and self._name not in QUESTIONS:
+        if not result.passed and not isinstance(result.check, QuestionCheck):
             threading.Thread(target=self._watch, name="workshop-task", daemon=True).start()
 
     def close(self) -> None:
@@ -69,9 +75,9 @@ class TaskCard:
                 self.show(run_check(lab, self._name))
 
     def _answer(self, text: str) -> None:
-        QUESTIONS[self._name].given = text
+        self._answers[self._name] = text
         with closing(self._open_lab()) as lab:
-            self.show(run_check(lab, self._name))
+            self.show(run_check(lab, self._name, answers=self._answers))
 
     def _give_hint(self) -> None:
         self._hints += 1
@@ -80,7 +86,7 @@ class TaskCard:
         self._draw()
 
     def _draw(self) -> None:
-        was_answered = self._name in QUESTIONS and QUESTIONS[self._name].given
+        was_answered = self._answers.get(self._name)
         shown = merged(self._result.findings)[:1] if self._hints or was_answered else []
         self._text.value = task_html(self._result, shown, self._hints)
         self._controls.layout.display = "none" if self._result.passed else None

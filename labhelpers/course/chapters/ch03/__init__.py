@@ -9,11 +9,17 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch03.etcd_config import EtcdFault, faults, parse_environment
+from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import Facts, on_cell, run_probes
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.verification import WELL_SECONDS, Proof
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of
@@ -293,3 +299,135 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 tr("Enable the service."),
                 on_cell(node, "systemctl enable etcd"),
             )
+
+
+ETCD_DATA = "/var/lib/etcd/default"
+
+_OWN = "own=$(hostname -I | tr -d ' ')\n"
+
+
+def _listening(port: str) -> str:
+    value = f"http://127.0.0.1:2379,http://$own:{port}"
+    return f"{_OWN}sed -i \"s#^ETCD_LISTEN_CLIENT_URLS=.*#ETCD_LISTEN_CLIENT_URLS='{value}'#\" $f"
+
+
+ANOTHER_PORT = RepairableFault(
+    cause="etcd",
+    draws={"node": ETCD_MEMBERS, "port": ("2378", "2397", "23790", "12379")},
+    wrong=(changed("node", ETCD, _listening("$port")), Script("node", "systemctl restart etcd")),
+    repair=(changed("node", ETCD, _listening("2379")), Script("node", "systemctl restart etcd")),
+)
+"""Clients on other machines connect to port 2379."""
+
+FOUNDED_ALONE = RepairableFault(
+    cause="etcd",
+    draws={"node": ETCD_MEMBERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
+    wrong=(
+        Script("node", f"systemctl stop etcd\nrm -rf {ETCD_DATA}\ninstall -d -o etcd -g etcd -m 700 {ETCD_DATA}"),
+        changed("node", ETCD, f"""\
+{_OWN}sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='$node=http://$own:2380'#" \\
+  -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='new'#" -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='$token'#" $f"""),
+        Script("node", "systemctl start etcd"),
+    ),
+    repair=(
+        Script("node", f"""\
+systemctl stop etcd
+{_OWN}for name in e1 e2 e3; do
+  all=$all,$name=http://$(getent hosts $name | cut -d ' ' -f 1):2380
+  [ $name = $(hostname) ] || others=$others,$name:2379
+done
+export ETCDCTL_ENDPOINTS=${{others#,}}
+etcdctl member remove $(etcdctl member list | grep "$own:" | cut -d , -f 1)
+until etcdctl member add $(hostname) --peer-urls=http://$own:2380; do sleep 1; done
+rm -rf {ETCD_DATA}
+sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='${{all#,}}'#" -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='existing'#" \\
+  -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='etcd-cluster'#" {ETCD}
+systemctl start etcd"""),
+    ),
+)  # fmt: skip
+"""An arbiter without data has founded a cluster of its own. The two others accept it only as a new member."""
+
+
+def _each_etcd_member_restarts(lab: Lab) -> None:
+    def one_cluster() -> bool:
+        return cluster.run(lab).passed
+
+    for node in lab.topology.etcd:
+        lab.nodes[node].run("systemctl restart etcd", timeout=WELL_SECONDS)
+        wait_until(
+            one_cluster,
+            what=tr("{node} back in the cluster", node=node),
+            timeout=WELL_SECONDS,
+            every=1.0,
+        )
+
+
+RESTARTS = Proof(LazyText("each etcd member restarts"), _each_etcd_member_restarts)
+
+CHAPTER = ChapterSpec(
+    "03",
+    requires=("start.nodes", "start.no-etcd"),
+    checks=(packages, config, compaction, cluster, enabled),
+    tasks=(
+        task(
+            "etcd-installed",
+            LazyText("etcd is installed on the three etcd nodes"),
+            on("etcd", "installed etcd-server etcd-client"),
+            LazyText("In a cell, apt-get can't ask you: give it -y."),
+            "%%on e1 e2 e3, apt-get install -y",
+        ),
+        task(
+            "first-arbiter",
+            LazyText("e1 has its configuration"),
+            on(
+                "e1",
+                ". /etc/default/etcd && own=$(hostname -I | xargs) && [[ $ETCD_NAME = e1 && "
+                "$ETCD_LISTEN_PEER_URLS =~ ($own|0.0.0.0):2380 && $ETCD_ADVERTISE_CLIENT_URLS =~ "
+                "($own|e1):2379 && $ETCD_INITIAL_CLUSTER =~ e1=$ETCD_INITIAL_ADVERTISE_PEER_URLS && "
+                "$ETCD_INITIAL_CLUSTER =~ e2=http && $ETCD_INITIAL_CLUSTER =~ e3=http ]]",
+            ),
+            LazyText("Replace everything between double braces. The addresses are in /etc/hosts."),
+            "nano /etc/default/etcd",
+        ),
+        task(
+            "etcd-wiped",
+            LazyText("No etcd member has the data of a single-member cluster"),
+            on("etcd", "! grep -qs localhost:2380 ~etcd/default/member/snap/db"),
+            LazyText("ETCD_DATA_DIR says where the data is."),
+            "rm -r /var/lib/etcd/default/…",
+        ),
+        question(
+            "etcd-leader",
+            LazyText("Find the name of etcd's leader"),
+            LookupTask(
+                "e1",
+                "for node in e1 e2 e3; do etcdctl --endpoints $node:2379 endpoint status | grep -q ', "
+                "true, false' && echo $node; done",
+            ),
+            LazyText("One table says which ID is the leader, another has the names."),
+            "etcdctl endpoint status --cluster -w table; etcdctl member list",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "deaf-arbiter",
+            LazyText(
+                "On {node}, etcdctl says that etcd is healthy. From any other machine, the same question to {node} "
+                "gets no answer."
+            ),
+            (ANOTHER_PORT,),
+            ("03.config", "03.cluster", "03.enabled"),
+            RESTARTS,
+        ),
+        Challenge(
+            "reinstalled-arbiter",
+            LazyText(
+                "{node} was reinstalled this morning, and its etcd says that all is well. The two others have not "
+                "seen it since."
+            ),
+            (FOUNDED_ALONE,),
+            ("03.config", "03.cluster", "03.enabled"),
+            RESTARTS,
+        ),
+    ),
+)

@@ -1,5 +1,5 @@
 """Chapter 04: three PostgreSQL instances that only Patroni starts. For the cluster and its clients see
-``ch04_cluster``."""
+``cluster``."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters.ch04.cluster import client, cluster_findings, profile
 from labhelpers.course.chapters.ch04.patroni_config import (
     PatroniFault,
     config_faults,
@@ -15,9 +16,13 @@ from labhelpers.course.chapters.ch04.patroni_config import (
     read_yaml,
     replication_login,
 )
+from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import installed, on_cell, run_probes, started
-from labhelpers.course.checks.registry import check
+from labhelpers.course.toolkit.tasks import on, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -303,3 +308,71 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 tr("enable is for every boot, start is for now; --now does both."),
                 on_cell(node, f"systemctl enable --now {unit}"),
             )
+
+
+def _application_from(network: str) -> Script:
+    """The application's line in ``pg_hba``, with another network."""
+    return Script(
+        "leader",
+        "before=$(patronictl show-config)\n"
+        f'after=$(sed -E "s#(host +app +app +)[^ ]+#\\1{network}#" <<<"$before")\n'
+        '[ "$after" != "$before" ]\npatronictl edit-config --force --replace - <<<"$after"',
+        "postgres",
+    )
+
+
+ANOTHER_NETWORK = RepairableFault(
+    cause="configuration",
+    draws={"network": ("192.168.56.0/24", "172.16.4.0/24", "192.168.1.0/24")},
+    wrong=(_application_from("$network"),),
+    repair=(_application_from("samenet"),),
+)
+
+CHAPTER = ChapterSpec(
+    "04",
+    requires=("start.nodes", "start.no-patroni", "start.etcd"),
+    checks=(packages, disabled, dcs, config, replication, enabled, cluster_findings, client, profile),
+    tasks=(
+        task(
+            "first-patroni",
+            LazyText("Patroni runs on pg-1, and starts with it"),
+            on("pg-1", "systemctl is-enabled patroni@17-main && active patroni@17-main"),
+            LazyText("The service is called patroni@17-main."),
+            "systemctl enable --now",
+        ),
+        task(
+            "visitor-gone",
+            LazyText("On pg-3, postgresql is stopped and not marked as failed"),
+            on("pg-3", "ended postgresql && ! systemctl is-failed postgresql@17-main"),
+            LazyText("systemd remembers a failure until you tell it to forget."),
+            "systemctl stop; systemctl reset-failed",
+        ),
+        task(
+            "app-rule",
+            LazyText("The dynamic configuration has the rule for app"),
+            on("pg-1", "api cluster . && api config '.postgresql.pg_hba | any(test(\"^host +app +app \"))'"),
+            LazyText("As postgres on pg-1: edit-config can apply a file."),
+            "patronictl edit-config --apply … --force",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "silent-replica",
+            LazyText(
+                "{node} has received nothing since its Patroni was restarted. The other replica follows the leader "
+                "without delay."
+            ),
+            (REPLICATION_PASSWORD,),
+            ("04.replication", "04.cluster"),
+        ),
+        Challenge(
+            "locked-out",
+            LazyText(
+                "Since somebody tidied up last night, the application cannot connect to any of the three PostgreSQL "
+                "nodes. On the nodes themselves, psql works."
+            ),
+            (ANOTHER_NETWORK,),
+            ("04.client", "04.cluster"),
+        ),
+    ),
+)

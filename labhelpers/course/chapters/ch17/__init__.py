@@ -10,10 +10,17 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import home
 from labhelpers.course.chapters.ch09 import read_ini
+from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, question
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
@@ -175,5 +182,86 @@ def orders(lab: Lab) -> Iterator[Finding]:
         )  # fmt: skip
 
 
-alias_check("17.cluster", of="04.cluster")
-alias_check("17.home", of="07.home")
+def _asked(path: str) -> Script:
+    """HAProxy asks each Patroni for this path."""
+    return changed("backup", HAPROXY, f'sed -i -E "s#(httpchk +OPTIONS +)[^ ]+#\\1{path}#" $f')
+
+
+ANYBODY_WILL_DO = RepairableFault(
+    cause="proxy",
+    draws={"path": ("/health", "/read-only")},
+    wrong=(_asked("$path"), Script("backup", "systemctl reload haproxy")),
+    repair=(_asked("/primary"), Script("backup", "systemctl reload haproxy")),
+)
+"""HAProxy passes connections on to every healthy database, not only to the leader."""
+
+
+def _pooled(target: str) -> Script:
+    return changed("backup", PGBOUNCER, f'sed -i -E "s#^app *=.*#app = {target}#" $f')
+
+
+POOL_OF_ONE = RepairableFault(
+    cause="proxy",
+    draws={"node": A_REPLICA},
+    wrong=(_pooled("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
+    repair=(_pooled("host=127.0.0.1 port=5001"), Script("backup", "systemctl restart pgbouncer")),
+)
+"""PgBouncer goes straight to a node that used to be the leader."""
+
+CHAPTER = ChapterSpec(
+    "17",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(haproxy, pooler, quick, orders, cluster_findings.alias("17.cluster"), home.alias("17.home")),
+    tasks=(
+        question(
+            "replica-status",
+            LazyText("Find the status that a replica gives at /primary"),
+            LookupTask("backup", "curl -s -m 3 -o /dev/null -w '%{http_code}' pg-2:8008/primary"),
+            LazyText("It is a number of three digits, in the first line of the answer."),
+            "curl -i pg-2:8008/primary",
+        ),
+        shared_tasks.PG_2_LEADS,
+        question(
+            "proxy-target",
+            LazyText("Find the server that HAProxy leads to"),
+            LookupTask(
+                "backup",
+                'curl -s -m 3 \'localhost:7000/;csv\' | awk -F , \'$1 == "leader" && $2 ~ /^pg/ && $18 == "UP" {print '
+                "$2}'",
+            ),
+            LazyText("Its statistics are on port 7000 of backup. Look for UP."),
+            "curl 'backup:7000/;csv' | cut -d, -f1,2,18",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "one-in-three",
+            LazyText(
+                "Since the proxy's configuration was tidied up, most orders are refused, and a few go through. The "
+                "cluster is healthy, and nobody has touched it."
+            ),
+            (ANYBODY_WILL_DO,),
+            ("17.haproxy", "17.cluster"),
+        ),
+        Challenge(
+            "since-tuesday",
+            LazyText(
+                "On Tuesday the leader changed as planned, and since then every order that goes through the pool is "
+                "refused. Reading works, and so do the applications that do not use the pool."
+            ),
+            (POOL_OF_ONE,),
+            ("17.pooler", "17.cluster"),
+        ),
+    ),
+    case_study=CaseStudy(
+        LazyText(
+            "Our application uses port 5000 of HAProxy and has no time limit. Nobody can change it. Whatever "
+            "happens to the leader, it must write again within 50 seconds."
+        ),
+        may_lose=True,
+        always=acceptance_tests(50, "primary-frozen"),
+        drawn=acceptance_tests(50, "primary-power-cut", "postgres-crash", "primary-shutdown"),
+        needs=("04.client", "07.rewind", "17.haproxy"),
+        proxy_port=5000,
+    ),
+)

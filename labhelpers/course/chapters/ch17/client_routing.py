@@ -22,7 +22,7 @@ import psycopg
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.checks import run_check
+from labhelpers.course.chapters.ch17 import haproxy
 from labhelpers.recording import experiment
 from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
 from labhelpers.recording.events import Attempt
@@ -156,7 +156,9 @@ def set_up(lab: Lab) -> None:
     node = lab.nodes[lab.topology.backup[0]]
     node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
     for name in ("haproxy.cfg", "pgbouncer.ini"):
-        text = resources.files("labhelpers.course.chapters.ch17").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
+        text = (
+            resources.files("labhelpers.course.chapters.ch17").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
+        )
         node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
     script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""
     node.run(script, env={"PASSWORD": lab.secret("app")})
@@ -196,7 +198,7 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
 def _wait_for_haproxy(lab: Lab) -> None:
     """Wait until HAProxy has noticed who leads. Before that, it also opens connections to the former leader."""
     what = tr("HAProxy to lead to the leader only (%check 17.haproxy)")
-    wait_until(lambda: run_check(lab, "17.haproxy").passed, what=what, timeout=NOTICES_WITHIN_SECONDS, every=1.0)
+    wait_until(lambda: haproxy.run(lab).passed, what=what, timeout=NOTICES_WITHIN_SECONDS, every=1.0)
 
 
 def state_of(answer: Attempt) -> IdleState:

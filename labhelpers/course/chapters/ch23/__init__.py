@@ -6,14 +6,20 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch07 import home
+from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
+from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed, edit_config
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import on_cell, selected
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
 
@@ -51,5 +57,74 @@ def replay(lab: Lab) -> Iterator[Finding]:
         )
 
 
-alias_check("23.cluster", of="04.cluster")
-alias_check("23.home", of="07.home")
+NEVER_LEADS = RepairableFault(
+    cause="patroni",
+    draws={"node": A_REPLICA},
+    wrong=(
+        changed(
+            "node",
+            PATRONI,
+            "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f",
+        ),
+        Script("node", f"systemctl reload {UNIT}"),
+    ),
+    repair=(
+        changed("node", PATRONI, "sed -i '/^tags:/d; /^  nofailover:/d' $f"),
+        Script("node", f"systemctl reload {UNIT}"),
+    ),
+)
+
+DELAYED_REPLAY = RepairableFault(
+    cause="configuration",
+    draws={"delay": ("12h", "18h", "1d")},
+    wrong=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
+    repair=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=null"),),
+)
+
+CHAPTER = ChapterSpec(
+    "23",
+    requires=("start.nodes", "start.healthy", "start.rewind"),
+    checks=(candidates, replay, cluster_findings.alias("23.cluster"), home.alias("23.home")),
+    leaves_no_trace=True,
+    tasks=(
+        question(
+            "replay-metric",
+            LazyText("Find the metric's name"),
+            LookupTask("pg-2", "curl -s -m 3 pg-2:8008/metrics | grep -o '^patroni_xlog_paused'"),
+            LazyText("Patroni still calls the WAL xlog."),
+            "curl -s pg-2:8008/metrics",
+        ),
+        task(
+            "etcd-alarm",
+            LazyText("The alert is silent now, and fires when etcd is unreachable"),
+            on("backup", "timeout 5 /etc/alarms/etcd && ! unshare --net timeout 8 /etc/alarms/etcd"),
+            LazyText("The script must be executable. A frozen node never answers, so set a time limit."),
+            "curl -sf -m 3 http://e1:2379/health",
+        ),
+        shared_tasks.PROMOTED_MEMBER,
+        question(
+            "silent-member",
+            LazyText("Find the member that did not answer"),
+            LookupTask("e1", "curl -s -m 3 pg-2:8008/history | jq -r '.[-2][4] // \"pg-1\"'"),
+            LazyText("Look for the last warning before the promotion."),
+            "journalctl -u patroni@17-main --reverse",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "all-green",
+            LazyText(
+                "No alert has fired for months. But in the last drill, {node} was the only PostgreSQL node left, and "
+                "did not take over."
+            ),
+            (NEVER_LEADS,),
+            ("23.candidates", "23.cluster"),
+        ),
+        Challenge(
+            "yesterdays-report",
+            LazyText("Reports on the replicas lack today's orders. Both stream, and no alert fires."),
+            (DELAYED_REPLAY,),
+            ("23.replay", "23.cluster"),
+        ),
+    ),
+)

@@ -6,14 +6,20 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.chapters import shared_tasks
+from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, edit_config, run_sql
+from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.check import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.probes import leader_or_first, on_cell, selected
-from labhelpers.course.checks.registry import alias_check, check
+from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.verification import WELL_SECONDS, Proof
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LEAVES_NO_TRACE = True
 
 _LOGICAL = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary"
 _OFF = (
@@ -52,4 +58,139 @@ def slots(lab: Lab) -> Iterator[Finding]:
             )
 
 
-alias_check("24.cluster", of="04.cluster")
+def _logical_slot(failover: str, copying: str) -> tuple[Script, ...]:
+    """The slot of a consumer that reads now and then."""
+    return (
+        edit_config("postgresql.parameters.wal_level=logical", "'ignore_slots=[{name: parcels}]'", *_copying(copying)),
+        Script("leader", """\
+patronictl show-config | grep 'all replicator' || patronictl show-config |
+  sed '/pg_hba:/a\\  - host all replicator samenet scram-sha-256' | patronictl edit-config --replace - --force
+[ "$(psql -XAtc 'show wal_level')" = logical ] || {
+  until curl -s $(hostname):8008/cluster | jq -e '.members | all(.pending_restart)' >/dev/null; do sleep 0.5; done
+  patronictl restart 17-main --force
+}""", "postgres"),
+        run_sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'parcels'",
+             f"select pg_create_logical_replication_slot('parcels', 'test_decoding', failover => {failover})",
+             database="app"),
+    )  # fmt: skip
+
+
+def _copying(value: str) -> list[str]:
+    return [f"postgresql.parameters.{name}={value}" for name in ("sync_replication_slots", "hot_standby_feedback")]
+
+
+SLOT_STAYS = RepairableFault(
+    cause="postgresql",
+    draws={"on": ("on", "true", "yes")},
+    wrong=_logical_slot("false", "$on"),
+    repair=(
+        Script(
+            "leader",
+            "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT parcels (failover)'",
+            "postgres",
+        ),
+    ),
+)
+
+SLOT_NOT_COPIED = RepairableFault(
+    cause="configuration",
+    draws={"off": ("off", "false", "null")},
+    wrong=_logical_slot("true", "$off"),
+    repair=(edit_config(*_copying("on")),),
+)
+
+
+def _each_has_the_slot(lab: Lab) -> None:
+    leader, title = lab.patroni.wait_for_leader(), str(SLOT_COPIES.title)
+    replicas = lab.topology.replicas(leader)
+    # A copy lasts only once the consumer has read past the place where the replica began it.
+    read = "select pg_log_standby_snapshot(), count(*) from pg_logical_slot_get_changes('parcels', null, null)"
+    copy = "select 1 from pg_replication_slots where slot_name = 'parcels' and synced and not temporary"
+
+    def copied() -> bool:
+        return any(selected(lab, [leader], read)) and len(list(selected(lab, replicas, copy))) == len(replicas)
+
+    wait_until(copied, what=title, timeout=WELL_SECONDS, every=2.0)
+
+
+SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _each_has_the_slot)
+
+CHAPTER = ChapterSpec(
+    "24",
+    requires=("start.nodes", "start.healthy"),
+    checks=(slots, cluster_findings.alias("24.cluster")),
+    leaves_no_trace=True,
+    tasks=(
+        task(
+            "wal-logical",
+            LazyText("wal_level is logical on all three"),
+            on("postgres", "shows wal_level logical && { leads || streams; }"),
+            LazyText("Wait for the stars in the list before you restart."),
+            "patronictl edit-config -p; patronictl restart",
+        ),
+        task(
+            "warehouse-reads",
+            LazyText("The consumer reads from its slot"),
+            on(
+                "pg-1",
+                'holds "select active and confirmed_flush_lsn is not null from pg_replication_slots where'
+                " slot_name = 'warehouse'\"",
+            ),
+            LazyText("The service is on backup."),
+            "systemctl start; select * from pg_replication_slots",
+        ),
+        shared_tasks.PG_2_LEADS,
+        task(
+            "slots-synchronised",
+            LazyText("PostgreSQL copies slots, and Patroni leaves this one alone"),
+            on(
+                "postgres",
+                "shows sync_replication_slots on && shows hot_standby_feedback on && api config "
+                '\'.ignore_slots | any((.name // "warehouse") == "warehouse")\'',
+            ),
+            LazyText("ignore_slots is a list at the top of the dynamic configuration."),
+            "patronictl edit-config -p … -s 'ignore_slots=[{name: …}]'",
+        ),
+        task(
+            "failover-slot",
+            LazyText("warehouse is a failover slot"),
+            on(
+                "pg-2",
+                "holds \"select failover and database = 'app' and plugin = 'test_decoding' from "
+                "pg_replication_slots where slot_name = 'warehouse'\"",
+            ),
+            LazyText("A logical slot belongs to the database in which you create it."),
+            "pg_create_logical_replication_slot(…, failover => true)",
+        ),
+        shared_tasks.PG_1_LEADS,
+        task(
+            "old-slot-dropped",
+            LazyText("The old slot on pg-2 is gone"),
+            on(
+                "pg-2",
+                "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'warehouse' and not synced\"",
+            ),
+            LazyText("A slot can be dropped on a replica too."),
+            "pg_drop_replication_slot()",
+        ),
+    ),
+    challenges=(
+        Challenge(
+            "missing-parcels",
+            LazyText("After each switchover, the parcel service misses some orders. It reads them from the WAL."),
+            (SLOT_STAYS,),
+            ("24.slots", "24.cluster"),
+            SLOT_COPIES,
+        ),
+        Challenge(
+            "ready-on-paper",
+            LazyText(
+                "The parcel service has set up its side as the manual says. Yet it would lose its place at the "
+                "next switchover."
+            ),
+            (SLOT_NOT_COPIED,),
+            ("24.slots", "24.cluster"),
+            SLOT_COPIES,
+        ),
+    ),
+)

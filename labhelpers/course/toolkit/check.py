@@ -1,0 +1,126 @@
+"""A named check of the lab's state, and its result.
+
+A check inspects the nodes, never the notebook, so it does not matter how the state was reached. It yields a
+:class:`Finding` for each problem, from cause to consequence, and nothing if it passes::
+
+    @check("03.packages", title=LazyText("etcd is installed"))
+    def packages(lab: Lab) -> Iterator[Finding]:
+        ...
+
+Declaring a check does not register it: its chapter lists it in ``CHAPTER``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
+from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.probes import no_answer, why_silent
+from labhelpers.lab import progress_log
+
+if TYPE_CHECKING:
+    from labhelpers.lab.lab import Lab
+
+Body = Callable[["Lab"], Iterable[Finding]]
+"""A check's function."""
+
+START, TASK = "start", "task"
+"""The name prefixes of preconditions and of tasks, which any chapter may use."""
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """A named check.
+
+    Attributes:
+        name: A chapter's number, ``start`` or ``task``, then a dot and a word.
+        title: What holds when the check passes.
+        body: Yields the findings. Another check may call it to include them in its own.
+    """
+
+    name: str
+    title: LazyText
+    body: Body
+
+    @property
+    def chapter(self) -> str:
+        """The part of the name before the dot."""
+        return self.name.partition(".")[0]
+
+    @property
+    def own_chapter(self) -> str | None:
+        """The chapter's number, or None for a check that any chapter may use."""
+        return None if self.chapter in (START, TASK) else self.chapter
+
+    def alias(self, name: str) -> Check:
+        """Return the same check under another name, for a later chapter that repeats it."""
+        return replace(self, name=name)
+
+    def run(self, lab: Lab) -> CheckResult:
+        """Run the check once. An unreachable node or service is a finding, never an exception."""
+        return CheckResult(self, tuple(_findings(lab, self)))
+
+
+@dataclass(frozen=True, slots=True)
+class CheckResult:
+    """What one check found. No findings: passed."""
+
+    check: Check
+    findings: tuple[Finding, ...]
+
+    @property
+    def passed(self) -> bool:
+        return not self.findings
+
+    def to_ledger(self) -> progress_log.CheckEntry:
+        """The entry for the trainee's ledger."""
+        wrong = tuple(dict.fromkeys(finding.key for finding in self.findings))
+        return progress_log.CheckEntry(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
+
+
+def check(name: str, *, title: LazyText) -> Callable[[Body], Check]:
+    """Turn a function into a check.
+
+    Args:
+        name: The check's name, such as ``03.packages``.
+        title: What holds when the check passes.
+
+    Returns:
+        A decorator that replaces the function by a :class:`Check`.
+    """
+    return lambda body: Check(name, title, body)
+
+
+def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
+    try:
+        yield from check.body(lab)
+    except ServiceUnreachableError as error:
+        yield why_silent(lab, error.node) or no_answer(error)
+    except LabError as error:
+        node = _node_of(error)
+        silent = why_silent(lab, node) if node else None
+        if silent:
+            yield silent
+            return
+        yield Finding(
+            "unknown",
+            node or "—",
+            str(error),
+            str(check.title),
+            tr("The check could not reach the lab. Is it up?"),
+            tr("See what runs."),
+            command_hint("status", lab.topology.lab),
+        )
+
+
+def _node_of(error: LabError) -> str:
+    """The node that an error is about; "" if it names none."""
+    node = getattr(error, "node", None)
+    if isinstance(node, str):
+        return node
+    return error.failed[0].node if isinstance(error, CommandFailedError) and error.failed else ""
