@@ -111,7 +111,7 @@ def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory
     set_up(lab, mode)
     leader = lab.patroni.wait_for_leader(timeout=30)
     clients = [recording.ClientSpec(name=f"loss{number}", rate=RATE) for number in range(CLIENTS)]
-    with recording.record(lab, "loss", clients, directory=directory) as session:
+    with recording.Session(lab, "loss", clients, directory=directory).start() as session:
         wait_until(
             lambda: acknowledged(session) >= commits, what=f"{commits} acknowledged commits",
             timeout=WRITING_WITHIN_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",

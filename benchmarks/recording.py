@@ -47,7 +47,7 @@ STUDENT = {
 
 def sampler_share(lab: Lab, seconds: float) -> tuple[float, float]:
     """The sampler's share of one core, and of the looks that were due the share that was made."""
-    session = recording.start(lab, "cost", [])
+    session = recording.Session(lab, "cost", []).start()
     time.sleep(2)  # connections are open by then
     begin, used = time.monotonic(), sum(os.times()[:2])
     time.sleep(seconds)
@@ -92,7 +92,7 @@ def pairs(lab: Lab, leader: str, count: int, seconds: float) -> tuple[list[float
             if not watched:
                 latencies[False].append(pgbench_latency(lab, leader, seconds))
                 continue
-            with recording.record(lab, "cost", []):
+            with recording.Session(lab, "cost", []).start():
                 latencies[True].append(pgbench_latency(lab, leader, seconds))
     return latencies[True], latencies[False]
 

@@ -144,7 +144,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
     probes = [
         recording.ClientSpec(pinned_to=node, rate=1 / EVERY_SECONDS, own_network=True) for node in lab.topology.postgres
     ]
-    with recording.record(lab, "truth", [ordinary_client(), *probes], directory=directory) as session:
+    with recording.Session(lab, "truth", [ordinary_client(), *probes], directory=directory).start() as session:
         before = incidents.engine(lab).lab_state()
         assert before.cluster is not None and before.leader is not None
         old = before.leader

@@ -1,39 +1,76 @@
-"""Patroni Workshop: PostgreSQL high availability taught on real nodes.
+"""Patroni Workshop: PostgreSQL high availability, taught on real nodes.
 
->>> import labhelpers
->>> lab = labhelpers.open_lab()
->>> lab.patroni.leader()
-'pg-1'
+The names in ``__all__`` are the public API. Everything else is internal and may change in any release::
 
-In a notebook, ``%load_ext labhelpers`` brings the magics (``%%on pg-1``).
+    from labhelpers import experiment, incidents, open_lab
+
+    lab = open_lab()
+    with experiment.start(lab, "frozen") as session, incidents.incident(lab, "primary-frozen"):
+        experiment.wait_for_writes(session)
+    print(session.summary())
+
+In a notebook, ``%load_ext labhelpers`` registers the magics, such as ``%%on pg-1``.
 """
 
 from __future__ import annotations
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-__all__ = ["Lab", "LabError", "current_lab", "open_lab"]
-
 if TYPE_CHECKING:
-    from labhelpers.common.errors import LabError
+    from labhelpers import chapter_tools, incidents, simulation, widgets
+    from labhelpers.common.errors import (
+        BusyError,
+        CommandFailedError,
+        HostError,
+        LabError,
+        LabNotFoundError,
+        ServiceUnreachableError,
+        UnknownNodeError,
+        UsageError,
+        WaitTimeoutError,
+    )
     from labhelpers.lab.lab import Lab, current_lab, open_lab
+    from labhelpers.recording import charts, experiment
+
+__all__ = [
+    "BusyError",
+    "CommandFailedError",
+    "HostError",
+    "Lab",
+    "LabError",
+    "LabNotFoundError",
+    "ServiceUnreachableError",
+    "UnknownNodeError",
+    "UsageError",
+    "WaitTimeoutError",
+    "chapter_tools",
+    "charts",
+    "current_lab",
+    "experiment",
+    "incidents",
+    "open_lab",
+    "simulation",
+    "widgets",
+]
 
 
+# Not lazy_loader: ``./workshop`` and the book's simulator import this package with the standard library alone.
 def __getattr__(name: str) -> Any:
-    """Import a public name at its first use, so that the command line answers at once."""
-    if name == "LabError":
-        from labhelpers.common.errors import LabError
-
-        return LabError
-    if name in __all__:
-        from labhelpers.lab import lab
-
-        return getattr(lab, name)
-    raise AttributeError(f"module 'labhelpers' has no attribute {name!r}")
+    """Import a public name at its first use, so that the command line starts quickly."""
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if name.endswith("Error"):
+        return getattr(import_module("labhelpers.common.errors"), name)
+    if name in ("Lab", "current_lab", "open_lab"):
+        return getattr(import_module("labhelpers.lab.lab"), name)
+    if name in ("charts", "experiment"):
+        return import_module(f"labhelpers.recording.{name}")
+    return import_module(f"labhelpers.{name}")
 
 
 def load_ipython_extension(ipython: Any) -> None:
-    """What ``%load_ext labhelpers`` calls."""
+    """Register the magics. IPython calls this function for ``%load_ext labhelpers``."""
     from labhelpers.jupyter.magics import load
 
     load(ipython)

@@ -178,8 +178,6 @@ __all__ = [
     "JournalUnwritableError",
     "Leftover",
     "active",
-    "auto_undo",
-    "engine",
     "extend",
     "heal",
     "incident",

@@ -24,7 +24,7 @@ from labhelpers.lab.clients.pgbackrest import PgBackRest
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes
-from labhelpers.lab.nodes.topology import Topology, load_topology
+from labhelpers.lab.nodes.topology import Topology, load_topology, scratch_lab_name
 
 
 class Lab:
@@ -102,6 +102,11 @@ def open_lab(lab: str | None = None) -> Lab:
     if not LabPaths(topology.lab).exists:
         raise LabNotFoundError(topology.lab)
     return Lab(topology)
+
+
+def scratch_lab() -> Lab:
+    """Return the second lab, which chapter 02 builds beside the trainee's lab. It need not exist yet."""
+    return Lab(load_topology(scratch_lab_name()))
 
 
 _current: Lab | None = None

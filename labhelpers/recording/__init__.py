@@ -1,10 +1,7 @@
 """Records a lab: the nodes' states, the holder of the leader key, what clients could write, and the resulting outage.
 
->>> from labhelpers import recording
->>> from labhelpers.recording import charts
->>> rec = recording.start(lab, name="07-freeze")      # sampler, watch and one client
->>> rec.mark("primary-frozen", "pg-1"); rec.stop()
->>> rec.outage().sentence(); rec.account()[0].sentence(); charts.show(rec)
+This package is internal. Its public parts are ``labhelpers.experiment``, which starts recordings, and
+``labhelpers.charts``.
 
 The recording:
 

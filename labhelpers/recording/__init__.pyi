@@ -2,7 +2,7 @@ from .commit_audit import Account
 from .history import Follower, Recording, RecordingWriter
 from .outage import Layer, Outage, measure_outage
 from .sampler import Sampler
-from .session import Session, record, start
+from .session import Session
 from .workload_process import Client, ClientSpec
 
 __all__ = [
@@ -17,6 +17,4 @@ __all__ = [
     "Sampler",
     "Session",
     "measure_outage",
-    "record",
-    "start",
 ]

@@ -28,7 +28,6 @@ from labhelpers.recording.impact import Cost, await_commit, cost_of
 from labhelpers.recording.lease_settings import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.outage import Outage, measure_outage
 from labhelpers.recording.session import Session
-from labhelpers.recording.session import start as start_session
 from labhelpers.recording.workload_process import RATE, ClientSpec
 from labhelpers.simulation.model import Fault, Kind
 
@@ -70,16 +69,30 @@ def start(
     waiting_at: Collection[str] = (),
     others: Collection[ClientSpec] = (),
 ) -> Session:
-    """Start a recording with one ordinary client, one that stays with ``pinned_to``, and ``others``; show it once they
-    all write.
+    """Start a recording, show its chart, and wait until its clients commit.
 
-    They would not notice a fault that came earlier. At each replica of ``waiting_at`` a further client tries again and
-    again, and writes as soon as the replica is promoted. Raises ``WaitTimeoutError``.
+    One client is always started. It connects through libpq to whichever node accepts writes. Inject an incident only
+    after this function returns, because a client that has never committed cannot measure an outage.
+
+    Args:
+        lab: The lab to record. A lab has one recording at a time.
+        name: The name of the recording in tables and in its file name.
+        pinned_to: A node for an additional client that keeps its connection to that node and has no timeout.
+        waiting_at: Replicas at each of which an additional client retries until the replica is promoted.
+        others: Further clients.
+
+    Returns:
+        The running recording. Call its ``stop`` method, or use it as a context manager.
+
+    Raises:
+        BusyError: Another recording of this lab is running.
+        UnknownNodeError: A client names a node that does not exist.
+        WaitTimeoutError: A client has not made its first commits after 60 seconds.
     """
     specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=BLINK_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
     specs += others
-    session = start_session(lab, name, specs)
+    session = Session(lab, name, specs).start()
     charts.show(session)
 
     def writing() -> bool:
@@ -201,6 +214,9 @@ def explain(session: Session) -> None:
 
 
 __all__ = [
+    "ClientSpec",
+    "Outage",
+    "Session",
     "adjust",
     "compare",
     "explain",

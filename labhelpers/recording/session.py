@@ -1,12 +1,6 @@
-"""Makes a recording, from its start to its account. Notebooks and the panel use this module.
+"""A recording from its start to the audit of its commits.
 
-    with recording.record(lab, name="07-freeze", clients=[observe.ClientSpec()]) as rec:
-        charts.show(rec)                 # live in JupyterLab; frozen into the notebook at the end
-        incidents.inject(lab, "primary-frozen")
-        lab.patroni.wait_for_leader("pg-2", "pg-3", timeout=60)
-    print(rec.outage().sentence())
-
-If the steps are separate cells: ``rec = recording.start(lab, ...)`` in one, ``rec.stop()`` in another.
+Notebooks and scripts get a running :class:`Session` from :func:`labhelpers.recording.experiment.start`.
 A lab has only one recording at a time, in all processes; a second one is refused. ``stop`` may be called twice. When
 the process ends, for whatever reason, everything that the recording started ends too.
 """
@@ -18,7 +12,7 @@ import contextlib
 import re
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -58,7 +52,7 @@ node."""
 
 
 class Session:
-    """A recording, while it runs and afterwards. Create it with :func:`start` or :func:`record`.
+    """A recording, while it runs and afterwards. As a context manager, it stops at the end of the block.
 
     ``cluster`` is the scope whose leader key is followed, by default the course's. Raises :class:`BusyError`.
     """
@@ -67,7 +61,7 @@ class Session:
         self,
         lab: Lab,
         name: str = "recording",
-        clients: Sequence[ClientSpec | Client] = (),
+        clients: Sequence[ClientSpec | Client] = (ClientSpec(),),
         *,
         directory: Path | None = None,
         cluster: str | None = None,
@@ -327,33 +321,6 @@ def register(session: Session) -> None:
 def latest_session(lab: str) -> Session | None:
     """The lab's latest recording of this process, running or ended."""
     return _sessions.get(lab)
-
-
-def start(
-    lab: Lab,
-    name: str = "recording",
-    clients: Sequence[ClientSpec | Client] = (ClientSpec(),),
-    **options: Any,
-) -> Session:
-    """Start a recording with its clients (one ordinary client, unless said). Raises
-    :class:`BusyError`.
-    """
-    return Session(lab, name, clients, **options).start()
-
-
-@contextlib.contextmanager
-def record(
-    lab: Lab,
-    name: str = "recording",
-    clients: Sequence[ClientSpec | Client] = (ClientSpec(),),
-    **options: Any,
-) -> Iterator[Session]:
-    """Like :func:`start`, as a context manager that always stops the recording at its end."""
-    session = start(lab, name, clients, **options)
-    try:
-        yield session
-    finally:
-        session.stop()
 
 
 def _both_clocks() -> tuple[float, float]:

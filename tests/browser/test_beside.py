@@ -34,7 +34,7 @@ def panel(page: Page, jupyterlab: JupyterLab, lab: Lab) -> None:
     """The layout that a trainee finds: the chapters at the left, a terminal below."""
     lab.patroni.wait_for_healthy(timeout=60)
     notebook = jupyterlab.write_notebook(
-        "beside", f"%load_ext labhelpers\n{OPENING}", f"from labhelpers.jupyter.widgets import panel\n{PANEL}", LIST
+        "beside", f"%load_ext labhelpers\n{OPENING}", f"from labhelpers.widgets import panel\n{PANEL}", LIST
     )
     manager = WorkspacesManager(str(lab.paths.root / "jupyter" / "workspaces"))
     manager.save("beside", json.dumps({"data": layout("en", chapter_files()[0]), "metadata": {"id": "beside"}}))

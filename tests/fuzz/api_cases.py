@@ -155,7 +155,7 @@ def _incidents(lab: Lab) -> dict[str, Any]:
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),
         "recording.Client": (lambda name, rate: recording.Client(lab, name, rate=rate), (node, numbers)),
         "recording.ClientSpec": (lambda name: recording.ClientSpec(pinned_to=name), (node,)),
-        "recording.start": (lambda name, to: recording.start(lab, name, [recording.ClientSpec(to)]),
+        "recording.Session": (lambda name, to: recording.Session(lab, name, [recording.ClientSpec(to)]).start(),
                           (raw_words, no_node.filter(bool))),
         "experiment.start": (lambda name, to: experiment.start(lab, name, pinned_to=to),
                              (raw_words, no_node.filter(bool))),

@@ -50,7 +50,6 @@ EXCUSED = {
     "provision.ssh_answers": "takes an address of the inventory",
     "provision.warm_up": "takes nothing but whom it reports to",
     "up.ensure_up_after_reboot": "takes nothing but whom it reports to",
-    "recording.record": "recording.start, as a context",
     "recording.measure_outage": "takes a recording",
     "experiment.mark_by_hand": "takes a recording that runs",
     "experiment.wait_for_writes": "takes a recording that runs",

@@ -102,7 +102,7 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert key is not None and key.holder == last
     assert standby.health().ok and standby.health(first).ailing == (first,)
 
-    with recording.record(lab, "standby", clients=(), cluster=STANDBY) as recorded:
+    with recording.Session(lab, "standby", clients=(), cluster=STANDBY).start() as recorded:
         assert recorded.header.scope == STANDBY
         assert recorded.recording.keys[-1].holder == last
 

@@ -74,7 +74,7 @@ def wait_for_commits(session: recording.Session, count: int = 20, since: float =
 
 
 def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
-    with recording.record(lab, "steady") as session:
+    with recording.Session(lab, "steady").start() as session:
         wait_for_commits(session, 60)
     seen = session.recording
     leader = lab.patroni.leader()
@@ -94,7 +94,7 @@ def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
 
 def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
-    with recording.record(lab, "frozen", [recording.ClientSpec(), recording.ClientSpec(leader)]) as session:
+    with recording.Session(lab, "frozen", [recording.ClientSpec(), recording.ClientSpec(leader)]).start() as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, "primary-frozen", leader)
@@ -134,7 +134,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
 
 
 def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab) -> None:
-    with recording.record(lab, "watch") as session:
+    with recording.Session(lab, "watch").start() as session:
         wait_for_commits(session)
         through = session.sampler.watch.known
         assert through is not None
@@ -155,7 +155,7 @@ def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab
 def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     silent, other = others(lab, leader)
-    with recording.record(lab, "silent") as session:
+    with recording.Session(lab, "silent").start() as session:
         wait_for_commits(session)
         incidents.inject(lab, "replica-frozen", silent)
         begin = time.monotonic()
@@ -171,7 +171,7 @@ def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
 
 def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
-    with recording.record(lab, "no-patroni") as session:
+    with recording.Session(lab, "no-patroni").start() as session:
         wait_for_commits(session)
         incidents.inject(lab, "patroni-crash", leader)
         seen = wait_until(
@@ -185,7 +185,7 @@ def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
 @pytest.mark.parametrize("kind", ["primary-shutdown", pytest.param("primary-power-cut", marks=pytest.mark.long)])
 def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
-    with recording.record(lab, kind) as session:
+    with recording.Session(lab, kind).start() as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, kind, leader)
@@ -208,20 +208,22 @@ def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) 
 
 def test_start_that_fails_leaves_the_lab_free_to_record(lab: Lab) -> None:
     with pytest.raises(UnknownNodeError):
-        recording.start(lab, "failed", [recording.ClientSpec(own_network=True), recording.ClientSpec("pg-99")])
+        recording.Session(
+            lab, "failed", [recording.ClientSpec(own_network=True), recording.ClientSpec("pg-99")]
+        ).start()
     assert not ClientNetwork(lab.topology).exists
-    recording.start(lab, "after", []).stop()
+    recording.Session(lab, "after", []).start().stop()
 
 
 def test_second_recording_is_told_that_one_is_under_way(lab: Lab) -> None:
-    with recording.record(lab, "first", []), pytest.raises(BusyError, match=lab.name):
-        recording.start(lab, "second", [])
-    recording.start(lab, "third", []).stop()
+    with recording.Session(lab, "first", []).start(), pytest.raises(BusyError, match=lab.name):
+        recording.Session(lab, "second", []).start()
+    recording.Session(lab, "third", []).start().stop()
 
 
 def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
-    with recording.record(lab, "own-network", [recording.ClientSpec(own_network=True)]) as session:
+    with recording.Session(lab, "own-network", [recording.ClientSpec(own_network=True)]).start() as session:
         wait_for_commits(session)
         with incidents.incident(lab, "primary-cut-from-client", leader):
             begin = time.monotonic()
@@ -240,7 +242,7 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     script.write_text(
         "import sys, time\n"
         "from labhelpers import recording\nfrom labhelpers.lab.lab import open_lab\n"
-        f"rec = recording.start(open_lab({lab.name!r}), 'killed')\n"
+        f"rec = recording.Session(open_lab({lab.name!r}), 'killed').start()\n"
         "print(rec.path, rec.clients[0]._process.pid, flush=True)\ntime.sleep(60)\n"
     )
     starter = subprocess.Popen(
@@ -256,7 +258,7 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     starter.wait()
     wait_until(lambda: not Path(f"/proc/{pid}").exists(), what="the client to end", timeout=15)
     assert recording.Recording.load(path).samples, "nothing that was seen is lost"
-    recording.start(lab, "after", []).stop()
+    recording.Session(lab, "after", []).start().stop()
     assert command("true").returncode == 0
 
 
@@ -275,7 +277,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
 
 
 def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost(lab: Lab) -> None:
-    session = recording.start(lab, "moved")
+    session = recording.Session(lab, "moved").start()
     client = session.clients[0].name
     wait_until(lambda: len(acknowledged(session, client)) > 5, what="some commits", timeout=30)
 

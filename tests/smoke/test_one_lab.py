@@ -59,7 +59,7 @@ def test_chapter_passes_under_papermill(course: CourseLab, number: str, language
 
 def test_frozen_primary_is_replaced_and_recorded(lab: Lab) -> None:
     old_leader = lab.patroni.wait_for_leader(timeout=30)
-    with recording.record(lab, "frozen") as session:
+    with recording.Session(lab, "frozen").start() as session:
 
         def commits_since(start: float) -> int:
             attempts = session.recording.attempts

@@ -93,7 +93,7 @@ def judge(lab: Lab, commission: CaseStudy, trial: AcceptanceTest) -> Verdict:
     roles = wait_until(lambda: _roles(lab), what=tr("the settings to take effect"), timeout=READY_SECONDS, every=1.0)
     proxy = (lab.topology.backup[0], commission.proxy_port) if commission.proxy_port else None
     client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
-    with recording.record(lab, "commission", [client]) as session:
+    with recording.Session(lab, "commission", [client]).start() as session:
         await_commit(session)
         _await_renewal(lab)
         price = statistics.median(each.seconds for each in _commits(session))

@@ -25,7 +25,7 @@ from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.impact import Cost, cost_of
-from labhelpers.recording.session import Session, start
+from labhelpers.recording.session import Session
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -366,7 +366,7 @@ def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator
     session = None
     if application:
         try:
-            session = start(lab, "challenge")
+            session = Session(lab, "challenge").start()
         except BusyError:
             say(tr("Another recording of this lab is under way, so the cost of your actions is not measured."))
     try:

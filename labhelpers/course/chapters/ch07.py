@@ -189,7 +189,7 @@ def one_history(lab: Lab) -> Iterator[Finding]:
             tr("the table in which the clients write"),
             tr("Who creates this table, and when?"),
             tr("The clients of a recording create it. Start one, and stop it once it writes."),
-            'from labhelpers.recording import experiment\nexperiment.start(lab, "07-commits").stop()',
+            'from labhelpers import experiment\nexperiment.start(lab, "07-commits").stop()',
         )
         return
     for node, (rows, timeline) in told.items():

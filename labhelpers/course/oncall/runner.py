@@ -45,7 +45,7 @@ def serve(lab: Lab) -> None:
     with exam_mode.serving(lab.paths, exam=state.read(lab.paths).exam):
         try:
             shell_history.begin(lab)
-            with recording.record(lab, "shift") as session:
+            with recording.Session(lab, "shift").start() as session:
                 await_commit(session)
                 Duty(lab, session).run()
         except LabError as error:

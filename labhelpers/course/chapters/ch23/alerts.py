@@ -64,7 +64,7 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
 
     quiet = tr("all alerts in /etc/alarms to stop firing")
     wait_until(lambda: not firing(), what=quiet, timeout=QUIET_WITHIN_SECONDS, every=1.0, seen=firing)
-    with recording.record(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]) as session:
+    with recording.Session(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]).start() as session:
         await_commit(session)
         with incidents.incident(lab, incident) as running:
             began = time.time()  # the nodes have this machine's clock

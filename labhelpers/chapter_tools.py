@@ -1,0 +1,24 @@
+"""The public names that only one or two chapters need: ``from labhelpers.chapter_tools import alerts``."""
+
+from __future__ import annotations
+
+from pkgutil import resolve_name
+from typing import Any
+
+_LOCATIONS = {
+    "PLAYBOOK": "labhelpers.lab.nodes.topology:PLAYBOOK",
+    "alerts": "labhelpers.course.chapters.ch23.alerts:",
+    "client_routing": "labhelpers.course.chapters.ch17.client_routing:",
+    "consumer": "labhelpers.course.chapters.ch24.consumer:",
+    "scratch_lab": "labhelpers.lab.lab:scratch_lab",
+}
+"""Where each name is defined, as ``module:attribute``. Without an attribute, the name is the module itself."""
+
+__all__ = list(_LOCATIONS)
+
+
+def __getattr__(name: str) -> Any:
+    """Import a name at its first use, so that a chapter does not wait for the libraries of the others."""
+    if name not in _LOCATIONS:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return resolve_name(_LOCATIONS[name])

@@ -1,0 +1,19 @@
+"""The public widgets for notebooks: ``from labhelpers.widgets import panel``."""
+
+from __future__ import annotations
+
+from importlib import import_module
+from types import ModuleType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from labhelpers.jupyter.widgets import nodemap, panel, partition, quorum
+
+__all__ = ["nodemap", "panel", "partition", "quorum"]
+
+
+def __getattr__(name: str) -> ModuleType:
+    """Import a widget at its first use, so that a chapter does not wait for the libraries of the others."""
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return import_module(f"labhelpers.jupyter.widgets.{name}")
