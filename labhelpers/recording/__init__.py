@@ -18,7 +18,6 @@ lease_settings    the lease's length and the client's pace, which a batch can se
 Observers:
 
 sampler            samples the whole lab four times a second
-fast_http          a small HTTP client for frequent requests
 patroni_sample     reads the answer to ``GET /patroni``
 postgres_probe     asks PostgreSQL directly while Patroni does not answer
 leader_key_watch   follows the leader key through a watch on etcd, and logs its changes for the panel

@@ -17,8 +17,11 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
+
+import httpx
 
 from labhelpers.lab.clients.access import Service, etcd_service, patroni_service
 from labhelpers.recording.events import (
@@ -30,7 +33,6 @@ from labhelpers.recording.events import (
     NodeState,
     Record,
 )
-from labhelpers.recording.fast_http import NoAnswerError, ask
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.patroni_sample import read_answer
 from labhelpers.recording.postgres_probe import PostgresProbe
@@ -45,7 +47,9 @@ ETCD_SECONDS = 1.0
 PROMOTION_LOOK_SECONDS = 0.05
 PROMOTION_WATCHED_SECONDS = 15.0
 ANSWER_TIMEOUT_SECONDS = 0.8
-ETCD_STATUS = "/v3/maintenance/status"
+ETCD_STATUS = "v3/maintenance/status"
+REQUEST_THREADS = 32
+"""Enough that no request waits for a thread. On two cores, asyncio has six, which silent nodes would occupy."""
 LEADER_POSITION_FRESH_SECONDS = 2.0
 GONE: frozenset[str] = frozenset({"frozen", "stopped", "absent"})
 
@@ -127,6 +131,7 @@ class Sampler:
         self._loop, self._main = asyncio.get_running_loop(), asyncio.current_task()
         if self._stopping.is_set():  # stopped before there was anything to cancel
             return
+        self._loop.set_default_executor(ThreadPoolExecutor(REQUEST_THREADS, "workshop-request"))
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self.watch.run())
@@ -198,8 +203,8 @@ class Sampler:
         while True:
             sample = EtcdSample(time.monotonic(), name, answered=False)
             if self._states.get(name) not in GONE and self._may_send():
-                with contextlib.suppress(NoAnswerError, ValueError, KeyError):  # recorded as not answered
-                    body = await ask(etcd, ETCD_STATUS, body="{}", timeout=ANSWER_TIMEOUT_SECONDS)
+                with contextlib.suppress(httpx.HTTPError, OSError, ValueError, KeyError):  # recorded as not answered
+                    body = await request_json(etcd, "POST", ETCD_STATUS, json={}, timeout=ANSWER_TIMEOUT_SECONDS)
                     sample = read_etcd_status(body, name, time.monotonic())
             self._tell(sample)
             self._judge(name, answers=sample.answered and sample.has_leader is not False)
@@ -227,10 +232,10 @@ class Sampler:
         if state in GONE or not self._may_send():
             return nothing
         try:
-            body = await ask(patroni, "/patroni", timeout=ANSWER_TIMEOUT_SECONDS)
+            body = await request_json(patroni, "GET", "patroni", timeout=ANSWER_TIMEOUT_SECONDS)
             now = time.monotonic()
             return read_answer(body, at=now, member=name, node_state=state, took_seconds=now - begin)
-        except (NoAnswerError, ValueError):
+        except (httpx.HTTPError, OSError, ValueError):
             pass  # ask PostgreSQL directly, or record that the member did not answer
         state = self._states.get(name)
         probe = self._probes.get(name)
@@ -257,6 +262,32 @@ class Sampler:
             self._tell(NodeEvent(sample.at, sample.member, "leads", sample.timeline, source=source))
         if sample.role == "leader" or sample.at > until:
             del self._promoting[sample.member]
+
+
+async def request_json(service: Service, method: str, path: str, *, timeout: float, **request: Any) -> dict[str, Any]:
+    """Send a request without blocking the event loop.
+
+    Args:
+        service: Patroni or etcd on one node.
+        method: The HTTP method.
+        path: The path, without a leading slash.
+        timeout: Seconds for the whole request. The timeout of httpx alone applies to each phase separately.
+        **request: Further arguments for httpx.
+
+    Returns:
+        The JSON object in the response, whatever its HTTP status.
+
+    Raises:
+        httpx.HTTPError: The request failed.
+        TimeoutError: There was no response in time.
+        ValueError: The response is not a JSON object.
+    """
+    async with asyncio.timeout(timeout):
+        response = await asyncio.to_thread(service.ask, method, path, timeout=timeout, **request)
+    document = response.json()
+    if not isinstance(document, dict):
+        raise ValueError("not a JSON object")
+    return document
 
 
 def lag_behind(leader: tuple[float, int | None, int] | None, sample: MemberSample) -> int | None:

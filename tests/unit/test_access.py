@@ -17,7 +17,7 @@ import pytest
 
 from labhelpers.lab.clients import access
 from labhelpers.lab.clients.access import Endpoint, Identity, Service, etcd_gateway, logged_in, rest_api, wants_login
-from labhelpers.recording.fast_http import NoAnswerError, ask
+from labhelpers.recording.sampler import request_json
 from tests.support.certificates import Certificate, self_signed
 
 Serve = Callable[..., str]
@@ -99,15 +99,13 @@ def test_service_with_tls_is_asked_as_its_configuration_says(serve: Serve) -> No
     identity = Identity(certificate=client.certificate + client.key)
     service = Service(Endpoint(f"http://{where}"), Configuration(Endpoint(f"https://{where}", identity)))
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
-    assert asyncio.run(ask(service, "/patroni", timeout=5)) == {"role": "primary"}
+    assert asyncio.run(request_json(service, "GET", "patroni", timeout=5)) == {"role": "primary"}
 
 
 def test_sampler_finds_the_way_too(serve: Serve) -> None:
     where = serve(self_signed())
     service = Service(Endpoint(f"http://{where}"), Configuration(Endpoint(f"https://{where}")))
-    with pytest.raises(NoAnswerError):
-        asyncio.run(ask(service, "/patroni", timeout=5))
-    assert asyncio.run(ask(service, "/patroni", timeout=5)) == {"role": "primary"}
+    assert asyncio.run(request_json(service, "GET", "patroni", timeout=5)) == {"role": "primary"}
 
 
 def test_refusal_without_another_way_is_passed_on_and_read_once(serve: Serve) -> None:
