@@ -23,7 +23,6 @@ from labhelpers.common.command_output import OutputStream
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.paths import STATE
-from labhelpers.common.waiting import physical_wait
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv
 from labhelpers.lab.nodes.local_commands import run_streaming
@@ -201,7 +200,6 @@ def _failure(output: str) -> str | None:
     return "; ".join(said.splitlines()[-5:])
 
 
-@physical_wait()
 def _watched(argv: list[str], on_line: Callable[[str], None], tick: Callable[[], None], timeout: float) -> str:
     """Run a command as root, pass its lines on as they come, and call ``tick`` several times a second.
 

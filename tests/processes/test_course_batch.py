@@ -27,7 +27,6 @@ from labhelpers.course.execution.execute import CellStarted, first_line
 from labhelpers.course.execution.kernels import batch_kernel_manager, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 from labhelpers.trainer.batch import runner
-from labhelpers.trainer.batch.overhead import HIGHEST_OVERHEAD
 from labhelpers.trainer.batch.report import report_html, write_report
 
 pytestmark = pytest.mark.filterwarnings("ignore")
@@ -347,27 +346,6 @@ def test_what_passed_before_it_was_cut_off_is_not_run_again(tmp_path: Path) -> N
     assert again.chapters[0] == whole.chapters[0]
     assert again.seconds > 100.0
     assert again.started_at == whole.started_at
-
-
-def test_the_time_waited_is_told_apart_from_the_rest(tmp_path: Path) -> None:
-    wait = """
-    import time
-    from labhelpers.common.waiting import wait_until
-    until = time.monotonic() + 1
-    wait_until(lambda: time.monotonic() > until, what="it", timeout=5);
-    """
-    add_chapter(tmp_path, "00_waits", wait)
-    add_chapter(tmp_path, "01_works", "import time\ntime.sleep(0.5)", header="builds_on: []")
-    record = run(tmp_path, tmp_path / "out")
-    waits, works = record.chapters
-    assert waits.waited_seconds is not None and record.waited_seconds is not None
-    assert 1.0 <= waits.waited_seconds < waits.seconds
-    assert works.waited_seconds == 0.0
-    assert record.overhead == pytest.approx(record.seconds / record.waited_seconds)
-    assert not (tmp_path / "out" / runner.WAITS_FILE).exists()
-    assert f"{record.overhead:.2f} × ✗" in report_html(record, tmp_path / "out")
-    less = dataclasses.replace(record, waited_seconds=record.seconds / HIGHEST_OVERHEAD)
-    assert f"{HIGHEST_OVERHEAD:.2f} × ✓" in report_html(less, tmp_path / "out")
 
 
 def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) -> None:

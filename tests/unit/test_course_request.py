@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import json
 import os
 from pathlib import Path
 
@@ -33,7 +34,7 @@ def record(*outcomes: Outcome) -> RunRecord:
         ChapterRecord(name[:2], name, name, "fr", outcome, 1.5, None, findings=({"kind": "check"},))
         for name, outcome in zip(REQUEST.chapters, outcomes, strict=False)
     ]
-    return RunRecord("test-none", "fr", "2026-01-01T00:00:00+00:00", 3.0, tuple(chapters), waited_seconds=2.0)
+    return RunRecord("test-none", "fr", "2026-01-01T00:00:00+00:00", 3.0, tuple(chapters))
 
 
 def begun(directory: Path, *outcomes: Outcome, request: RunRequest = REQUEST) -> Path:
@@ -41,6 +42,14 @@ def begun(directory: Path, *outcomes: Outcome, request: RunRequest = REQUEST) ->
     if outcomes:
         write_report(record(*outcomes), directory)
     return directory
+
+
+def test_report_of_an_earlier_version_with_overhead_figures_is_readable(tmp_path: Path) -> None:
+    path = begun(tmp_path, "passed") / "report.json"
+    report = json.loads(path.read_text(encoding="utf-8")) | {"overhead": 1.5, "waited_seconds": 2.0}
+    report["chapters"][0]["waited_seconds"] = 1.0
+    path.write_text(json.dumps(report), encoding="utf-8")
+    assert read_record(tmp_path) == record("passed")
 
 
 def test_an_order_and_a_record_are_read_as_they_were_written(tmp_path: Path) -> None:

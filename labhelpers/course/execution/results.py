@@ -60,9 +60,6 @@ class ChapterRecord:
     """Data from its outputs (:func:`labhelpers.course.execution.execute.findings`): checks, outages and others."""
     checkpoint: str | None = None
     """How the lab was put into the starting state; None: the previous chapter had left it there."""
-    waited_seconds: float | None = None
-    """The part of ``seconds`` spent waiting for the lab (:mod:`labhelpers.trainer.batch.overhead`); None: not
-    measured."""
 
     @property
     def failed_cell(self) -> CellRecord | None:
@@ -85,19 +82,12 @@ class RunRecord:
     """Of the nodes' software."""
     packages: dict[str, str] = field(default_factory=dict)
     """Of the Python environment."""
-    waited_seconds: float | None = None
-    """The part of ``seconds`` spent waiting for the lab; None: not measured."""
     planned: int = 0
     """The number of requested chapters. With fewer records, the run is still going on or was interrupted."""
     resumed: int = 0
     """How many times the run was resumed."""
     interrupted: bool = False
     """Ctrl-C ended it, in a chapter or between two."""
-
-    @property
-    def overhead(self) -> float | None:
-        """The run's time over its physical waits; None without any waits."""
-        return self.seconds / self.waited_seconds if self.waited_seconds else None
 
     @property
     def passed(self) -> bool:
@@ -113,4 +103,4 @@ class RunRecord:
         return sum(chapter.outcome == outcome for chapter in self.chapters)
 
     def to_json(self) -> dict[str, Any]:
-        return {"passed": self.passed, "overhead": self.overhead, **dataclasses.asdict(self)}
+        return {"passed": self.passed, **dataclasses.asdict(self)}

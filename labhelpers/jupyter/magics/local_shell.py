@@ -13,7 +13,6 @@ from labhelpers.common.command_output import CommandResult, OutputStream
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.common.waiting import physical_wait
 from labhelpers.course.execution.kernels import environment
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.local_commands import run_streaming
@@ -28,7 +27,6 @@ def host_environment(lab: str) -> dict[str, str]:
     return {**environment(lab), "PAGER": "cat", "SYSTEMD_PAGER": "cat", "TERM": "dumb", "PYTHONUNBUFFERED": "1"}
 
 
-@physical_wait()
 def run_on_host(
     script: str,
     *,

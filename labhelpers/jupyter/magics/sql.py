@@ -16,7 +16,6 @@ import psycopg
 from labhelpers.common.command_output import shortened
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
-from labhelpers.common.waiting import physical_wait
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.widgets.output import MUTED, escape
 from labhelpers.lab.clients.postgres import answer_within
@@ -152,7 +151,6 @@ def ask_over_tcp(lab: Any, node: str, sql: str, *, user: str, database: str, tim
         return NodeRows(node, None, first_sentence(error))
 
 
-@physical_wait()
 def ask_all_over_tcp(
     lab: Any, nodes: Sequence[str], sql: str, *, user: str, database: str, timeout: float = STATEMENT_SECONDS
 ) -> list[NodeRows]:

@@ -12,7 +12,7 @@ from IPython.core.magic import line_magic, magics_class, no_var_expand
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.interactive import in_batch
-from labhelpers.common.waiting import physical_wait, timeout_factor
+from labhelpers.common.waiting import timeout_factor
 from labhelpers.jupyter.magics.arguments import HOST, duration, interpolate, nodes_of, parse, split_command
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.blocks import Block, note
@@ -26,7 +26,6 @@ COMMAND_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""
 
 
-@physical_wait()
 def watch(
     lab: Any,
     node: str,

@@ -18,7 +18,6 @@ from labhelpers.common import command_hints
 from labhelpers.common.child_environment import as_child
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
-from labhelpers.common.waiting import physical_wait
 
 if TYPE_CHECKING:
     from labhelpers.lab.nodes.topology import Topology
@@ -125,7 +124,6 @@ def _bounded(argv: Sequence[str], timeout: float) -> tuple[list[str], float | No
     return root_argv(["timeout", "--foreground", "-k", "2", f"{timeout:g}", *argv]), None
 
 
-@physical_wait()
 def as_root(
     argv: Sequence[str],
     *,

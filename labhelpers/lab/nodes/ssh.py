@@ -28,7 +28,7 @@ from labhelpers.common.command_output import CommandResult, OutputStream, decode
 from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
-from labhelpers.common.waiting import bounded, physical_wait
+from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.remote_command import RemoteCommand, remote_command
@@ -85,7 +85,6 @@ class Node:
             raise CommandFailedError([result])
         return result
 
-    @physical_wait()
     def try_run(
         self, command: str, *, user: str | None = None, login: bool = False, timeout: float = 60,
         input: str | None = None, env: Mapping[str, str] | None = None, on_line: OnLine | None = None,

@@ -17,7 +17,6 @@ from labhelpers.common import html_pages
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.overhead import HIGHEST_OVERHEAD
 from labhelpers.trainer.batch.report_charts import charts_of, plotly_js
 from labhelpers.trainer.batch.resume import REPORT, RunRequest
 
@@ -113,11 +112,7 @@ def _outcomes(language: Language) -> dict[Outcome, str]:
 @cache
 def _environment(language: Language) -> Environment:
     made = html_pages.environment(language, "labhelpers.trainer.batch")
-    made.globals.update(
-        outcomes=_outcomes(language),
-        highest_overhead=HIGHEST_OVERHEAD,
-        reached=lambda overhead: "✓" if overhead <= HIGHEST_OVERHEAD else "✗",
-    )
+    made.globals.update(outcomes=_outcomes(language))
     return made
 
 

@@ -25,11 +25,8 @@ from labhelpers.course.authoring.source import Chapter
 from labhelpers.course.execution.execute import CellStarted, execute_notebook, one_sentence
 from labhelpers.course.execution.kernels import ensure_kernels, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
-from labhelpers.trainer.batch.overhead import accounted, seconds_within, waits_in
 from labhelpers.trainer.batch.parameters import parameters_of, require_known
 from labhelpers.trainer.batch.versions import packages, versions
-
-WAITS_FILE = ".waits"
 
 T = TypeVar("T")
 
@@ -88,8 +85,8 @@ def run_batch(
     ensure_kernels()
     sweep_sockets()
     output.mkdir(parents=True, exist_ok=True)
-    with accounted(output / WAITS_FILE) as waits, _terminate_is_interrupt():
-        batch = _Batch(foundations, lab, language, output, given, watcher, checkpoints, waits, time.monotonic())
+    with _terminate_is_interrupt():
+        batch = _Batch(foundations, lab, language, output, given, watcher, checkpoints, time.monotonic())
         return batch.run(chosen, after_each, earlier)
 
 
@@ -104,7 +101,6 @@ class _Batch:
     parameters: Mapping[str, Any]
     watcher: Watcher
     checkpoints: Checkpoints
-    waits: Path
     begun: float
     interrupted: threading.Event = field(default_factory=threading.Event)
     """Set by Ctrl-C: no other chapter begins."""
@@ -148,12 +144,10 @@ class _Batch:
         )
 
     def _so_far(self, base: RunRecord, records: Sequence[ChapterRecord]) -> RunRecord:
-        waited = self._waited_since(self.begun)
         return dataclasses.replace(
             base,
             chapters=tuple(records),
             seconds=base.seconds + time.monotonic() - self.begun,
-            waited_seconds=(base.waited_seconds or 0.0) + waited,
             lab_versions=self._noting_interrupt(self.checkpoints.versions) or base.lab_versions,
             interrupted=self.interrupted.is_set(),
         )
@@ -165,9 +159,6 @@ class _Batch:
         except KeyboardInterrupt:
             self.interrupted.set()
             return None
-
-    def _waited_since(self, begin: float) -> float:
-        return seconds_within(waits_in(self.waits), begin, time.monotonic())
 
     def _one(
         self, file: ChapterFile, chapter: Chapter, position: int, total: int, before: Sequence[ChapterRecord]
@@ -189,7 +180,7 @@ class _Batch:
         if done.outcome == "interrupted":
             self.interrupted.set()
         # The whole time: preparing the lab, the notebook, and keeping the state afterwards.
-        return dataclasses.replace(done, seconds=time.monotonic() - begun, waited_seconds=self._waited_since(begun))
+        return dataclasses.replace(done, seconds=time.monotonic() - begun)
 
     def _run(self, file: ChapterFile, chapter: Chapter) -> ChapterRecord:
         def say(text: str) -> None:

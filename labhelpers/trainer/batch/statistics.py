@@ -75,7 +75,6 @@ class Summary:
             {
                 "passed": run.passed,
                 "seconds": run.seconds,
-                "overhead": run.overhead,
                 "started_at": run.started_at,
                 "outcomes": {chapter.number: chapter.outcome for chapter in run.chapters},
             }
