@@ -49,7 +49,7 @@ def book(sources: tuple[Path, ...], output: Path | None) -> None:
         )
     if not made.has_pyodide:
         click.echo(
-            tr("The simulator has only the chapters' settings: for others, make the book with npm and a network."),
+            tr("The simulator has only the chapters' settings: for others, make the book with a network."),
             err=True,
         )
     for path in made.unreadable:

@@ -14,7 +14,7 @@ from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_output
 from labhelpers.common.command_hints import command_hint, program
-from labhelpers.common.errors import did_you_mean
+from labhelpers.common.errors import HostError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
 
 if TYPE_CHECKING:
@@ -32,12 +32,17 @@ STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "
 )
 def warmup() -> None:
     from labhelpers.lifecycle.provision import warm_up
+    from labhelpers.trainer.slides.reveal import reveal_files
 
     started = time.monotonic()
     with steps() as report:
         image = warm_up(report)
     took = duration(time.monotonic() - started)
     click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=took))
+    try:
+        reveal_files()
+    except HostError as error:  # only the slides need it: the lab is ready nevertheless
+        click.echo(error, err=True)
 
 
 @click.command(

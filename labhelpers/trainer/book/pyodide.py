@@ -1,27 +1,18 @@
-"""Puts Python for browsers (https://pyodide.org, MPL 2.0) into the book, with Patroni and the simulation.
-
-Pyodide is published as an npm package. npm fetches it, because it knows a site's registry and keeps a copy.
-"""
+"""Puts Python for browsers (https://pyodide.org, MPL 2.0) into the book, with Patroni and the simulation."""
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import shutil
-import subprocess
-import tarfile
-import tempfile
 import zipfile
 from importlib.metadata import files
 from pathlib import Path
 
-from labhelpers.common.child_environment import PACKAGE_PARENT, for_kernel
+from labhelpers.common.child_environment import PACKAGE_PARENT
+from labhelpers.trainer.npm import NpmPackage
 
-PACKAGE = "pyodide@314.0.8"
-SHA512 = "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
-"""``npm view pyodide@314.0.8 dist.integrity``"""
+PACKAGE = NpmPackage(
+    "pyodide", "314.0.8", "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
+)
 FILES = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json", "python_stdlib.zip", "package.json")
-FETCH_SECONDS = 120
 THEIRS = ("patroni", "python-etcd", "urllib3", "dnspython", "python-dateutil", "six", "pyyaml")
 OURS = (
     "__init__.py",
@@ -39,35 +30,15 @@ IN_BROWSER = Path(__file__).with_name("in_browser")
 
 
 def put_into(directory: Path) -> bool:
-    """Make that directory. False, and nothing is made, if npm is missing or can't fetch the right package."""
-    with tempfile.TemporaryDirectory() as temporary:
-        fetched = _fetch(Path(temporary))
-        if fetched is None:
-            return False
-        directory.mkdir()
-        with tarfile.open(fetched) as archive:
-            for name in FILES:
-                member = archive.extractfile(f"package/{name}")
-                assert member is not None
-                (directory / name).write_bytes(member.read())
+    """Create the directory with Pyodide in it. Return False, and create nothing, if Pyodide cannot be downloaded."""
+    contents = PACKAGE.read(*FILES)
+    if contents is None:
+        return False
+    directory.mkdir()
+    for name, content in contents.items():
+        (directory / name).write_bytes(content)
     _pack(directory / "site.zip")
     return True
-
-
-def _fetch(directory: Path) -> Path | None:
-    npm = shutil.which("npm")
-    if npm is None:
-        return None
-    argv = [npm, "pack", "--prefer-offline", "--ignore-scripts", "--fetch-retries=0", PACKAGE]
-    try:
-        # The person's own variables tell npm the way to its registry; the hash says whether the package is right.
-        subprocess.run(argv, cwd=directory, env=for_kernel(), capture_output=True, timeout=FETCH_SECONDS, check=True)
-    except subprocess.SubprocessError:
-        return None
-    wanted = base64.b64decode(SHA512)
-    return next(
-        (path for path in directory.glob("*.tgz") if hashlib.sha512(path.read_bytes()).digest() == wanted), None
-    )
 
 
 def _pack(path: Path) -> None:

@@ -2,8 +2,7 @@
 
 deck     what is on a chapter's slides, from its source and its executed notebook
 making   writes the decks
-
-``assets/reveal`` is reveal.js 6.0.2, as its npm package has it.
+reveal   the pinned reveal.js
 
 >>> make_decks(["07"], [Path("runs")], Path("slides"))
 """

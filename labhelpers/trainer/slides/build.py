@@ -13,6 +13,7 @@ from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_index import chapter_files, choose, notebooks_directory, read_course
 from labhelpers.trainer.book.executed import Edition, editions, read_notebook
 from labhelpers.trainer.slides.deck import slides_of
+from labhelpers.trainer.slides.reveal import reveal_files
 
 ASSETS = Path(__file__).parent / "assets"
 
@@ -40,6 +41,7 @@ def make_decks(
     Raises:
         UnknownChapterError: there is no such chapter.
         UsageError: none of the chapters has slides.
+        HostError: reveal.js is not cached and cannot be downloaded.
         OSError: a deck can't be written.
     """
     notebooks = notebooks or notebooks_directory()
@@ -53,16 +55,17 @@ def make_decks(
                 listed=" ".join([chapter.number for chapter in course]),
             )
         )
-    lacking = [edition for edition in found if _write(edition, output)]
+    reveal = reveal_files()
+    lacking = [edition for edition in found if _write(edition, output, reveal)]
     left_out = tuple(chapter.number for chapter in course if not chapter.slides)
     return Decks(output.absolute(), tuple(found), tuple(lacking), left_out)
 
 
-def _write(edition: Edition, output: Path) -> bool:
+def _write(edition: Edition, output: Path, reveal: dict[str, str]) -> bool:
     """Write the deck; returns whether a slide lacks its chart."""
     slides = list(slides_of(edition.chapter, edition.language, read_notebook(edition.notebook)))
     template = environment(edition.language, "labhelpers.trainer.slides").get_template("deck.html.j2")
-    page = template.render(edition=edition, slides=slides, asset=_asset)
+    page = template.render(edition=edition, slides=slides, asset=_asset, reveal=reveal)
     write_text(output / edition.language / edition.page, page)
     return any(slide.lacks_output for slide in slides)
 

@@ -1,0 +1,82 @@
+"""Downloads pinned npm packages for the book and the slides, and caches them in the Python environment."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import io
+import logging
+import os
+import subprocess
+import sys
+import tarfile
+import tempfile
+from dataclasses import dataclass
+from http.client import HTTPException
+from pathlib import Path
+from urllib.request import urlopen
+
+from labhelpers.common.child_environment import for_kernel
+
+CACHE = Path(sys.prefix, "share", "patroni-workshop", "npm")
+"""Not in a home directory, so that a download by root or by the build of the container image serves every user."""
+REGISTRY = "https://registry.npmjs.org"
+NPM_SECONDS = 120
+SOCKET_SECONDS = 15
+
+logger = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class NpmPackage:
+    """One version of an npm package. ``sha512`` is in base64, as ``npm view NAME@VERSION dist.integrity`` prints it."""
+
+    name: str
+    version: str
+    sha512: str
+
+    def read(self, *paths: str) -> dict[str, bytes] | None:
+        """Read files of the package. It is downloaded unless the cache has it.
+
+        Args:
+            *paths: The files, relative to the root of the package.
+
+        Returns:
+            The content of each path, or None if no archive with the pinned hash could be downloaded.
+        """
+        cached = CACHE / f"{self.name}-{self.version}.tgz"
+        for source in (cached.read_bytes, self._download_with_npm, self._download):
+            try:
+                archive = source()
+            except (OSError, HTTPException, subprocess.SubprocessError) as error:
+                logger.debug("%s: %s failed: %s", cached.name, source.__name__, error)
+                continue
+            if hashlib.sha512(archive).digest() == base64.b64decode(self.sha512):
+                _store(cached, archive)
+                with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
+                    return {path: file.read() for path in paths if (file := tar.extractfile(f"package/{path}"))}
+            logger.debug("%s: %s returned an archive with another hash", cached.name, source.__name__)
+        return None
+
+    def _download_with_npm(self) -> bytes:
+        """Use npm, which knows the site's registry and its credentials."""
+        options = ["--prefer-offline", "--ignore-scripts", "--fetch-retries=0"]
+        argv = ["npm", "pack", *options, f"{self.name}@{self.version}"]
+        with tempfile.TemporaryDirectory() as folder:
+            subprocess.run(argv, cwd=folder, env=for_kernel(), capture_output=True, timeout=NPM_SECONDS, check=True)
+            return Path(folder, f"{self.name}-{self.version}.tgz").read_bytes()
+
+    def _download(self) -> bytes:
+        registry = os.environ.get("NPM_CONFIG_REGISTRY", REGISTRY).rstrip("/")
+        with urlopen(f"{registry}/{self.name}/-/{self.name}-{self.version}.tgz", timeout=SOCKET_SECONDS) as response:
+            return response.read()
+
+
+def _store(path: Path, archive: bytes) -> None:
+    """Write the archive to the cache. A partial file is harmless, because each read checks the hash."""
+    try:
+        if not path.exists() or path.read_bytes() != archive:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(archive)
+    except OSError as error:
+        logger.debug("%s is not cached: %s", path.name, error)
