@@ -24,7 +24,7 @@ def chapter(
 
 
 def run(*chapters: ChapterRecord) -> RunRecord:
-    return RunRecord("test-none", "en", "2026-01-01T00:00:00+00:00", 60.0, chapters, waited_seconds=50.0)
+    return RunRecord("test-none", "en", "2026-01-01T00:00:00+00:00", 60.0, chapters)
 
 
 @pytest.mark.parametrize(

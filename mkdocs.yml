@@ -1,0 +1,68 @@
+# The documentation site. CONTRIBUTING.md, "The documentation site", says how to build it.
+site_name: Patroni Workshop
+site_dir: build/docs
+strict: true
+use_directory_urls: false  # so that links work without a web server
+hooks: [docs/hooks.py]
+exclude_docs: |
+  hooks.py
+  requirements.lock
+  __pycache__/
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Introduction: index.md
+  - Guides:
+      - Write your own experiment: experiment.md
+      - Teaching a class: trainers.md
+      - In a container: container.md
+      - Surprises: surprises.md
+  - Reference:
+      - Commands: reference/commands.md
+      - Magics: reference/magics.md
+      - Python API:
+          - Labs: reference/lab.md
+          - incidents: reference/incidents.md
+          - experiment: reference/experiment.md
+          - charts: reference/charts.md
+          - widgets: reference/widgets.md
+          - simulation: reference/simulation.md
+          - Errors: reference/errors.md
+  - Architecture: architecture.md
+
+theme:
+  name: material
+  font: false  # the default fonts come from Google
+  features: [content.code.copy, navigation.sections, navigation.expand]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: material/weather-night, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: material/weather-sunny, name: Switch to light mode}
+
+markdown_extensions:
+  - pymdownx.superfences
+  - toc: {permalink: true, toc_depth: 3}
+
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          options:
+            docstring_style: google
+            docstring_section_style: list
+            filters: ["!^_"]
+            members_order: source
+            merge_init_into_class: true
+            separate_signature: true
+            show_root_heading: true
+            show_root_full_path: false
+            show_signature_annotations: true
+            show_source: false
