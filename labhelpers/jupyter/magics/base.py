@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from IPython.core.magic import Magics, magics_class
 
-import labhelpers
 from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab import progress_log
@@ -19,7 +18,9 @@ if TYPE_CHECKING:
 
 
 def _current_lab() -> Lab:
-    return labhelpers.current_lab()  # imported at its first use
+    from labhelpers.lab.lab import current_lab  # at its first use, so that the magics load quickly
+
+    return current_lab()
 
 
 @dataclass(slots=True)
