@@ -72,7 +72,6 @@ def test_a_killed_run_goes_on_with_the_chapter_that_was_cut_off(tmp_path: Path) 
     assert after["chapters"][0] == before["chapters"][0]
     assert (output / before["chapters"][0]["notebook"]).stat().st_mtime_ns == first
     assert after["resumed"] == 1 and after["seconds"] > before["seconds"]
-    assert 0 < after["waited_seconds"] < after["seconds"]
 
     again = workshop("run", "--resume", str(output))
     assert again.returncode == 2

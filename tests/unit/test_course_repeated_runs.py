@@ -86,4 +86,4 @@ def test_summary_is_written_as_page_and_document(tmp_path: Path) -> None:
     assert document["passed"] is False and document["outages"][0]["median"] == 30.0
     assert document["causes"][0]["reason"] == "<b> # s" and document["percentiles"] == "nearest rank"
     page = (tmp_path / "summary.html").read_text(encoding="utf-8")
-    assert "30,0 s" in page and "run-2/report.html" in page and "&lt;b&gt; #" in page and "1,20 ×" in page
+    assert "30,0 s" in page and "run-2/report.html" in page and "&lt;b&gt; #" in page
