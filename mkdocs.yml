@@ -18,6 +18,7 @@ nav:
   - Introduction: index.md
   - Guides:
       - Write your own experiment: experiment.md
+      - Simulate your own cluster: simulate.md
       - Teaching a class: trainers.md
       - In a container: container.md
       - Surprises: surprises.md
