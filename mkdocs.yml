@@ -21,6 +21,7 @@ nav:
       - Simulate your own cluster: simulate.md
       - Teaching a class: trainers.md
       - In a container: container.md
+      - Simulate your cluster: simulate.md
       - Surprises: surprises.md
   - Reference:
       - Commands: reference/commands.md

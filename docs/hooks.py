@@ -35,7 +35,9 @@ def _api(module_name: str, *names: str) -> Iterator[str]:
         is_definition = inspect.isclass(member) or inspect.isfunction(member)
         path = f"{member.__module__}.{member.__name__}" if is_definition else f"{module.__name__}.{name}"
         heading = f"{module_name.rpartition('.')[2]}.{name}".removeprefix("labhelpers.")
-        yield f"::: {path}\n    options: {{heading: {heading}, toc_label: {heading}, show_if_no_docstring: true}}"
+        # In a class, the last option would also list every undocumented attribute.
+        options = f"heading: {heading}, toc_label: {heading}, show_if_no_docstring: {not inspect.isclass(member)}"
+        yield f"::: {path}\n    options: {{{options}}}"
 
 
 def _errors() -> Iterator[str]:
