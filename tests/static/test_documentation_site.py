@@ -40,7 +40,9 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def headings(site: Path, page: str) -> set[str]:
     document = BeautifulSoup((site / "reference" / f"{page}.html").read_text(encoding="utf-8"), "html.parser")
-    return {heading.get_text().replace("¶", "").strip() for heading in document.select("article h2")}
+    for decoration in document.select(".doc-labels, .headerlink"):
+        decoration.decompose()
+    return {heading.get_text().strip() for heading in document.select("article h2")}
 
 
 def test_lock_agrees_with_the_main_lock() -> None:
