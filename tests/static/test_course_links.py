@@ -5,12 +5,14 @@ from __future__ import annotations
 from pathlib import Path
 
 import nbformat
+import pytest
 
 from labhelpers.course.authoring.chapter_index import notebooks_directory
 from labhelpers.trainer.book import build_book
 from tests.support.book_links import broken
 
 
+@pytest.mark.slow
 def test_pages_of_the_whole_course_lead_somewhere(tmp_path: Path) -> None:
     notebook = nbformat.read(notebooks_directory() / "en" / "01_principles.ipynb", as_version=4)
     for cell in notebook.cells:

@@ -127,6 +127,7 @@ def test_lock_can_be_installed_without_a_compiler(python: str, tmp_path: Path) -
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.slow
 def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_path: Path) -> None:
     """As at a site that has the lock's packages on a disk."""
     entries = tmp_path / "requirements.txt"

@@ -38,6 +38,7 @@ def test_environment_yml_and_pyproject_name_the_same_dependencies() -> None:
     assert named == named_in_pyproject()
 
 
+@pytest.mark.slow
 def test_conda_finds_the_packages_of_environment_yml() -> None:
     """Those that its pip part names come from elsewhere."""
     conda = next(filter(None, map(shutil.which, ("micromamba", "mamba", "conda"))), None)
