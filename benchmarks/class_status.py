@@ -33,8 +33,8 @@ PLAYBOOK = "- {hosts: all, gather_facts: false, strategy: free, tasks: [{raw: 't
 def main(arguments: Sequence[str]) -> int:
     classroom = read_class(Path(arguments[0]))
     with tempfile.TemporaryDirectory() as directory:
-        lookout = Lookout(classroom.seats)
-        print(f"| {len(classroom.seats)} machines | processor, first look | the next | whole time, first | the next |")
+        lookout = Lookout(classroom.hosts)
+        print(f"| {len(classroom.hosts)} machines | processor, first look | the next | whole time, first | the next |")
         print("|---|--:|--:|--:|--:|")
         for name, look in (
             ("Ansible", lambda: _by_ansible(classroom, Path(directory))),
@@ -46,7 +46,7 @@ def main(arguments: Sequence[str]) -> int:
                 f"| {name} | {first:.1f} s | {second:.1f} s | {first_whole:.1f} s | {second_whole:.1f} s |", flush=True
             )
         lookout.close()
-        for seat in classroom.seats:
+        for seat in classroom.hosts:
             subprocess.run([*_ssh(seat, directory), "-O", "exit", seat.address], capture_output=True, check=True)
     return 0
 
@@ -91,7 +91,7 @@ def _by_openssh(classroom: Classroom, directory: str) -> None:
         subprocess.run([*_ssh(seat, directory), seat.address, "true"], stdin=subprocess.DEVNULL, check=True)
 
     with ThreadPoolExecutor(FORKS) as pool:
-        list(pool.map(look, classroom.seats))
+        list(pool.map(look, classroom.hosts))
 
 
 def _by_lookout(lookout: Lookout) -> None:

@@ -70,7 +70,11 @@ def __getattr__(name: str) -> Any:
 
 
 def load_ipython_extension(ipython: Any) -> None:
-    """Register the magics. IPython calls this function for ``%load_ext labhelpers``."""
+    """Register the magics. IPython calls this function for ``%load_ext labhelpers``.
+
+    Args:
+        ipython: The running IPython shell.
+    """
     from labhelpers.jupyter.magics import load
 
     load(ipython)

@@ -1,1 +1,4 @@
-"""The command line, ``workshop COMMAND``. Each command declares its help; ``main`` lists the commands."""
+"""The command line, ``workshop COMMAND``.
+
+Start with ``main``, which lists the commands. Each command declares its own help.
+"""

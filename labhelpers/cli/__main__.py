@@ -1,4 +1,4 @@
-"""``python -m labhelpers.cli``: the same as ``workshop``."""
+"""Runs the command line as ``python -m labhelpers.cli``, which is the same as ``workshop``."""
 
 from __future__ import annotations
 

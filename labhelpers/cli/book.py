@@ -1,4 +1,4 @@
-"""``workshop book``: the executed course as pages to read."""
+"""``workshop book``: builds the reading edition, HTML pages of the executed course."""
 
 from __future__ import annotations
 
@@ -42,47 +42,46 @@ def book(sources: tuple[Path, ...], output: Path | None) -> None:
 
     with steps() as report:
         report(tr("Making the pages"), {})
-        made = build_book(
-            sources or (own_folder() / "runs",),
-            output or own_folder() / "book",
-            with_simulator=True,
+        built_book = build_book(
+            sources or (own_folder() / "runs",), output or own_folder() / "book", with_simulator=True
         )
-    if not made.has_pyodide:
+    if not built_book.has_pyodide:
         click.echo(
-            tr("The simulator has only the chapters' settings: for others, make the book with a network."),
-            err=True,
+            tr("The simulator has only the chapters' settings: for others, make the book with a network."), err=True
         )
-    for path in made.unreadable:
+    for path in built_book.unreadable:
         click.echo(tr("{path} is not a notebook and was skipped.", path=path), err=True)
     for language in LANGUAGES:
-        _say_what_lacks(made, language)
-    pages = len(made.editions)
-    click.echo(tr("{pages} chapters. Open {directory}/index.html", pages=pages, directory=made.directory.as_uri()))
+        _warn_of_missing_outputs(built_book, language)
+    page_count = len(built_book.editions)
+    click.echo(
+        tr("{pages} chapters. Open {directory}/index.html", pages=page_count, directory=built_book.directory.as_uri())
+    )
 
 
-def _say_what_lacks(made: Book, language: Language) -> None:
-    spoken = {"en": tr("English"), "fr": tr("French")}[language]
-    mine = [edition for edition in made.editions if edition.language == language]
-    stopped = ", ".join(edition.chapter.number for edition in mine if edition.state == "stopped")
-    without = " ".join(edition.chapter.number for edition in mine if edition.state == "unexecuted")
+def _warn_of_missing_outputs(built_book: Book, language: Language) -> None:
+    language_name = {"en": tr("English"), "fr": tr("French")}[language]
+    editions = [edition for edition in built_book.editions if edition.language == language]
+    stopped = ", ".join(edition.chapter.number for edition in editions if edition.state == "stopped")
+    unexecuted = " ".join(edition.chapter.number for edition in editions if edition.state == "unexecuted")
     if stopped:
         click.echo(
             tr(
                 "In {spoken}, the run of {stopped} did not finish; its page says so.",
-                spoken=spoken,
+                spoken=language_name,
                 stopped=stopped,
             ),
             err=True,
         )
-    if without:
-        chapters = f"{without} " if any(edition.executed_at for edition in mine) else ""
-        run = command_hint(f"run {chapters}--language {language}")
+    if unexecuted:
+        chapters = f"{unexecuted} " if any(edition.executed_at for edition in editions) else ""
+        run_hint = command_hint(f"run {chapters}--language {language}")
         click.echo(
             tr(
                 "In {spoken}, these chapters have no outputs: {without}. Execute them: {run}",
-                spoken=spoken,
-                without=without,
-                run=run,
+                spoken=language_name,
+                without=unexecuted,
+                run=run_hint,
             ),
             err=True,
         )

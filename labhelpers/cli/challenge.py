@@ -1,4 +1,4 @@
-"""``workshop challenge``: puts a fault into the lab and describes its symptom."""
+"""``workshop challenge`` and ``case-study``: exercises in repairing a fault and in configuring the cluster."""
 
 from __future__ import annotations
 
@@ -7,13 +7,23 @@ import sys
 import click
 
 from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
+from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import program
 from labhelpers.common.i18n import tr
 
 
 def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    """Complete the name of a challenge in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching names.
+    """
     from labhelpers.course.challenges.catalogue import CHALLENGES
 
     return [name for name in CHALLENGES if name.startswith(incomplete)]
@@ -37,26 +47,13 @@ def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: 
 @lab_option
 @seed_option
 @click.option(
-    "--no-wait",
-    is_flag=True,
-    help=tr("Begin it and return; `{program} challenge` goes on with it.", program=program()),
+    "--no-wait", is_flag=True, help=tr("Begin it and return; `{program} challenge` goes on with it.", program=program())
 )
 @click.option("--hint", is_flag=True, help=tr("Give the next hint."))
-@click.option(
-    "--status",
-    is_flag=True,
-    help=tr("Repeat the symptom, and say how long it has lasted."),
-)
-@click.option(
-    "--give-up",
-    is_flag=True,
-    help=tr("Return the lab to its state before the challenge."),
-)
+@click.option("--status", is_flag=True, help=tr("Repeat the symptom, and say how long it has lasted."))
+@click.option("--give-up", is_flag=True, help=tr("Return the lab to its state before the challenge."))
 @click.argument(
-    "name",
-    required=False,
-    shell_complete=complete_challenges,
-    help=tr("The challenge's name, as in the list."),
+    "name", required=False, shell_complete=complete_challenges, help=tr("The challenge's name, as in the list.")
 )
 def challenge(
     lab: str, seed: int | None, no_wait: bool, hint: bool, status: bool, give_up: bool, name: str | None
@@ -67,12 +64,20 @@ def challenge(
 
     if sys.stdout.isatty():  # otherwise a program reads the output
         progress_log.begin()
-    tell_what_was_cut_off(lab)
-    ended_well = answer(
-        lab, lambda: open_lab(lab), click.echo,
-        name=name, seed=seed, wait=not no_wait, hint=hint, status=status, give_up=give_up, steps=steps,
-    )  # fmt: skip
-    return 0 if ended_well else 1
+    warn_if_unfinished(lab)
+    succeeded = answer(
+        lab,
+        lambda: open_lab(lab),
+        click.echo,
+        name=name,
+        seed=seed,
+        wait=not no_wait,
+        hint=hint,
+        status=status,
+        give_up=give_up,
+        steps=steps,
+    )
+    return 0 if succeeded else 1
 
 
 @click.command(

@@ -1,4 +1,4 @@
-"""``workshop check``: the checks of the chapters, from a terminal."""
+"""``workshop check``: runs the checks of the chapters from a terminal."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import json_option, lab_option, tell_what_was_cut_off
+from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
 from labhelpers.common import json_output
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
@@ -18,11 +18,20 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 HINT, SOLUTION = 2, 3
-"""How much is told of a step that is not done: what to do, and the command. At first only where to look."""
+"""Hint levels for a failed check: 1 says where to look, ``HINT`` adds what to do, ``SOLUTION`` adds the command."""
 
 
 def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """The chapters that have checks."""
+    """Complete the number of a chapter in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching numbers of the chapters that have checks.
+    """
     from labhelpers.course.checks import chapters
 
     return [number for number in chapters() if number.startswith(incomplete)]
@@ -45,17 +54,8 @@ def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: st
 @lab_option
 @json_option
 @click.option("--hint", is_flag=True, help=tr("Show the next hint too."))
-@click.option(
-    "--solution",
-    is_flag=True,
-    help=tr("Show all hints, and the command that repairs it."),
-)
-@click.argument(
-    "chapter",
-    required=False,
-    shell_complete=complete_chapters,
-    help=tr("A chapter's number, such as 03."),
-)
+@click.option("--solution", is_flag=True, help=tr("Show all hints, and the command that repairs it."))
+@click.argument("chapter", required=False, shell_complete=complete_chapters, help=tr("A chapter's number, such as 03."))
 def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bool) -> int:
     from labhelpers.course.authoring.chapter_index import chapter_numbers
     from labhelpers.course.authoring.errors import UnknownChapterError
@@ -64,38 +64,40 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     from labhelpers.lab import progress_log
     from labhelpers.lab.lab import open_lab
 
-    known, only = chapters(), f"{chapter:0>2}" if chapter is not None else None
-    if only and only not in known:
+    with_checks, selected = chapters(), f"{chapter:0>2}" if chapter is not None else None
+    if selected and selected not in with_checks:
         numbers = chapter_numbers()
-        if only not in numbers:
-            raise UnknownChapterError(str(chapter), numbers or known)
+        if selected not in numbers:
+            raise UnknownChapterError(str(chapter), numbers or with_checks)
         if as_json:
-            json_output.print_document(json_output.CheckJson(lab=lab, chapters=[{"chapter": only, "checks": []}]))
+            json_output.print_document(json_output.CheckJson(lab=lab, chapters=[{"chapter": selected, "checks": []}]))
         else:
-            click.echo(nothing_to_check(only))
+            click.echo(nothing_to_check(selected))
         return 0
     level = SOLUTION if solution else HINT if hint else 1
-    opened = open_lab(lab)
+    opened_lab = open_lab(lab)
     if sys.stdout.isatty() and not as_json:  # otherwise a program reads the output
         progress_log.begin()
-    tell_what_was_cut_off(lab)
-    require_no_challenge(opened)
-    checked: list[json_output.CheckedChapterJson] = []
+    warn_if_unfinished(lab)
+    require_no_challenge(opened_lab)
+    chapter_documents: list[json_output.CheckedChapterJson] = []
     all_passed = True
     try:
-        for number in [only] if only else known:
-            results = _run_checks(opened, number, level)
+        for number in [selected] if selected else with_checks:
+            results = _run_checks(opened_lab, number, level)
             all_passed = all(result.passed for result in results)
             if as_json:
-                checked.append({"chapter": number, "checks": [_document(result, level) for result in results]})
+                chapter_documents.append(
+                    {"chapter": number, "checks": [_document(result, level) for result in results]}
+                )
             else:
-                _print(number, results, level, only_failed=not only, lab=lab)
+                _print(number, results, level, only_failed=not selected, lab=lab)
             if not all_passed:
                 break
     finally:
-        opened.close()
+        opened_lab.close()
     if as_json:
-        json_output.print_document(json_output.CheckJson(lab=lab, chapters=checked))
+        json_output.print_document(json_output.CheckJson(lab=lab, chapters=chapter_documents))
     return 0 if all_passed else 1
 
 
@@ -104,7 +106,7 @@ def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
     from labhelpers.course.checks import check_in_order, checks_of
     from labhelpers.lab import progress_log
 
-    results = list(check_in_order(lab, [each.name for each in checks_of(chapter)]))
+    results = list(check_in_order(lab, [chapter_check.name for chapter_check in checks_of(chapter)]))
     for result in results:
         progress_log.write(lab.paths, result.to_ledger())
     failed = [result.check.name for result in results if not result.passed]
@@ -118,18 +120,18 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
     from labhelpers.jupyter.magics.checkview import result_text
     from labhelpers.jupyter.widgets.output import plain_bar
 
-    passed = sum(result.passed for result in results)
+    passed_count = sum(result.passed for result in results)
     heading = tr("Chapter {number}", number=chapter)
-    click.echo(f"{heading}  {plain_bar(passed, len(results))} {passed}/{len(results)}")
+    click.echo(f"{heading}  {plain_bar(passed_count, len(results))} {passed_count}/{len(results)}")
     for result in results:
         if not (only_failed and result.passed):
             click.echo("  " + result_text(result, level).replace("\n", "\n  "))
-    if passed == len(results):
+    if passed_count == len(results):
         if leaves_no_trace(chapter):
             click.echo(f"  {cannot_tell(chapter)}")
     elif level < SOLUTION:
-        more = command_hint(f"check {'--solution' if level == HINT else '--hint'} {chapter}", lab)
-        click.echo(tr("More: {more}", more=more))
+        next_hint = command_hint(f"check {'--solution' if level == HINT else '--hint'} {chapter}", lab)
+        click.echo(tr("More: {more}", more=next_hint))
 
 
 def _document(result: CheckResult, level: int) -> json_output.CheckedStepJson:
@@ -139,10 +141,13 @@ def _document(result: CheckResult, level: int) -> json_output.CheckedStepJson:
         "passed": result.passed,
         "findings": [
             {
-                "key": finding.key, "node": finding.node, "found": finding.found, "expected": finding.expected,
-                "hints": [each for each in (finding.hint, finding.second)[:level] if each],
+                "key": finding.key,
+                "node": finding.node,
+                "found": finding.found,
+                "expected": finding.expected,
+                "hints": [hint for hint in (finding.hint, finding.second)[:level] if hint],
                 "command": finding.command if level == SOLUTION else None,
             }
             for finding in result.findings
         ],
-    }  # fmt: skip
+    }

@@ -1,4 +1,4 @@
-"""What the commands of ``workshop class`` share: the inventory, the choice of machines, progress and answers."""
+"""Options, progress display and result tables that the commands of ``workshop class`` share."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ STEPS = {
     "Install the course": LazyText("Installing the course"),
     "Start the lab": LazyText("Starting the lab"),
 }
-"""The steps of ``setup.yml``, as they are shown."""
+"""The translated labels of the tasks of ``setup.yml``."""
 
 
-def _read(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
+def _read_inventory(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
     from labhelpers.trainer.classroom.inventory import read_class
 
     select(value)
@@ -43,16 +43,32 @@ def _read(ctx: click.Context, param: click.Parameter, value: Path) -> Classroom:
 
 
 def complete_hosts(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """The machines of the class; after a comma, the next one."""
-    classroom = ctx.params.get("classroom")  # None: it can't be read, and a shell that completes has no place for it
-    names = [seat.name for seat in classroom.seats] if classroom else []
-    before, comma, _ = incomplete.rpartition(",")
-    found = (f"{before}{comma}{name}" for name in ([] if comma else [ALL]) + names)
-    return [name for name in found if name.startswith(incomplete)]
+    """Complete a comma-separated list of the class's machines in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching lists, in which the name after the last comma is completed.
+    """
+    classroom = ctx.params.get("classroom")  # None: unreadable, and completion can't show an error
+    names = [host.name for host in classroom.hosts] if classroom else []
+    prefix, comma, _ = incomplete.rpartition(",")
+    candidates = (f"{prefix}{comma}{name}" for name in ([] if comma else [ALL]) + names)
+    return [name for name in candidates if name.startswith(incomplete)]
 
 
 def class_option(command: Callable[..., Any]) -> Any:
-    """``--inventory FILE``: the class; the command gets it as ``classroom``."""
+    """Add the option ``--inventory FILE`` to a command.
+
+    Args:
+        command: The command's function, which receives the parsed inventory as ``classroom``.
+
+    Returns:
+        The decorated function.
+    """
     return click.option(
         "-i",
         "--inventory",
@@ -62,13 +78,13 @@ def class_option(command: Callable[..., Any]) -> Any:
         envvar=VARIABLE,
         default=CLASS_FILE,
         show_default=True,
-        callback=_read,
+        callback=_read_inventory,
         help=tr("The class's machines: an Ansible inventory."),
     )(command)
 
 
-def _names(ctx: click.Context, param: click.Parameter, value: str | None) -> list[str]:
-    """The names in ``ada,bob``; no name means all machines.
+def _parse_hosts(ctx: click.Context, param: click.Parameter, value: str | None) -> list[str]:
+    """Split a list such as ``ada,bob`` into names; an empty result means all machines.
 
     An empty value is refused: it may come from a script's variable that was not set.
     """
@@ -84,19 +100,26 @@ hosts_option = click.option(
     "--only",
     "seats",
     metavar="HOSTS",
-    callback=_names,
+    callback=_parse_hosts,
     shell_complete=complete_hosts,
     help=tr("Only these machines, such as ada,bob."),
 )
 
 
 def hosts_argument(*, required: bool = True) -> Callable[[Callable[..., Any]], Any]:
-    """``HOSTS``: the names of machines, with commas, or ``all``; the command gets a list, which is empty for all."""
+    """Return a decorator that adds the argument ``HOSTS``: comma-separated names of machines, or ``all``.
+
+    Args:
+        required: False if the argument may be omitted, which selects all machines.
+
+    Returns:
+        The decorator. The command receives a list of names, which is empty for all machines.
+    """
     return click.argument(
         "seats",
         metavar="HOSTS" if required else "[HOSTS]",
         required=required,
-        callback=_names,
+        callback=_parse_hosts,
         shell_complete=complete_hosts,
         help=tr("Machines of the class, such as ada or ada,bob; or all."),
     )
@@ -104,16 +127,23 @@ def hosts_argument(*, required: bool = True) -> Callable[[Callable[..., Any]], A
 
 @contextmanager
 def host_steps(names: Sequence[str], playbook: str) -> Iterator[HostProgressCallback]:
-    """The function to which that playbook reports its steps. A terminal shows a bar for each machine, a log a
-    line for each step."""
+    """Show a playbook's progress: a bar for each machine on a terminal, otherwise a line for each step.
+
+    Args:
+        names: The machines on which the playbook runs.
+        playbook: The playbook's file name, such as ``setup.yml``.
+
+    Yields:
+        The callback to which the playbook reports each machine's steps.
+    """
     if not sys.stderr.isatty():
         started = time.monotonic()
 
-        def tell(seat: str, step: str) -> None:
+        def log_step(host: str, step: str) -> None:
             if step:
-                log_line(started, f"{seat}: {_shown(step)}")
+                log_line(started, f"{host}: {_step_label(step)}")
 
-        yield tell
+        yield log_step
         return
 
     from rich.console import Console
@@ -121,42 +151,61 @@ def host_steps(names: Sequence[str], playbook: str) -> Iterator[HostProgressCall
 
     from labhelpers.trainer.classroom.ansible import task_count
 
-    steps = task_count(playbook)
+    step_count = task_count(playbook)
     columns = (TextColumn("{task.description}"), BarColumn(), TimeElapsedColumn(), TextColumn("{task.fields[step]}"))
-    with Progress(*columns, console=Console(stderr=True), transient=True) as shown:
-        bars = {name: shown.add_task(name, total=steps, step="") for name in names}
-        begun: set[str] = set()
+    with Progress(*columns, console=Console(stderr=True), transient=True) as progress:
+        bars = {name: progress.add_task(name, total=step_count, step="") for name in names}
+        started_hosts: set[str] = set()
 
-        def advance(seat: str, step: str) -> None:
+        def advance(host: str, step: str) -> None:
             if not step:
-                shown.stop_task(bars[seat])
-                shown.update(bars[seat], step=tr("failed"))
+                progress.stop_task(bars[host])
+                progress.update(bars[host], step=tr("failed"))
                 return
-            shown.update(bars[seat], step=_shown(step), advance=1 if seat in begun else 0)
-            begun.add(seat)
+            progress.update(bars[host], step=_step_label(step), advance=1 if host in started_hosts else 0)
+            started_hosts.add(host)
 
         yield advance
 
 
-def log_line(began: float, text: str) -> None:
-    """Print on stderr, after the time since ``began`` (monotonic seconds)."""
-    click.echo(f"{duration(time.monotonic() - began):>10}  {text}", err=True)
+def log_line(started_at: float, text: str) -> None:
+    """Print a line on stderr, prefixed with the elapsed time.
+
+    Args:
+        started_at: The start of the work, in seconds of ``time.monotonic()``.
+        text: The rest of the line.
+    """
+    click.echo(f"{duration(time.monotonic() - started_at):>10}  {text}", err=True)
 
 
-def _shown(step: str) -> str:
+def _step_label(step: str) -> str:
     return str(STEPS.get(step, step))
 
 
 def print_answers(answers: Mapping[str, HostResult]) -> int:
-    """Print what each machine answered, and below it which failed and why. Returns the exit status: 1 if one failed."""
-    good = [(name, (answer.text.splitlines() or [tr("done")])[-1]) for name, answer in answers.items() if answer.ok]
-    if good:
-        print_table((tr("Machine"), tr("Answer")), good)
+    """Print a table of each machine's last line of output, then the machines that failed and why.
+
+    Args:
+        answers: The result of a playbook, by machine name.
+
+    Returns:
+        The exit status: 1 if a machine failed, else 0.
+    """
+    rows = [(name, (answer.text.splitlines() or [tr("done")])[-1]) for name, answer in answers.items() if answer.ok]
+    if rows:
+        print_table((tr("Machine"), tr("Answer")), rows)
     return print_problems({name: answer.problem for name, answer in answers.items() if not answer.ok})
 
 
 def print_problems(problems: Mapping[str, str]) -> int:
-    """Name the machines that failed, and why, on stderr. Returns the exit status: 1 if there is one."""
+    """Print on stderr the machines that failed, and why.
+
+    Args:
+        problems: The reason for the failure, by machine name.
+
+    Returns:
+        The exit status: 1 if there is a problem, else 0.
+    """
     for name, problem in problems.items():
         click.echo(printable(f"workshop: {name}: {problem}"), err=True)
     return 1 if problems else 0

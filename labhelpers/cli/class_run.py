@@ -1,4 +1,4 @@
-"""``workshop class run``: a batch on every machine, and one report."""
+"""``workshop class run``: runs a batch on every machine of a class, and writes one report."""
 
 from __future__ import annotations
 
@@ -21,11 +21,13 @@ if TYPE_CHECKING:
     from labhelpers.trainer.classroom.batches import Batch, BatchState
     from labhelpers.trainer.classroom.inventory import Classroom
 
-LOOK_SECONDS = 10
+POLL_SECONDS = 10
 
-SILENT_SECONDS = 180
-"""So long is a machine without an answer awaited after the last one that ran its batch. It may only be under load, or
-the network away for a moment."""
+UNREACHABLE_TIMEOUT_SECONDS = 180
+"""Seconds to wait for an unreachable machine after the last running batch was observed.
+
+The machine may only be under load, or the network down for a moment.
+"""
 
 
 @click.command(
@@ -47,11 +49,7 @@ the network away for a moment."""
 @chapters_argument
 @language_option
 @click.option(
-    "--repeat",
-    type=click.IntRange(min=1),
-    default=1,
-    metavar="N",
-    help=tr("Run everything N times on each machine."),
+    "--repeat", type=click.IntRange(min=1), default=1, metavar="N", help=tr("Run everything N times on each machine.")
 )
 @click.option("--resume", is_flag=True, help=tr("Look at the last batch again, and continue what was interrupted."))
 def run(
@@ -73,71 +71,73 @@ def run(
         choose(chapters, chapter_files())  # names an unknown one before anything is started
         batch = batches.new_batch(classroom, seats, chapters, repeat, spoken or language())
     try:
-        problems = _carry_out(classroom, batch)
+        problems = _run_batch(classroom, batch)
     except KeyboardInterrupt:
-        again = class_command("run --resume")
-        click.echo(tr("\nThe batches go on without this command. Look at them again: {again}", again=again))
+        resume_hint = class_command("run --resume")
+        click.echo(tr("\nThe batches go on without this command. Look at them again: {again}", again=resume_hint))
         return 130
     summary = batches.class_summary(classroom, batch)
     _print(summary)
-    click.echo(tr("Report: {report}", report=batch.here(classroom) / "summary.html"))
-    exited = print_problems(problems)
+    click.echo(tr("Report: {report}", report=batch.local_directory(classroom) / "summary.html"))
+    exit_status = print_problems(problems)
     if problems:
         click.echo(tr("Continue it: {resumed}", resumed=class_command("run --resume")))
-    return exited or (0 if summary.passed else 1)
+    return exit_status or (0 if summary.passed else 1)
 
 
-def _carry_out(classroom: Classroom, batch: Batch) -> dict[str, str]:
+def _run_batch(classroom: Classroom, batch: Batch) -> dict[str, str]:
     """Start the batch everywhere, await its end and fetch the reports. Returns the problems, by machine."""
     from labhelpers.trainer.classroom import batches
 
-    with host_steps(batch.seats, "start_batch.yml") as told:
-        started = batches.start(classroom, batch, told)
-    problems = {name: answer.problem for name, answer in started.items() if not answer.ok}
-    going = [name for name in batch.seats if name not in problems]
-    if going:
-        problems |= _follow(classroom, batch, going)
-        collected = batches.collect(classroom, batch, going)
-        problems |= {name: answer.problem for name, answer in collected.items() if not answer.ok}
+    with host_steps(batch.seats, "start_batch.yml") as report:
+        start_results = batches.start(classroom, batch, report)
+    problems = {name: answer.problem for name, answer in start_results.items() if not answer.ok}
+    running_hosts = [name for name in batch.seats if name not in problems]
+    if running_hosts:
+        problems |= _follow(classroom, batch, running_hosts)
+        collect_results = batches.collect(classroom, batch, running_hosts)
+        problems |= {name: answer.problem for name, answer in collect_results.items() if not answer.ok}
     return problems
 
 
 def _follow(classroom: Classroom, batch: Batch, names: list[str]) -> Mapping[str, str]:
-    """Wait until no batch runs any more. Returns the problems of those that have no result.
+    """Wait until no batch runs any more, and return the problems of the machines that have no result.
 
-    A machine that can't be reached is awaited for as long as another one still runs, and :data:`SILENT_SECONDS` more.
+    An unreachable machine is awaited while another one still runs, and for ``UNREACHABLE_TIMEOUT_SECONDS`` more.
     """
     from labhelpers.trainer.classroom import batches
     from labhelpers.trainer.classroom.status import Lookout
 
-    began = active = time.monotonic()
-    shown = ""
-    with closing(Lookout(classroom.chosen(names))) as opened:
+    started_at = last_active_at = time.monotonic()
+    last_line = ""
+    with closing(Lookout(classroom.chosen(names))) as monitor:
         while True:
-            seen = batches.states(opened, batch)
-            line = ", ".join(f"{name} {_how_far(state)}" for name, state in seen.items())
-            if line != shown:
-                log_line(began, line)
-                shown = line
-            known = [state for state in seen.values() if isinstance(state, batches.BatchState)]
-            if any(state.active for state in known):
-                active = time.monotonic()
-            elif len(known) == len(seen) or time.monotonic() - active > SILENT_SECONDS:
+            states = batches.states(monitor, batch)
+            line = ", ".join(f"{name} {_progress_text(state)}" for name, state in states.items())
+            if line != last_line:
+                log_line(started_at, line)
+                last_line = line
+            reachable_states = [state for state in states.values() if isinstance(state, batches.BatchState)]
+            if any(state.active for state in reachable_states):
+                last_active_at = time.monotonic()
+            elif (
+                len(reachable_states) == len(states) or time.monotonic() - last_active_at > UNREACHABLE_TIMEOUT_SECONDS
+            ):
                 return {
                     name: problem
-                    for name, state in seen.items()
+                    for name, state in states.items()
                     if (problem := state if isinstance(state, str) else state.problem)
                 }
-            time.sleep(LOOK_SECONDS)
+            time.sleep(POLL_SECONDS)
 
 
-def _how_far(state: BatchState | str) -> str:
+def _progress_text(state: BatchState | str) -> str:
     return "?" if isinstance(state, str) else str(state.chapters)
 
 
 def _print(summary: Summary) -> None:
-    passed = sum(run.passed for run in summary.runs)
-    click.echo(tr("{passed} of {planned} runs passed.", passed=passed, planned=summary.planned))
+    passed_count = sum(run.passed for run in summary.runs)
+    click.echo(tr("{passed} of {planned} runs passed.", passed=passed_count, planned=summary.planned))
     if summary.causes:
         print_table(
             (tr("Failures"), tr("Chapter"), tr("Cause")),
@@ -147,8 +147,15 @@ def _print(summary: Summary) -> None:
     if summary.outages:
         print_table(
             (tr("Outage"), tr("Chapter"), tr("Measured"), tr("Median"), "95 %"),
-            [(f"{each.title} ({each.name})", each.chapter, str(each.count), duration(each.median),
-              duration(each.percentile_95))
-             for each in summary.outages],
+            [
+                (
+                    f"{outage.title} ({outage.name})",
+                    outage.chapter,
+                    str(outage.count),
+                    duration(outage.median),
+                    duration(outage.percentile_95),
+                )
+                for outage in summary.outages
+            ],
             right=(2, 3, 4),
-        )  # fmt: skip
+        )

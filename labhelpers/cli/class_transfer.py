@@ -1,4 +1,4 @@
-"""``workshop class fetch`` and ``return``: a trainee's lab, opened here and sent back."""
+"""``workshop class fetch`` and ``return``: copy a trainee's lab to the trainer's machine, and send it back."""
 
 from __future__ import annotations
 
@@ -38,29 +38,30 @@ def fetch(classroom: Classroom, seat: str, lab: str) -> int:
     from labhelpers.lab.lab import open_lab
     from labhelpers.trainer.classroom import lab_transfer
 
-    here = open_lab(lab)
-    with host_steps([seat], "give_lab.yml") as told:
-        answer, file = lab_transfer.fetch(classroom, seat, told)
+    local_lab = open_lab(lab)
+    with host_steps([seat], "give_lab.yml") as host_report:
+        answer, file = lab_transfer.fetch(classroom, seat, host_report)
     if not answer.ok:
         return print_problems({seat: answer.problem})
     try:
         with steps() as report:
-            lab_transfer.open_here(classroom, here, seat, file, report)
+            lab_transfer.open_here(classroom, local_lab, seat, file, report)
     except WaitTimeoutError as problem:
-        if lab_transfer.guest(classroom, here) is None:
+        if lab_transfer.guest(classroom, local_lab) is None:
             raise  # the trainer's own lab could not be kept, and is still here
         click.echo(tr("It is as broken here as it was there: {problem}", problem=problem))
-    guest = lab_transfer.guest(classroom, here)
+    guest = lab_transfer.guest(classroom, local_lab)
     assert guest is not None
     click.echo(
         tr(
             "The lab of {seat} stands here now; yours is kept. Look at it: {look}\nOnce it is repaired: {back}\n"
             "If there is nothing to return: {own}",
-            seat=seat, look=command_hint("status", lab),
+            seat=seat,
+            look=command_hint("status", lab),
             back=command_hint(f"class return {seat}{inventory_option()}", lab),
             own=command_hint(f"goto {guest.own}", lab),
         )
-    )  # fmt: skip
+    )
     return 0
 
 
@@ -80,18 +81,18 @@ def return_(classroom: Classroom, seat: str, lab: str) -> int:
     from labhelpers.trainer.classroom import lab_transfer
 
     classroom.chosen([seat])
-    here = open_lab(lab)
-    lab_transfer.require_guest(classroom, here, seat)
-    there = lab_transfer.snapshots_there(classroom, seat)
-    if not there.ok:
-        return print_problems({seat: there.problem})
+    local_lab = open_lab(lab)
+    lab_transfer.require_guest(classroom, local_lab, seat)
+    remote_snapshots = lab_transfer.snapshots_there(classroom, seat)
+    if not remote_snapshots.ok:
+        return print_problems({seat: remote_snapshots.problem})
     with steps() as report:
-        file = lab_transfer.pack(classroom, here, seat, there, report)
-    with host_steps([seat], "take_lab.yml") as told:
-        answer = lab_transfer.give_back(classroom, seat, file, told)
-    exited = print_answers({seat: answer})
+        file = lab_transfer.pack(classroom, local_lab, seat, remote_snapshots, report)
+    with host_steps([seat], "take_lab.yml") as host_report:
+        answer = lab_transfer.give_back(classroom, seat, file, host_report)
+    exit_status = print_answers({seat: answer})
     if answer.ok:
         with steps() as report:
-            arrival = lab_transfer.take_up_own(classroom, here, report)
-        click.echo(arrival.describe())
-    return exited
+            result = lab_transfer.take_up_own(classroom, local_lab, report)
+        click.echo(result.describe())
+    return exit_status

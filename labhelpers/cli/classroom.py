@@ -13,13 +13,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli import class_run, class_transfer
-from labhelpers.cli.class_options import (
-    class_option,
-    host_steps,
-    hosts_argument,
-    print_answers,
-    print_problems,
-)
+from labhelpers.cli.class_options import class_option, host_steps, hosts_argument, print_answers, print_problems
 from labhelpers.cli.help_format import command_help, summary
 from labhelpers.cli.options import ALIASES
 from labhelpers.cli.printing import print_table, steps
@@ -54,12 +48,15 @@ class ClassGroup(click.Group):
     """The commands of ``workshop class``, listed in the order in which a trainer needs them."""
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Return the subcommand with that name or former name."""
         return super().get_command(ctx, ALIASES.get(cmd_name, cmd_name))
 
     def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return the subcommands' names in the order of ``COMMAND_ORDER``."""
         return sorted(self.commands, key=COMMAND_ORDER.index)
 
     def add_command(self, cmd: click.Command, name: str | None = None) -> None:
+        """Register a subcommand, with its full summary as the short help."""
         cmd.short_help = summary(cmd)
         super().add_command(cmd, name)
 
@@ -95,13 +92,22 @@ def check(classroom: Classroom, seats: list[str]) -> int:
     from labhelpers.trainer.classroom.preflight import course_text, facts, unfit
 
     answers = play(classroom, "check.yml", only=seats)
-    found = {name: said for name, answer in answers.items() if answer.ok and (said := facts(answer))}
+    facts_by_host = {
+        name: host_facts for name, answer in answers.items() if answer.ok and (host_facts := facts(answer))
+    }
     commit = course_commit()
     rows = [
-        (name, f"{of.system} {of.release}", megabytes(of.disk_mb * 10**6), megabytes(of.memory_mb * 10**6),
-         tr("yes") if of.sudo else tr("no"), f"{of.clock_seconds:+d} s", course_text(of, commit))
-        for name, of in found.items()
-    ]  # fmt: skip
+        (
+            name,
+            f"{machine.system} {machine.release}",
+            megabytes(machine.disk_mb * 10**6),
+            megabytes(machine.memory_mb * 10**6),
+            tr("yes") if machine.sudo else tr("no"),
+            f"{machine.clock_seconds:+d} s",
+            course_text(machine, commit),
+        )
+        for name, machine in facts_by_host.items()
+    ]
     if rows:
         headings = (tr("Machine"), tr("System"), tr("Disk free"), tr("Memory free"), "sudo", tr("Clock"), tr("Course"))
         print_table(headings, rows, right=(2, 3, 5))
@@ -125,16 +131,16 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
     from labhelpers.trainer.classroom.bundle import prepare
     from labhelpers.trainer.classroom.preflight import unfit
 
-    looked_at = play(classroom, "check.yml", only=seats)
-    left_out = unfit(looked_at)
-    good = [name for name in looked_at if name not in left_out]
-    if not good:
-        return print_problems(left_out)
+    check_results = play(classroom, "check.yml", only=seats)
+    unfit_hosts = unfit(check_results)
+    fit_hosts = [name for name in check_results if name not in unfit_hosts]
+    if not fit_hosts:
+        return print_problems(unfit_hosts)
     with steps() as report:
         shipment = prepare(classroom.directory, report)
-    with host_steps(good, "setup.yml") as told:
-        answers = play(classroom, "setup.yml", shipment, only=good, report=told)
-    return print_answers(answers) | print_problems(left_out)
+    with host_steps(fit_hosts, "setup.yml") as host_report:
+        answers = play(classroom, "setup.yml", shipment, only=fit_hosts, report=host_report)
+    return print_answers(answers) | print_problems(unfit_hosts)
 
 
 @class_.command(
@@ -153,45 +159,59 @@ def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
 
     page = classroom.directory / "class.html"
     classroom.directory.mkdir(parents=True, exist_ok=True)
-    exited = 0
-    with closing(Lookout(classroom.chosen(seats))) as opened:
+    exit_status = 0
+    with closing(Lookout(classroom.chosen(seats))) as monitor:
         try:
             while True:
-                started = time.monotonic()
-                seen = opened.look()
-                took = time.monotonic() - started
-                write_page(page, seen, every_seconds=WATCH_SECONDS if watch else None)
+                started_at = time.monotonic()
+                statuses = monitor.look()
+                elapsed = time.monotonic() - started_at
+                write_page(page, statuses, every_seconds=WATCH_SECONDS if watch else None)
                 if watch and sys.stdout.isatty():
                     click.clear()
-                exited = _print_status(seen)
-                click.echo(tr("Seen in {took}. The page: {page}", took=duration(took), page=page))
+                exit_status = _print_status(statuses)
+                click.echo(tr("Seen in {took}. The page: {page}", took=duration(elapsed), page=page))
                 if not watch:
-                    return exited
-                time.sleep(max(0.0, WATCH_SECONDS - took))
+                    return exit_status
+                time.sleep(max(0.0, WATCH_SECONDS - elapsed))
         except KeyboardInterrupt:
             if not watch:
                 raise
-            return exited  # this is how one stops watching: nothing is half done
+            return exit_status  # this is how one stops watching: nothing is half done
 
 
-def _print_status(seen: list[HostStatus]) -> int:
+def _print_status(statuses: list[HostStatus]) -> int:
     from labhelpers.trainer.classroom.trainee_progress import standing
 
     now = datetime.datetime.now().astimezone()
-    standings = [standing(each) for each in seen]
+    trainees = [standing(host_status) for host_status in statuses]
     rows = []
-    for each in standings:
-        present, stuck = each.present, each.stuck(now)
-        rows.append((
-            each.seat.name, each.seat.trainee, each.lab or "?", present.chapter if present else "", str(each.passed),
-            f"{present.last.astimezone():%H:%M}" if present and present.last else "",
-            f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else "",
-            ", ".join(each.incidents),
-        ))  # fmt: skip
-    headings = (tr("Machine"), tr("Trainee"), tr("Lab"), tr("Chapter"), tr("Checks"), tr("Last"), tr("Stuck at"),
-                tr("Incidents"))  # fmt: skip
+    for progress in trainees:
+        current_chapter, stuck = progress.present, progress.stuck(now)
+        rows.append(
+            (
+                progress.seat.name,
+                progress.seat.trainee,
+                progress.lab or "?",
+                current_chapter.chapter if current_chapter else "",
+                str(progress.passed),
+                f"{current_chapter.last.astimezone():%H:%M}" if current_chapter and current_chapter.last else "",
+                f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else "",
+                ", ".join(progress.incidents),
+            )
+        )
+    headings = (
+        tr("Machine"),
+        tr("Trainee"),
+        tr("Lab"),
+        tr("Chapter"),
+        tr("Checks"),
+        tr("Last"),
+        tr("Stuck at"),
+        tr("Incidents"),
+    )
     print_table(headings, rows, right=(4,))
-    return print_problems({each.seat.name: each.problem for each in standings if each.problem})
+    return print_problems({progress.seat.name: progress.problem for progress in trainees if progress.problem})
 
 
 @class_.command(
@@ -207,13 +227,13 @@ def cards(classroom: Classroom) -> None:
     click.echo(tr("The login cards, to print: {page}", page=page))
 
 
-def _everywhere(classroom: Classroom, seats: list[str], *words: str) -> int:
+def _run_on_hosts(classroom: Classroom, hosts: list[str], *words: str) -> int:
     """Run a command of the workshop on the machines, and print their answers."""
     from labhelpers.trainer.classroom.ansible import play
 
-    names = [seat.name for seat in classroom.chosen(seats)]
-    with host_steps(names, "command.yml") as told:
-        answers = play(classroom, "command.yml", {"words": list(words)}, only=seats, report=told)
+    names = [host.name for host in classroom.chosen(hosts)]
+    with host_steps(names, "command.yml") as report:
+        answers = play(classroom, "command.yml", {"words": list(words)}, only=hosts, report=report)
     return print_answers(answers)
 
 
@@ -228,14 +248,14 @@ def _everywhere(classroom: Classroom, seats: list[str], *words: str) -> int:
 @hosts_argument()
 @click.argument("target", metavar="CHAPTER|SNAPSHOT", help=tr("A chapter's number, a snapshot's name, or fresh."))
 def goto(classroom: Classroom, seats: list[str], target: str) -> int:
-    return _everywhere(classroom, seats, "goto", target)
+    return _run_on_hosts(classroom, seats, "goto", target)
 
 
 @class_.command(help=command_help(tr("Undo all incidents on these machines."), examples={"class heal ada": ""}))
 @class_option
 @hosts_argument()
 def heal(classroom: Classroom, seats: list[str]) -> int:
-    return _everywhere(classroom, seats, "heal")
+    return _run_on_hosts(classroom, seats, "heal")
 
 
 @class_.command(
@@ -249,7 +269,7 @@ def heal(classroom: Classroom, seats: list[str]) -> int:
 @click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
 @click.argument("name", metavar="NAME", help=tr("The snapshot's name."))
 def snapshot(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
-    return _everywhere(classroom, seats, "snapshot", *(["--force"] if force else []), name)
+    return _run_on_hosts(classroom, seats, "snapshot", *(["--force"] if force else []), name)
 
 
 @class_.command(
@@ -274,7 +294,7 @@ def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> i
     from labhelpers.course.challenges.engine import find
 
     find(name)
-    return _everywhere(classroom, seats, "challenge", "--no-wait", "--seed", str(seed), name)
+    return _run_on_hosts(classroom, seats, "challenge", "--no-wait", "--seed", str(seed), name)
 
 
 @class_.command(
@@ -295,10 +315,10 @@ def shift(
 ) -> int:
     from labhelpers.course.oncall import commands
 
-    taught = ",".join(commands.chapters_in(chapters or commands.FIRST_YEAR))
+    chapter_list = ",".join(commands.chapters_in(chapters or commands.FIRST_YEAR))
     seed = secrets.randbelow(10_000) if seed is None else seed
-    options = f"--minutes {minutes or commands.MINUTES} --seed {seed} --chapters {taught}{' --exam' * exam}"
-    return _everywhere(classroom, seats, "shift", "--no-wait", *options.split())
+    options = f"--minutes {minutes or commands.MINUTES} --seed {seed} --chapters {chapter_list}{' --exam' * exam}"
+    return _run_on_hosts(classroom, seats, "shift", "--no-wait", *options.split())
 
 
 @class_.command(
@@ -308,17 +328,17 @@ def shift(
 @hosts_argument()
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
-    from labhelpers.cli.lab import agreed
+    from labhelpers.cli.lab import confirm
 
-    names = ", ".join(seat.name for seat in classroom.chosen(seats))
+    names = ", ".join(host.name for host in classroom.chosen(seats))
     if not yes and sys.stdin.isatty():
         click.echo(
             tr("The labs on these machines will be removed: {names}. Named snapshots and reports stay.", names=names)
         )
-        if not agreed(tr("Destroy them?")):
+        if not confirm(tr("Destroy them?")):
             click.echo(tr("Nothing was changed."))
             return 1
-    return _everywhere(classroom, seats, "down", "--yes")
+    return _run_on_hosts(classroom, seats, "down", "--yes")
 
 
 @class_.command(
@@ -348,5 +368,5 @@ def cloud_init(repository: str, keys: tuple[Path, ...], user: str) -> None:
     click.echo(user_data(repository, texts, user), nl=False)
 
 
-for each in (class_run.run, class_transfer.fetch, class_transfer.return_):
-    class_.add_command(each)
+for subcommand in (class_run.run, class_transfer.fetch, class_transfer.return_):
+    class_.add_command(subcommand)

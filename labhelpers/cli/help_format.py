@@ -29,5 +29,12 @@ def command_help(*paragraphs: str, examples: Mapping[str, str]) -> str:
 
 
 def summary(command: click.Command) -> str:
-    """Return the first paragraph of a command's help, which click's own short help would truncate."""
+    """Return the first paragraph of a command's help, which click's own short help would truncate.
+
+    Args:
+        command: A command whose help was composed by ``command_help``.
+
+    Returns:
+        The paragraph; empty if the command has no help.
+    """
     return (command.help or "").partition("\n\n")[0]

@@ -1,9 +1,11 @@
-"""The container image's own command: opens the course, and stops the lab with the container.
+"""The container image's entry point: starts the course, and stops the lab when the container stops.
+
+Usage::
 
     docker run --privileged -v patroni-workshop:/var/lib/patroni-workshop … IMAGE [OPTION OF `workshop start`]…
 
-The notebooks are in ``/notebooks``: a folder of the person's, or a link into the volume. Its owner runs JupyterLab, and
-becomes root by ``sudo``.
+The notebooks are in ``/notebooks``: a folder of the user's, or a link into the volume. The folder's owner runs
+JupyterLab, and becomes root by ``sudo``.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ import uuid
 from collections.abc import Sequence
 from pathlib import Path
 
-from labhelpers.cli.main import run_guarded, speak_in_any_locale
+from labhelpers.cli.main import configure_output_encoding, run_guarded
 from labhelpers.common.child_environment import as_child, python_argv
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import tr
@@ -27,15 +29,25 @@ from labhelpers.common.paths import STATE
 
 NOTEBOOKS = Path("/notebooks")
 HOME = STATE / "home"
-"""In the volume too: JupyterLab's settings and the shell's history outlive the container."""
+"""The home directory, in the volume so that JupyterLab's settings and the shell's history outlive the container."""
 SERVERS = Path("/run/jupyter")
-"""Where Jupyter notes its servers; the image sets ``JUPYTER_RUNTIME_DIR``."""
+"""The directory in which Jupyter registers its servers; the image sets ``JUPYTER_RUNTIME_DIR``."""
 KEEP_IMAGE = Path(__file__).parents[2] / "container" / "keep-image.sh"
 USER = "trainee"
 
 
 def main(options: Sequence[str]) -> int:
-    """Run the course until it ends or the container is stopped. Raises :class:`HostError`."""
+    """Run the course until it ends or the container is stopped.
+
+    Args:
+        options: Options to pass to ``workshop start``.
+
+    Returns:
+        The container's exit status.
+
+    Raises:
+        HostError: The container can't run a lab, or another container uses the same volume.
+    """
     require_container()
     lock = take(STATE / ".container", "the course")
     if lock is None:
@@ -47,9 +59,13 @@ def main(options: Sequence[str]) -> int:
 
 
 def require_container() -> None:
-    """Raises :class:`HostError` if the container may not do what the lab needs, or has no volume."""
-    tried = subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False, **as_child())
-    if tried.returncode:
+    """Check that this container can run a lab.
+
+    Raises:
+        HostError: The container is not privileged, is rootless, or has no volume.
+    """
+    probe = subprocess.run(["unshare", "--mount", "--net", "true"], capture_output=True, check=False, **as_child())
+    if probe.returncode:
         raise HostError(tr("this container may not make networks and disks for the nodes. Start it with  --privileged"))
     if Path("/proc/self/uid_map").read_text(encoding="ascii").split() != ["0", "0", str(2**32 - 1)]:
         raise HostError(
@@ -60,26 +76,32 @@ def require_container() -> None:
 
 
 def renew_boot_id() -> None:
-    """Give this start of the container a boot id of its own, as systemd-nspawn does: what was noted of processes before
-    a restart is then known to be over. The kernel's own stays the same.
+    """Give this start of the container its own boot id, as systemd-nspawn does.
 
-    The nodes may have a ``/proc`` only while there is one that nothing covers (``mnt_already_visible`` in
-    https://github.com/torvalds/linux/blob/master/fs/namespace.c): a second one.
+    The kernel's boot id survives a restart of the container. With a new one, processes that were recorded before the
+    restart are known to have ended.
+
+    The nodes may mount ``/proc`` only while there is a ``/proc`` that no other mount covers (``mnt_already_visible`` in
+    https://github.com/torvalds/linux/blob/master/fs/namespace.c), so a second one is mounted.
     """
-    own, uncovered = Path("/run/boot-id"), Path("/run/proc")
-    own.write_text(f"{uuid.uuid4()}\n", encoding="ascii")
-    uncovered.mkdir(exist_ok=True)
-    subprocess.run(["mount", "-t", "proc", "proc", uncovered], check=True, **as_child())
-    subprocess.run(["mount", "--bind", own, "/proc/sys/kernel/random/boot_id"], check=True, **as_child())
+    boot_id_file, second_proc = Path("/run/boot-id"), Path("/run/proc")
+    boot_id_file.write_text(f"{uuid.uuid4()}\n", encoding="ascii")
+    second_proc.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "proc", "proc", second_proc], check=True, **as_child())
+    subprocess.run(["mount", "--bind", boot_id_file, "/proc/sys/kernel/random/boot_id"], check=True, **as_child())
 
 
 def prepare_folders() -> pwd.struct_passwd:
-    """Make what is missing for the notebooks' owner, and return that user."""
+    """Create the directories, the sudo rule and, if necessary, the account for the notebooks' owner.
+
+    Returns:
+        The account of the user who owns ``/notebooks``.
+    """
     if not NOTEBOOKS.exists():
         (STATE / "notebooks").mkdir(exist_ok=True)
         NOTEBOOKS.symlink_to(STATE / "notebooks")
     owner = NOTEBOOKS.stat()
-    shutil.rmtree(SERVERS, ignore_errors=True)  # of an earlier start, whose process numbers are others' now
+    shutil.rmtree(SERVERS, ignore_errors=True)  # left by an earlier start, whose pids are reused
     for directory in (SERVERS, HOME):
         directory.mkdir(exist_ok=True)
         subprocess.run(["chown", "-R", f"{owner.st_uid}:{owner.st_gid}", directory], check=True, **as_child())
@@ -93,27 +115,51 @@ def prepare_folders() -> pwd.struct_passwd:
 
 
 def run_course(owner: pwd.struct_passwd, options: Sequence[str]) -> int:
-    """Open the course, and stop the lab after it. Returns the exit status."""
+    """Run ``workshop start`` until it ends, then stop the lab.
+
+    Args:
+        owner: The user who runs JupyterLab.
+        options: Options to pass to ``workshop start``.
+
+    Returns:
+        The exit status of ``workshop start``; 0 if SIGTERM ended it.
+    """
     course = workshop(owner, "start", "--no-browser", *options)
     signal.signal(signal.SIGTERM, lambda *_: course.terminate())
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal sends it to JupyterLab, too
-    keeping = subprocess.Popen(["nice", "ionice", "-c", "3", KEEP_IMAGE, SERVERS], start_new_session=True, **as_child())
+    keep_image = subprocess.Popen(
+        ["nice", "ionice", "-c", "3", KEEP_IMAGE, SERVERS], start_new_session=True, **as_child()
+    )
     status = course.wait()
-    if keeping.poll() is None:
-        os.killpg(keeping.pid, signal.SIGTERM)
-    workshop(owner, "stop", stdout=subprocess.DEVNULL).wait()  # which would say how to start the lab, not the container
+    if keep_image.poll() is None:
+        os.killpg(keep_image.pid, signal.SIGTERM)
+    workshop(owner, "stop", stdout=subprocess.DEVNULL).wait()  # its hint would restart the lab, not the container
     return 0 if status == -signal.SIGTERM else status
 
 
 def workshop(owner: pwd.struct_passwd, *arguments: str, stdout: int | None = None) -> subprocess.Popen[bytes]:
-    """``workshop`` with these arguments, as that user."""
+    """Start a ``workshop`` command as another user.
+
+    Args:
+        owner: The user who runs the command.
+        *arguments: The subcommand and its arguments.
+        stdout: The destination of its standard output, as for ``subprocess.Popen``.
+
+    Returns:
+        The running process.
+    """
     environment = {**os.environ, "HOME": str(HOME), "USER": owner.pw_name, "LOGNAME": owner.pw_name}
     return subprocess.Popen(
         python_argv("labhelpers.cli", *arguments),
-        user=owner.pw_uid, group=owner.pw_gid, extra_groups=[], env=environment, cwd=HOME, stdout=stdout,
-    )  # fmt: skip
+        user=owner.pw_uid,
+        group=owner.pw_gid,
+        extra_groups=[],
+        env=environment,
+        cwd=HOME,
+        stdout=stdout,
+    )
 
 
 if __name__ == "__main__":
-    speak_in_any_locale()
+    configure_output_encoding()
     sys.exit(run_guarded(lambda: main(sys.argv[1:])))

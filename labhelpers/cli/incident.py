@@ -1,4 +1,4 @@
-"""``workshop break`` and ``workshop heal``: the same incidents as the panel's, from any terminal."""
+"""``workshop break`` and ``heal``: inject and undo the panel's incidents from a terminal."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import complete_nodes, json_option, lab_option, tell_what_was_cut_off
+from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_output
 from labhelpers.common.command_hints import command_hint, program
@@ -14,7 +14,16 @@ from labhelpers.common.i18n import tr
 
 
 def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """The incidents whose names begin with what is typed, with their titles."""
+    """Complete the name of an incident in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching names, each with the incident's title.
+    """
     from labhelpers.incidents.catalogue import CATALOGUE
 
     return [
@@ -48,10 +57,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     help=tr("Minutes after which the incident undoes itself; 120 at most."),
 )
 @click.argument(
-    "incident",
-    required=False,
-    shell_complete=complete_incidents,
-    help=tr("The incident's name, as in the list."),
+    "incident", required=False, shell_complete=complete_incidents, help=tr("The incident's name, as in the list.")
 )
 @click.argument(
     "nodes",
@@ -73,20 +79,32 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
     kind = incidents.kind_of(incident)
     groups_of(load_topology(lab), nodes)
     checked_minutes(minutes)
-    opened = open_lab(lab)
-    tell_what_was_cut_off(lab)
-    _say(str(kind.title))
-    running = incidents.inject(opened, incident, *nodes, minutes=minutes, owned=False)
-    where, undo, prediction = running.where, command_hint("heal", lab), running.prediction
-    click.echo(tr("{title}: {where}. Undone in {minutes:g} min, or by: {undo}", title=kind.title, where=where,
-                  minutes=minutes, undo=undo))  # fmt: skip
+    opened_lab = open_lab(lab)
+    warn_if_unfinished(lab)
+    _print_progress(str(kind.title))
+    active_incident = incidents.inject(opened_lab, incident, *nodes, minutes=minutes, owned=False)
+    location, heal_hint, prediction = active_incident.where, command_hint("heal", lab), active_incident.prediction
+    click.echo(
+        tr(
+            "{title}: {where}. Undone in {minutes:g} min, or by: {undo}",
+            title=kind.title,
+            where=location,
+            minutes=minutes,
+            undo=heal_hint,
+        )
+    )
     click.echo(tr("Predicted: {prediction}", prediction=prediction.sentence()))
     # If it is healed earlier, the cluster may not reach the predicted state.
-    click.echo(tr("Watch: {to_watch}. When the incident ends: {prediction}.", to_watch=kind.to_watch,
-                  prediction=prediction.after_healing()))  # fmt: skip
+    click.echo(
+        tr(
+            "Watch: {to_watch}. When the incident ends: {prediction}.",
+            to_watch=kind.to_watch,
+            prediction=prediction.after_healing(),
+        )
+    )
 
 
-def _say(sentence: str) -> None:
+def _print_progress(sentence: str) -> None:
     click.echo(f"… {sentence}", err=True)
 
 
@@ -94,13 +112,13 @@ def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
     from labhelpers.incidents.targets import TARGETS
 
-    targets = {aim: str(target.words) for aim, target in TARGETS.items()} | {"groups": tr("two groups")}
+    targets = {key: str(target.words) for key, target in TARGETS.items()} | {"groups": tr("two groups")}
     print_table(
         (tr("Incident"), tr("What it does"), tr("Where")),
         [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()],
     )
-    one = command_hint(f"break {next(iter(CATALOGUE))}")
-    click.echo(tr("\nInject one: {one}", one=one))
+    example = command_hint(f"break {next(iter(CATALOGUE))}")
+    click.echo(tr("\nInject one: {one}", one=example))
 
 
 @click.command(
@@ -119,16 +137,24 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     from labhelpers.lab.lab import open_lab
     from labhelpers.lifecycle.up import ensure_up_after_reboot
 
-    opened = open_lab(lab)
-    tell_what_was_cut_off(lab)
-    require_no_challenge(opened)
-    ensure_up_after_reboot(opened, _say)
-    report = incidents.heal(opened, wait=not no_wait, progress=_say)
+    opened_lab = open_lab(lab)
+    warn_if_unfinished(lab)
+    require_no_challenge(opened_lab)
+    ensure_up_after_reboot(opened_lab, _print_progress)
+    report = incidents.heal(opened_lab, wait=not no_wait, progress=_print_progress)
     if as_json:
-        json_output.print_document(json_output.HealJson(
-            lab=lab, undone=report.undone, repaired=report.repaired, unresolved=report.unresolved, notes=report.notes,
-            healthy=report.healthy, cluster=report.cluster, seconds=round(report.seconds, 1),
-        ))  # fmt: skip
+        json_output.print_document(
+            json_output.HealJson(
+                lab=lab,
+                undone=report.undone,
+                repaired=report.repaired,
+                unresolved=report.unresolved,
+                notes=report.notes,
+                healthy=report.healthy,
+                cluster=report.cluster,
+                seconds=round(report.seconds, 1),
+            )
+        )
     else:
         click.echo("\n".join(report.sentences))
     return 0 if report.ok else 1

@@ -1,4 +1,4 @@
-"""``workshop warmup``, ``up``, ``stop``, ``down``, ``labs``, ``status``: the lab's life."""
+"""Commands for a lab's lifecycle: ``warmup``, ``up``, ``stop``, ``down``, ``labs``, ``packages`` and ``status``."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ def warmup() -> None:
     from labhelpers.lifecycle.provision import warm_up
     from labhelpers.trainer.slides.reveal import reveal_files
 
-    started = time.monotonic()
+    started_at = time.monotonic()
     with steps() as report:
         image = warm_up(report)
-    took = duration(time.monotonic() - started)
-    click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=took))
+    elapsed = duration(time.monotonic() - started_at)
+    click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=elapsed))
     try:
         reveal_files()
     except HostError as error:  # only the slides need it: the lab is ready nevertheless
@@ -59,19 +59,27 @@ def up(lab: str, as_json: bool) -> None:
 
 
 def ensure_up(lab: str, *, as_json: bool = False) -> None:
-    """Build the lab or bring it back, with progress on the terminal. Raises :class:`HostError`."""
+    """Build or restart a lab, show the progress, and print the result.
+
+    Args:
+        lab: The lab's name.
+        as_json: Print the result as an ``UpJson`` document instead of a sentence.
+
+    Raises:
+        HostError: This machine can't run the lab.
+    """
     from labhelpers.lab.lock import say_waiting
     from labhelpers.lifecycle import up
 
-    started = time.monotonic()
+    started_at = time.monotonic()
     with steps() as report:
         changed = up.ensure_up(lab, report, say_waiting)
-    seconds = time.monotonic() - started
-    took = duration(seconds)
+    seconds = time.monotonic() - started_at
+    elapsed = duration(seconds)
     if as_json:
         json_output.print_document(json_output.UpJson(lab=lab, changed=changed, seconds=round(seconds, 1)))
     elif changed:
-        click.echo(tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=took))
+        click.echo(tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=elapsed))
     else:
         click.echo(tr("The lab {lab!r} is already up.", lab=lab))
 
@@ -84,11 +92,7 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
     )
 )
 @lab_option
-@click.option(
-    "--purge",
-    is_flag=True,
-    help=tr("Remove its snapshots too, and the image once no lab is left."),
-)
+@click.option("--purge", is_flag=True, help=tr("Remove its snapshots too, and the image once no lab is left."))
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 def down(lab: str, purge: bool, yes: bool) -> int:
     from labhelpers.common.paths import LabPaths
@@ -96,56 +100,67 @@ def down(lab: str, purge: bool, yes: bool) -> int:
     from labhelpers.lifecycle.down import destroy
 
     if LabPaths(lab).root.exists() and not yes and sys.stdin.isatty():
-        click.echo(_what_is_lost(lab, purge))
-        if not agreed(tr("Destroy it?")):
+        click.echo(_data_loss_warning(lab, purge))
+        if not confirm(tr("Destroy it?")):
             click.echo(tr("Nothing was changed."))
             return 1
-    started = time.monotonic()
+    started_at = time.monotonic()
     with steps() as report:
         changed = destroy(lab, report, say_waiting, purge=purge)
-    took = duration(time.monotonic() - started)
+    elapsed = duration(time.monotonic() - started_at)
     if changed:
-        click.echo(tr("The lab {lab!r} is gone ({took}).", lab=lab, took=took))
+        click.echo(tr("The lab {lab!r} is gone ({took}).", lab=lab, took=elapsed))
     else:
-        click.echo(_no_such_lab(lab, purge))
+        click.echo(_no_such_lab_message(lab, purge))
     return 0
 
 
-def agreed(question: str) -> bool:
-    """Whether the person at the terminal agrees; the return key alone means no."""
+def confirm(question: str) -> bool:
+    """Ask the user at the terminal a yes-or-no question.
+
+    Args:
+        question: The translated question.
+
+    Returns:
+        True if the answer is yes, in English or French. An empty answer means no.
+    """
     answer: str = click.prompt(f"{question} {tr('[y/N]')}", default="", show_default=False)
     return answer.strip().lower() in ("y", "yes", "o", "oui")
 
 
-def _what_is_lost(lab: str, purge: bool) -> str:
+def _data_loss_warning(lab: str, purge: bool) -> str:
     from labhelpers.common.paths import LabPaths
     from labhelpers.lifecycle.snapshots.records import read_snapshots
 
-    saves = read_snapshots(LabPaths(lab))
-    named = [save.name for save in saves if save.kind == "named"]
-    made = len(saves) - len(named)
-    said = tr("All data on the nodes of the lab {lab!r} will be lost", lab=lab)
-    if made:
-        automatic = plural("{count} snapshot that the workshop made", "{count} snapshots that the workshop made", made)
-        said += tr(", and {automatic}", automatic=automatic)
-    if not named:
-        return f"{said}."
-    listed = ", ".join(named)
+    snapshots = read_snapshots(LabPaths(lab))
+    named_snapshots = [snapshot.name for snapshot in snapshots if snapshot.kind == "named"]
+    automatic_count = len(snapshots) - len(named_snapshots)
+    message = tr("All data on the nodes of the lab {lab!r} will be lost", lab=lab)
+    if automatic_count:
+        automatic = plural(
+            "{count} snapshot that the workshop made", "{count} snapshots that the workshop made", automatic_count
+        )
+        message += tr(", and {automatic}", automatic=automatic)
+    if not named_snapshots:
+        return f"{message}."
+    names = ", ".join(named_snapshots)
     if purge:
-        return said + tr(". Your own snapshots too: {listed}.", listed=listed)
-    return said + tr(". Your own snapshots stay: {listed}.", listed=listed)
+        return message + tr(". Your own snapshots too: {listed}.", listed=names)
+    return message + tr(". Your own snapshots stay: {listed}.", listed=names)
 
 
-def _no_such_lab(lab: str, purge: bool) -> str:
-    """Say that there was nothing to remove. With ``--purge`` and no lab left, also say where the image is."""
+def _no_such_lab_message(lab: str, purge: bool) -> str:
+    """Return the message that there is nothing to remove; with ``--purge`` and no lab left, it names the image too."""
     from labhelpers.common.paths import STATE
     from labhelpers.lifecycle.list_labs import lab_names
 
-    known, images = lab_names(), STATE / "images"
-    said = tr("There is no lab {lab!r}: nothing to do.", lab=lab)
-    if purge and not known and images.is_dir():
-        return said + tr(" The nodes' image stays; to remove it: sudo rm -r {images}", images=shlex.quote(str(images)))
-    return said + did_you_mean(lab, known)
+    existing_labs, images = lab_names(), STATE / "images"
+    message = tr("There is no lab {lab!r}: nothing to do.", lab=lab)
+    if purge and not existing_labs and images.is_dir():
+        return message + tr(
+            " The nodes' image stays; to remove it: sudo rm -r {images}", images=shlex.quote(str(images))
+        )
+    return message + did_you_mean(lab, existing_labs)
 
 
 @click.command(
@@ -160,16 +175,21 @@ def stop(lab: str) -> None:
     from labhelpers.lab.lab import open_lab
     from labhelpers.lifecycle.stop import stop
 
-    started = time.monotonic()
+    started_at = time.monotonic()
     with steps() as report:
         changed = stop(open_lab(lab), report)
-    took, up_again = duration(time.monotonic() - started), command_hint("up", lab)
+    elapsed, up_hint = duration(time.monotonic() - started_at), command_hint("up", lab)
     if changed:
         click.echo(
-            tr("The lab {lab!r} is stopped ({took}). Start it again: {up_again}", lab=lab, took=took, up_again=up_again)
+            tr(
+                "The lab {lab!r} is stopped ({took}). Start it again: {up_again}",
+                lab=lab,
+                took=elapsed,
+                up_again=up_hint,
+            )
         )
     else:
-        click.echo(tr("The lab {lab!r} is already stopped. Start it again: {up_again}", lab=lab, up_again=up_again))
+        click.echo(tr("The lab {lab!r} is already stopped. Start it again: {up_again}", lab=lab, up_again=up_hint))
 
 
 @click.command(help=command_help(tr("List this machine's labs, with their state and size."), examples={"labs": ""}))
@@ -177,17 +197,17 @@ def stop(lab: str) -> None:
 def labs(as_json: bool) -> None:
     from labhelpers.lifecycle import list_labs as on_this_machine
 
-    found = on_this_machine.labs()
+    entries = on_this_machine.labs()
     if as_json:
-        json_output.print_document(json_output.LabsJson(labs=found))
+        json_output.print_document(json_output.LabsJson(labs=entries))
         return
-    if not found:
-        build = f"{program()} up"
-        click.echo(tr("There is no lab on this machine. Build one: {build}", build=build))
+    if not entries:
+        up_hint = f"{program()} up"
+        click.echo(tr("There is no lab on this machine. Build one: {build}", build=up_hint))
         return
     print_table(
         (tr("Name"), tr("State"), tr("Size")),
-        [(each.name, each.state_text, megabytes(each.size_bytes)) for each in found],
+        [(entry.name, entry.state_text, megabytes(entry.size_bytes)) for entry in entries],
         right=(2,),
     )
 
@@ -201,17 +221,20 @@ def labs(as_json: bool) -> None:
 )
 @lab_option
 @click.argument(
-    "names", nargs=-1, metavar="[PACKAGE]...", type=click.Choice(["postgresql-15", "patroni"]),
+    "names",
+    nargs=-1,
+    metavar="[PACKAGE]...",
+    type=click.Choice(["postgresql-15", "patroni"]),
     help=tr("postgresql-15 or patroni; without a name, both."),
-)  # fmt: skip
+)
 def packages(lab: str, names: tuple[str, ...]) -> None:
     from labhelpers.lab.lab import open_lab
     from labhelpers.lifecycle.packages import DIRECTORY, RELEASES, provide
 
-    opened = open_lab(lab)
+    opened_lab = open_lab(lab)
     for name in names or RELEASES:
         click.echo(f"… {name}", err=True)
-        size = bytes_text(provide(opened, name))
+        size = bytes_text(provide(opened_lab, name))
         click.echo(tr("{place} is on the PostgreSQL nodes ({size}).", place=f"{DIRECTORY}/{name}", size=size))
 
 
@@ -235,42 +258,42 @@ def status(lab: str, as_json: bool) -> None:
     from labhelpers.lifecycle.status import lab_status
 
     topology = load_topology(lab)
-    seen = lab_status(topology)
+    current_status = lab_status(topology)
     unfinished = unfinished_text(lab)
     if as_json:
-        json_output.print_document(seen.to_json(unfinished))
+        json_output.print_document(current_status.to_json(unfinished))
         return
-    if seen.is_absent:
-        build = command_hint("up", lab)
-        click.echo(tr("The lab {lab!r} does not exist. Build it: {build}", lab=lab, build=build))
+    if current_status.is_absent:
+        build_hint = command_hint("up", lab)
+        click.echo(tr("The lab {lab!r} does not exist. Build it: {build}", lab=lab, build=build_hint))
         return
     challenge = reminder(Lab(topology))
-    _print_tables(seen, causes=challenge is None)
-    if not any(node.state in ("running", "frozen") for node in seen.nodes):
-        again = command_hint("up", lab)
-        click.echo(tr("All nodes are stopped. Start them again: {again}", again=again))
-    for told in (unfinished, challenge):
-        if told:
-            click.echo(told)
+    _print_tables(current_status, causes=challenge is None)
+    if not any(node.state in ("running", "frozen") for node in current_status.nodes):
+        restart_hint = command_hint("up", lab)
+        click.echo(tr("All nodes are stopped. Start them again: {again}", again=restart_hint))
+    for notice in (unfinished, challenge):
+        if notice:
+            click.echo(notice)
 
 
-def _print_tables(seen: LabStatus, *, causes: bool) -> None:
-    """``causes``: also say what is wrong with the cluster. During a challenge the trainee has to find that out."""
+def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
+    """Print the nodes and the clusters; with ``causes`` also the problems and incidents, which a challenge hides."""
     from rich.console import Console
     from rich.table import Table
 
     from labhelpers.lab.diagnosis import listed
 
     console = Console()
-    nodes = Table(title=tr("Lab {lab}, {subnet}", lab=seen.lab, subnet=seen.subnet), title_justify="left")
+    nodes = Table(title=tr("Lab {lab}, {subnet}", lab=lab_status.lab, subnet=lab_status.subnet), title_justify="left")
     for column in (tr("Node"), tr("Role"), tr("Address"), tr("State")):
         nodes.add_column(column)
-    for node in seen.nodes:
+    for node in lab_status.nodes:
         nodes.add_row(node.name, node.role, node.address, f"[{STYLES[node.state]}]{state_text(node.state)}[/]")
     console.print(nodes)
-    if seen.cluster is None:
-        console.print(seen.silence or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
-    for cluster in filter(None, (seen.cluster, *seen.others)):
+    if lab_status.cluster is None:
+        console.print(lab_status.silence or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
+    for cluster in filter(None, (lab_status.cluster, *lab_status.others)):
         title = tr("Cluster {scope}", scope=cluster.scope)
         members = Table(title=title, title_justify="left")
         for column in (tr("Member"), tr("Role"), tr("State"), "TL", tr("Lag")):
@@ -279,18 +302,32 @@ def _print_tables(seen: LabStatus, *, causes: bool) -> None:
             lag = "" if member.is_leader else "?" if member.lag_bytes is None else bytes_text(member.lag_bytes)
             members.add_row(member.name, member.role, member.state, str(member.timeline or "?"), lag)
         console.print(members)
-    for sentence in listed(seen.problems) if causes else ():
+    for sentence in listed(lab_status.problems) if causes else ():
         console.print(sentence, soft_wrap=True, markup=False, highlight=False)
-    for each in seen.incidents if causes else ():
-        console.print(incident_text(each, seen.lab), soft_wrap=True, markup=False, highlight=False)
+    for incident in lab_status.incidents if causes else ():
+        console.print(incident_text(incident, lab_status.lab), soft_wrap=True, markup=False, highlight=False)
 
 
 def incident_text(incident: Incident, lab: str) -> str:
-    """An incident of the status, with local times."""
+    """Describe an active incident for ``workshop status``.
+
+    Args:
+        incident: The incident's entry in the journal.
+        lab: The lab's name, for the suggested ``heal`` command.
+
+    Returns:
+        Its title, nodes, local start time and remaining time, and the command that undoes it.
+    """
     from labhelpers.incidents.catalogue import title_of
 
-    title, where, undo = title_of(incident.kind), incident.where, command_hint("heal", lab)
+    title, location, heal_hint = title_of(incident.kind), incident.where, command_hint("heal", lab)
     since = incident.since.astimezone().strftime("%H:%M:%S")
-    left = duration(max(0.0, incident.remaining_seconds))
-    return tr("{title}: {where}, since {since}. It is undone in {left}, or at once by: {undo}", title=title,
-              where=where, since=since, left=left, undo=undo)  # fmt: skip
+    remaining = duration(max(0.0, incident.remaining_seconds))
+    return tr(
+        "{title}: {where}, since {since}. It is undone in {left}, or at once by: {undo}",
+        title=title,
+        where=location,
+        since=since,
+        left=remaining,
+        undo=heal_hint,
+    )

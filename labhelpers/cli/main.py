@@ -1,7 +1,8 @@
-"""The command line: ``workshop COMMAND``. The file ``./workshop`` creates the environment and then runs this in it.
+"""The entry point of ``workshop COMMAND``: finds the command, and turns its errors into messages and exit statuses.
 
-A command's module is imported when the command is called. ``workshop --help`` imports all of them, so they import
-anything slow inside their functions.
+The script ``./workshop`` creates the Python environment and then runs this module in it. A command's module is imported
+when the command is called. ``workshop --help`` imports all of them, so they import anything slow inside their
+functions.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from labhelpers.common.paths import STATE
 from labhelpers.common.typography import NO_BREAK_SPACE, french
 
 INTERRUPTED = 130
-PASSING_ON = ("ssh", "test")
+PASSTHROUGH_COMMANDS = ("ssh", "test")
 """Commands whose arguments may be another program's."""
 DISK_IS_FULL = (errno.ENOSPC, errno.EDQUOT)
 
@@ -73,7 +74,14 @@ logger = logging.getLogger(__name__)
 
 
 def load_command(name: str) -> click.Command:
-    """Import the command of that name, which is a key of :data:`COMMANDS`."""
+    """Import a command.
+
+    Args:
+        name: A key of ``COMMANDS``.
+
+    Returns:
+        The click command.
+    """
     module, function = COMMANDS[name].split(":")
     return getattr(importlib.import_module(f"labhelpers.cli.{module}"), function)
 
@@ -82,42 +90,49 @@ class LazyGroup(click.Group):
     """The group of all commands. A command is imported at its first use."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return the commands' names in the order of the help."""
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Return the imported command with that name or former name; None if there is none."""
         name = ALIASES.get(cmd_name, cmd_name)
         return load_command(name) if name in COMMANDS else None
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the list of commands, with a section for each group."""
         width = max(map(len, COMMANDS))
         for title, names in GROUPS.items():
             with formatter.section(title):
                 formatter.write_dl([(f"{name:{width}}", summary(load_command(name))) for name in names])
 
     def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
+        """Return the command as click does, but suggest a similar name for an unknown one."""
         if args and self.get_command(ctx, args[0]) is None and not args[0].startswith("-"):
-            listed = ", ".join(COMMANDS)
+            names = ", ".join(COMMANDS)
             ctx.fail(
-                tr("There is no command {name!r}. The commands are: {listed}.", name=args[0], listed=listed)
+                tr("There is no command {name!r}. The commands are: {listed}.", name=args[0], listed=names)
                 + did_you_mean(args[0], COMMANDS)
             )
         return super().resolve_command(ctx, args)
 
 
 class Formatter(click.HelpFormatter):
-    """Formats the help for French, which has a space before a colon; no line begins with a colon."""
+    """A help formatter that follows French typography: a space before a colon, and no line break at that space."""
 
     def write_heading(self, heading: str) -> None:
+        """Write a heading, in French with a no-break space before its colon."""
         super().write_heading(f"{heading}{NO_BREAK_SPACE}" if language() == "fr" else heading)
 
     def write_text(self, text: str) -> None:
-        super().write_text(_whole(text))
+        """Write a paragraph, in French with no-break spaces."""
+        super().write_text(_with_no_break_spaces(text))
 
     def write_dl(self, rows: Iterable[tuple[str, str]], col_max: int = 30, col_spacing: int = 2) -> None:
-        super().write_dl([(name, _whole(text)) for name, text in rows], col_max, col_spacing)
+        """Write a definition list, in French with no-break spaces."""
+        super().write_dl([(name, _with_no_break_spaces(text)) for name, text in rows], col_max, col_spacing)
 
 
-def _whole(text: str) -> str:
+def _with_no_break_spaces(text: str) -> str:
     return french(text) if language() == "fr" else text
 
 
@@ -136,11 +151,7 @@ def _introduction() -> str:
     )
 
 
-@click.version_option(
-    package_name="patroni-workshop",
-    message="workshop %(version)s",
-    help=tr("Print the version."),
-)
+@click.version_option(package_name="patroni-workshop", message="workshop %(version)s", help=tr("Print the version."))
 @click.command(cls=LazyGroup, help=_introduction(), context_settings={"help_option_names": ["-h", "--help"]})
 @click.option("--debug", is_flag=True, help=tr("Print the log on stderr, with the traceback of an error."))
 @click.pass_context
@@ -150,14 +161,20 @@ def workshop(ctx: click.Context, debug: bool) -> None:
 
 
 def main(argv: list[str] | None = None) -> None:
-    """Run the command line; exit status 0 done, 1 it failed, 2 wrong usage, 130 interrupted."""
-    speak_in_any_locale()
-    let_click_speak_french()
+    """Run the command line, and exit.
+
+    The exit status is 0 for success, 1 for a failure, 2 for wrong usage and 130 after an interruption.
+
+    Args:
+        argv: The arguments without the program's name; None for those of this process.
+    """
+    configure_output_encoding()
+    translate_click()
     arguments = sys.argv[1:] if argv is None else argv
-    sys.exit(run_guarded(lambda: _command(arguments), as_json=wants_document(arguments)))
+    sys.exit(run_guarded(lambda: _invoke(arguments), as_json=wants_document(arguments)))
 
 
-def _command(arguments: list[str]) -> Any:
+def _invoke(arguments: list[str]) -> Any:
     try:
         return workshop.main(args=arguments, prog_name="workshop", standalone_mode=False)
     except click.ClickException:
@@ -167,16 +184,18 @@ def _command(arguments: list[str]) -> Any:
         raise
 
 
-def speak_in_any_locale() -> None:
-    """Write characters that the terminal's locale lacks as ``?``, so that a command never fails with
-    ``UnicodeEncodeError``. If the locale is ASCII only, write UTF-8."""
+def configure_output_encoding() -> None:
+    """Configure stdout and stderr so that printing never raises ``UnicodeEncodeError``.
+
+    A character that the terminal's locale lacks is written as ``?``. If the locale is ASCII only, UTF-8 is written.
+    """
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             ascii_only = codecs.lookup(stream.encoding).name == "ascii"
             stream.reconfigure(encoding="utf-8" if ascii_only else stream.encoding, errors="replace")
 
 
-def let_click_speak_french() -> None:
+def translate_click() -> None:
     """Translate click's own messages: gettext looks at ``LANGUAGE`` first."""
     if language() == "fr":
         os.environ["LANGUAGE"] = "fr"
@@ -198,51 +217,67 @@ def _not_permitted(error: PermissionError) -> str:
 
 
 def _lab_of(path: Path) -> str | None:
-    """The lab to which a file of the workshop's directory belongs; None: it belongs to all."""
+    """Return the lab to which a file in the workshop's directory belongs, or None if all labs share the file."""
     parts = path.relative_to(STATE).parts
     return parts[1] if len(parts) > 1 and parts[0] in ("labs", "locks") else None
 
 
 def wants_document(arguments: Sequence[str]) -> bool:
-    """Whether a command line asks for JSON, even if it is wrong. Some commands pass their arguments on to another."""
+    """Return whether a command line asks for JSON output, even if the command line is invalid.
+
+    Args:
+        arguments: The arguments without the program's name.
+
+    Returns:
+        True if they include ``--json``, unless the command passes its arguments on to another program.
+    """
     words = [word for word in arguments if word != "--debug"]
-    return "--json" in words and words[0] not in PASSING_ON
+    return "--json" in words and words[0] not in PASSTHROUGH_COMMANDS
 
 
 def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
-    """Call the function, and turn errors that a person can cause into one sentence and an exit status. The sentence is
-    on stderr, or in a document on stdout."""
+    """Call a function, and turn the errors that a user can cause into a message and an exit status.
+
+    Args:
+        call: The function that runs the command.
+        as_json: Print an error as a JSON document on stdout, instead of a sentence on stderr.
+
+    Returns:
+        The exit status: that of the error, else the function's result if it is an integer, else 0.
+    """
     try:
-        answer = call()
+        result = call()
     except click.ClickException as error:
         if as_json:
-            _complain(error.format_message(), as_json=True)
+            _print_error(error.format_message(), as_json=True)
         else:
-            shown = io.StringIO()
-            error.show(file=shown)
-            click.echo(printable(shown.getvalue()), err=True, nl=False)
+            buffer = io.StringIO()
+            error.show(file=buffer)
+            click.echo(printable(buffer.getvalue()), err=True, nl=False)
         return error.exit_code
     except LabError as error:
-        _complain(str(error), as_json=as_json)
+        _print_error(str(error), as_json=as_json)
         return error.exit_code
     except PermissionError as error:
-        _complain(_not_permitted(error), as_json=as_json)
+        _print_error(_not_permitted(error), as_json=as_json)
         return 1
     except OSError as error:
         if error.filename is None and error.errno not in DISK_IS_FULL:
             raise  # not about a file: a bug of ours
         file = error.filename or tr("A file")
-        _complain(tr("{file} can't be read or written: {reason}.", file=file, reason=error.strerror), as_json=as_json)
+        _print_error(
+            tr("{file} can't be read or written: {reason}.", file=file, reason=error.strerror), as_json=as_json
+        )
         return 1
     except (KeyboardInterrupt, click.Abort):
         click.echo(err=True)  # ends the line with the terminal's ^C
         sentence = tr("interrupted. Run the same command again: it finishes or undoes what is half done.")
-        _complain(sentence, as_json=as_json)
+        _print_error(sentence, as_json=as_json)
         return INTERRUPTED
-    return answer if isinstance(answer, int) else 0
+    return result if isinstance(result, int) else 0
 
 
-def _complain(sentence: str, *, as_json: bool) -> None:
+def _print_error(sentence: str, *, as_json: bool) -> None:
     sentence = printable(sentence)  # a file's name may be anything
     if as_json:
         json_output.print_document(json_output.ErrorJson(error=sentence))

@@ -11,11 +11,7 @@ from labhelpers.common.i18n import tr
 
 
 @click.command(help=command_help(tr("Generate the notebooks from notebooks/src."), examples={"notebooks": ""}))
-@click.option(
-    "--check",
-    is_flag=True,
-    help=tr("Write nothing; fail with the names of the notebooks that differ."),
-)
+@click.option("--check", is_flag=True, help=tr("Write nothing; fail with the names of the notebooks that differ."))
 def notebooks(check: bool) -> None:
     from labhelpers.course.authoring.chapter_index import clone_root, notebooks_directory, read_course
     from labhelpers.course.authoring.generate import differences, generate
@@ -24,22 +20,22 @@ def notebooks(check: bool) -> None:
     course = read_course(directory)
     root = clone_root()
     if check:
-        differing = differences(course, directory)
-        if differing:
-            listed, again = (
-                ", ".join(str(path.relative_to(root)) for path in differing),
+        outdated_paths = differences(course, directory)
+        if outdated_paths:
+            names, generate_hint = (
+                ", ".join(str(path.relative_to(root)) for path in outdated_paths),
                 f"{program()} notebooks",
             )
             raise LabError(
                 tr(
                     "These notebooks differ from their source: {listed}. Generate them: {generate}",
-                    listed=listed,
-                    generate=again,
+                    listed=names,
+                    generate=generate_hint,
                 )
             )
         click.echo(tr("The notebooks of {course} chapters agree with their sources.", course=len(course)))
         return
-    changed = generate(course, directory)
-    for path in changed:
+    changed_paths = generate(course, directory)
+    for path in changed_paths:
         click.echo(path.relative_to(root))
-    click.echo(tr("{changed} notebooks written, of {total}.", changed=len(changed), total=2 * len(course)))
+    click.echo(tr("{changed} notebooks written, of {total}.", changed=len(changed_paths), total=2 * len(course)))

@@ -17,35 +17,64 @@ ALIASES = {"save": "snapshot", "saves": "snapshots", "commission": "case-study",
 """Former names of commands. They still work, but neither the help nor the completion offers them."""
 
 
-def _lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
+def _resolve_lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
     return validate_lab_name(value or default_lab())
 
 
 def complete_nodes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """The nodes' names that begin with what is typed."""
+    """Complete the name of a node in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching names.
+    """
     from labhelpers.lab.nodes.topology import load_topology
 
     return [name for name in load_topology().names if name.startswith(incomplete)]
 
 
 def complete_labs(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """The labs that are on this machine."""
+    """Complete the name of a lab in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching names of the labs on this machine.
+    """
     from labhelpers.lifecycle.list_labs import lab_names
 
     return [name for name in lab_names() if name.startswith(incomplete)]
 
 
-def tell_what_was_cut_off(lab: str) -> None:
-    """Report on stderr if a ``goto`` or a ``snapshot`` of this lab is under way or was interrupted."""
+def warn_if_unfinished(lab: str) -> None:
+    """Warn on stderr if a ``goto`` or a ``snapshot`` is in progress or was interrupted.
+
+    Args:
+        lab: The name of the lab that the command is about to use.
+    """
     from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
-    told = unfinished_text(lab)
-    if told:
-        click.echo(told, err=True)
+    warning = unfinished_text(lab)
+    if warning:
+        click.echo(warning, err=True)
 
 
 def lab_option(command: Callable[..., Any]) -> Any:
-    """``--lab NAME``: another lab on the same machine. It is the default lab while the command runs."""
+    """Add the option ``--lab NAME`` to a command, and make that lab the default while the command runs.
+
+    Args:
+        command: The command's function, which receives the validated name as ``lab``.
+
+    Returns:
+        The decorated function.
+    """
 
     @wraps(command)
     def with_selected_lab(*arguments: Any, lab: str, **options: Any) -> Any:
@@ -55,35 +84,24 @@ def lab_option(command: Callable[..., Any]) -> Any:
     return click.option(
         "--lab",
         metavar="NAME",
-        callback=_lab,
+        callback=_resolve_lab,
         shell_complete=complete_labs,
         help=tr("Another lab on this machine, with its own nodes and network (default: $WORKSHOP_LAB, else 'main')."),
     )(with_selected_lab)
 
 
-json_option = click.option(
-    "--json",
-    "as_json",
-    is_flag=True,
-    help=tr("For programs: one JSON document."),
-)
+json_option = click.option("--json", "as_json", is_flag=True, help=tr("For programs: one JSON document."))
 
 seed_option = click.option(
     "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else.")
 )
 
 chapters_argument = click.argument(
-    "chapters",
-    nargs=-1,
-    metavar="[CHAPTER]...",
-    help=tr("A chapter's number, such as 05."),
+    "chapters", nargs=-1, metavar="[CHAPTER]...", help=tr("A chapter's number, such as 05.")
 )
 
 language_option = click.option(
-    "--language",
-    "spoken",
-    type=click.Choice(LANGUAGES),
-    help=tr("Default: the locale's, else English."),
+    "--language", "spoken", type=click.Choice(LANGUAGES), help=tr("Default: the locale's, else English.")
 )
 
 sources_option = click.option(

@@ -1,4 +1,4 @@
-"""Prints the steps of long work, and tables."""
+"""Prints tables, and the progress of long operations, on a terminal or into a log."""
 
 from __future__ import annotations
 
@@ -17,27 +17,28 @@ if TYPE_CHECKING:
 
     from labhelpers.lifecycle.provision import ProgressCallback
 
-WIDEST = 1_000
-"""Characters of a table's row."""
-TOLD_FROM_SECONDS = 1.0
+MAX_TABLE_WIDTH = 1_000
+"""Maximum width of a table's row, in characters."""
+MIN_REPORTED_SECONDS = 1.0
 
 
 class Steps:
-    """A line for each step of long work, with the time that it took: ``Starting the nodes … 3.1 s``.
+    """A progress callback that prints a line for each step, with its duration: ``Starting the nodes … 3.1 s``.
 
     In a log, the step appears as soon as it begins. On a terminal, the time counts up beside the nodes' states, and a
     step that takes less than a second leaves no line.
     """
 
     def __init__(self) -> None:
-        self._step, self._nodes, self._began = "", "", 0.0
-        self._live = _live(self._under_way) if sys.stderr.isatty() else None
+        self._step, self._nodes, self._started_at = "", "", 0.0
+        self._live = _live(self._render) if sys.stderr.isatty() else None
 
     def __call__(self, step: str, nodes: Mapping[str, str]) -> None:
+        """Record the current step and each node's state, and end the previous step if it differs."""
         self._nodes = by_state(nodes)
         if step != self._step:
             self.end()
-            self._step, self._began = step, time.monotonic()
+            self._step, self._started_at = step, time.monotonic()
             if self._live:
                 self._live.start()
             else:
@@ -47,19 +48,21 @@ class Steps:
         """End the present step, whether it succeeded or not."""
         if not self._step:
             return
-        seconds = time.monotonic() - self._began
+        seconds = time.monotonic() - self._started_at
         if self._live is None:
             print(duration(seconds), file=sys.stderr, flush=True)
         else:
             self._live.stop()
-            if seconds >= TOLD_FROM_SECONDS:
+            if seconds >= MIN_REPORTED_SECONDS:
                 print(f"{self._step} … {duration(seconds)}", file=sys.stderr, flush=True)
         self._step = ""
 
-    def _under_way(self) -> Text:
+    def _render(self) -> Text:
         from rich.text import Text
 
-        line = Text(f"{self._step} … {duration(time.monotonic() - self._began)}  ", no_wrap=True, overflow="ellipsis")
+        line = Text(
+            f"{self._step} … {duration(time.monotonic() - self._started_at)}  ", no_wrap=True, overflow="ellipsis"
+        )
         return line.append(self._nodes, "dim")
 
 
@@ -72,38 +75,56 @@ def _live(render: Callable[[], Text]) -> Live:
 
 @contextmanager
 def steps() -> Iterator[ProgressCallback]:
-    """The function to which long work reports its steps and each node's state."""
-    reported = Steps()
+    """Show the progress of a long operation on stderr, for the duration of a ``with`` block.
+
+    Yields:
+        The callback to which the operation reports its current step and each node's state.
+    """
+    printer = Steps()
     try:
-        yield reported
+        yield printer
     finally:
-        reported.end()
+        printer.end()
 
 
 def print_table(headings: Sequence[str], rows: Iterable[Sequence[str]], *, right: Collection[int] = ()) -> None:
-    """Print columns below their headings. Each is as wide as its contents, so that names to be typed again are never
-    cut. ``right``: the columns that are aligned to the right. Some cells come from other machines: none controls the
-    terminal."""
+    """Print a table on stdout.
+
+    Each column is as wide as its contents, so that names that the user must type again are never truncated.
+
+    Args:
+        headings: The columns' titles.
+        rows: The cells of each row. Control characters are escaped, because some cells come from other machines.
+        right: The indexes of the columns that are aligned to the right.
+    """
     from rich.console import Console
     from rich.table import Table
 
     table = Table(box=None, pad_edge=False, header_style="bold")
-    for place, heading in enumerate(headings):
-        table.add_column(heading, justify="right" if place in right else "left", no_wrap=True)
+    for index, heading in enumerate(headings):
+        table.add_column(heading, justify="right" if index in right else "left", no_wrap=True)
     for row in rows:
         table.add_row(*map(printable, row))
     console = Console(highlight=False, soft_wrap=True, emoji=False)
-    console.width = max(console.width, console.measure(table, options=console.options.update(width=WIDEST)).maximum)
+    console.width = max(
+        console.width, console.measure(table, options=console.options.update(width=MAX_TABLE_WIDTH)).maximum
+    )
     console.print(table, markup=False)
 
 
 def by_state(nodes: Mapping[str, str]) -> str:
-    """The nodes' names, grouped by state, in one line.
+    """Summarise the nodes' states in one line.
 
     >>> by_state({"e1": "running", "e2": "running", "pg-1": "absent"})
     'running e1 e2, absent pg-1'
+
+    Args:
+        nodes: The state of each node, by name.
+
+    Returns:
+        Each translated state, followed by the names of the nodes in that state.
     """
     names: dict[str, list[str]] = {}
     for name, state in nodes.items():
         names.setdefault(state, []).append(name)
-    return ", ".join(" ".join([state_text(state), *those]) for state, those in names.items())
+    return ", ".join(" ".join([state_text(state), *state_names]) for state, state_names in names.items())

@@ -1,4 +1,4 @@
-"""``workshop progress``: what the trainee's ledger adds up to."""
+"""``workshop progress``: prints a summary of the trainee's progress log."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from labhelpers.trainer.progress_summary import Calibration, ChapterTally, Tally
 
 SHOWN_OUTAGES = 20
-"""So many of the latest outages are shown; ``--json`` has all."""
+"""Number of the latest outages that the table shows; ``--json`` has all of them."""
 
 
 @click.command(
@@ -47,84 +47,117 @@ def progress(lab: str, as_json: bool) -> None:
     if not paths.exists:
         raise LabNotFoundError(lab)
     lines = progress_log.read(paths)
-    counted = tally(lines)
+    summary = tally(lines)
     if as_json:
-        json_output.print_document({"lab": lab, **msgspec.to_builtins(counted)})
+        json_output.print_document({"lab": lab, **msgspec.to_builtins(summary)})
     elif not lines:
         click.echo(tr("Nothing yet. Open a chapter in JupyterLab, answer its questions and run its checks."))
     else:
-        _print(counted)
+        _print(summary)
 
 
-def _print(counted: Tally) -> None:
+def _print(summary: Tally) -> None:
     print_table(
         (tr("Chapter"), tr("Checks"), tr("Hints"), "Solutions", tr("Right answers"), tr("Wrong answers"), tr("Last")),
-        map(_chapter_row, counted.chapters),
+        map(_chapter_row, summary.chapters),
         right=(1, 2, 3, 4, 5),
     )
-    if counted.calibration.answers:
-        click.echo(f"\n{calibration_text(counted.calibration)}")
-    if counted.outages:
+    if summary.calibration.answers:
+        click.echo(f"\n{calibration_text(summary.calibration)}")
+    if summary.outages:
         click.echo()
         print_table(
             (tr("Outage"), tr("Chapter"), tr("Clients waited"), tr("Commits lost"), tr("When")),
-            map(_outage_row, counted.outages[-SHOWN_OUTAGES:]),
+            map(_outage_row, summary.outages[-SHOWN_OUTAGES:]),
             right=(2, 3),
         )
-    if counted.challenges:
+    if summary.challenges:
         click.echo()
         print_table(
-            (tr("Challenge"), tr("Solved"), tr("Time"), tr("Hints"),
-             tr("Clients waited"), tr("Commits lost"), tr("When")),
-            map(_challenge_row, counted.challenges),
+            (
+                tr("Challenge"),
+                tr("Solved"),
+                tr("Time"),
+                tr("Hints"),
+                tr("Clients waited"),
+                tr("Commits lost"),
+                tr("When"),
+            ),
+            map(_challenge_row, summary.challenges),
             right=(2, 3, 4, 5),
-        )  # fmt: skip
-    for shift in counted.shifts:
+        )
+    for shift in summary.shifts:
         points = tr("Points: {points} of {most}.", points=shift.points, most=shift.most)
         click.echo(f"\n{tr('On call')}, {_moment(shift.at)}. {points}")
 
 
-def _chapter_row(of: ChapterTally) -> tuple[str, ...]:
-    counts = map(_count, (of.hints, of.solutions, of.right, of.wrong))
-    return of.chapter, f"{of.passed}/{of.checks}", *counts, _moment(of.last)
+def _chapter_row(chapter: ChapterTally) -> tuple[str, ...]:
+    counts = map(_count, (chapter.hints, chapter.solutions, chapter.right, chapter.wrong))
+    return chapter.chapter, f"{chapter.passed}/{chapter.checks}", *counts, _moment(chapter.last)
 
 
 def _outage_row(outage: OutageEntry) -> tuple[str, ...]:
     from labhelpers.recording.findings import known_title
 
-    waited = tr("not over") if outage.seconds is None else duration(outage.seconds)
-    lost = "?" if outage.lost is None else number(outage.lost)
-    return known_title(outage.fault) or outage.fault, outage.chapter or "", waited, lost, _moment(outage.at)
+    outage_text = tr("not over") if outage.seconds is None else duration(outage.seconds)
+    lost_commits = "?" if outage.lost is None else number(outage.lost)
+    return (
+        known_title(outage.fault) or outage.fault,
+        outage.chapter or "",
+        outage_text,
+        lost_commits,
+        _moment(outage.at),
+    )
 
 
 def _challenge_row(challenge: ChallengeEntry) -> tuple[str, ...]:
-    solved = tr("yes") if challenge.solved else tr("no")
-    took, waited = (
+    solved_text = tr("yes") if challenge.solved else tr("no")
+    duration_text, outage_text = (
         "" if seconds is None else duration(seconds) for seconds in (challenge.seconds, challenge.outage_seconds)
     )
-    lost = "" if challenge.lost is None else number(challenge.lost)
-    return challenge.name, solved, took, _count(challenge.hints), waited, lost, _moment(challenge.at)
+    lost_commits = "" if challenge.lost is None else number(challenge.lost)
+    return (
+        challenge.name,
+        solved_text,
+        duration_text,
+        _count(challenge.hints),
+        outage_text,
+        lost_commits,
+        _moment(challenge.at),
+    )
 
 
-def calibration_text(of: Calibration) -> str:
-    """How good the predictions were, in words."""
-    share = round(100 * of.right / of.answers)
-    said = tr("Right predictions: {right} of {answers} ({share} %).", right=of.right, answers=of.answers, share=share)
-    if of.durations:
-        said += tr(
+def calibration_text(calibration: Calibration) -> str:
+    """Describe how accurate the trainee's predictions were.
+
+    Args:
+        calibration: The counts of right and wrong answers, with at least one answer.
+
+    Returns:
+        Translated sentences with the share of right predictions and, if there were any about durations, their accuracy.
+    """
+    share = round(100 * calibration.right / calibration.answers)
+    text = tr(
+        "Right predictions: {right} of {answers} ({share} %).",
+        right=calibration.right,
+        answers=calibration.answers,
+        share=share,
+    )
+    if calibration.durations:
+        text += tr(
             " For durations: {durations_right} of {durations}",
-            durations_right=of.durations_right,
-            durations=of.durations,
+            durations_right=calibration.durations_right,
+            durations=calibration.durations,
         )
-        if of.off_seconds is not None:
-            off = duration(of.off_seconds)
-            said += tr("; the others were off by {off} (median)", off=off)
-        said += "."
-    return said
+        if calibration.off_seconds is not None:
+            median_error = duration(calibration.off_seconds)
+            text += tr("; the others were off by {off} (median)", off=median_error)
+        text += "."
+    return text
 
 
 def _count(value: int) -> str:
-    """The number, or nothing for zero."""
+    """Format a number; zero is left blank."""
     return number(value) if value else ""
 
 

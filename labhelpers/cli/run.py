@@ -1,4 +1,4 @@
-"""``workshop run``: the course as a batch, with a report."""
+"""``workshop run``: executes the course's notebooks as a batch, and writes a report."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ def run(
     from labhelpers.trainer.batch.resume import RunRequest, begin, held, is_unfinished
 
     if resume is not None:
-        _refuse_beside_resume(context)
+        _reject_options_with_resume(context)
         request, directory = _request_to_resume(resume)
     else:
         files = choose((*PATHS[path], *chapters) if path else chapters, chapter_files())
@@ -104,41 +104,41 @@ def run(
     with held(directory), selecting(request.lab):
         if resume is None:
             begin(request, directory)
-        records = _carry_out(request, directory, again=resume is not None)
+        records = _run_request(request, directory, is_resumed=resume is not None)
     if any(record.interrupted for record in records) and is_unfinished(request, directory):
-        resumed = f"{program()} run --resume {directory}"  # without --lab, which the request file contains
-        click.echo(tr("Continue it: {resumed}", resumed=resumed))
+        resume_hint = f"{program()} run --resume {directory}"  # without --lab, which the request file contains
+        click.echo(tr("Continue it: {resumed}", resumed=resume_hint))
         sys.exit(130)
     sys.exit(0 if all(record.passed for record in records) else 1)
 
 
-def _refuse_beside_resume(context: click.Context) -> None:
+def _reject_options_with_resume(context: click.Context) -> None:
     """Reject options that conflict with ``--resume``."""
-    given = [
+    conflicts = [
         parameter
         for parameter in context.command.params
         if parameter.name != "resume"
         and context.get_parameter_source(str(parameter.name)) is click.core.ParameterSource.COMMANDLINE
     ]
-    if given:
+    if conflicts:
         names = ", ".join(
-            parameter.opts[0] if isinstance(parameter, click.Option) else "CHAPTER" for parameter in given
+            parameter.opts[0] if isinstance(parameter, click.Option) else "CHAPTER" for parameter in conflicts
         )
         raise click.UsageError(tr("--resume keeps the options of the interrupted run; leave out {names}.", names=names))
 
 
-def _request_to_resume(named: str) -> tuple[RunRequest, Path]:
+def _request_to_resume(resume_argument: str) -> tuple[RunRequest, Path]:
     from labhelpers.course.authoring.chapter_index import own_folder
     from labhelpers.trainer.batch.resume import last_cut_off, read_request, require_something_to_do
 
-    directory = last_cut_off(own_folder() / "runs") if named == LAST else Path(named).resolve()
+    directory = last_cut_off(own_folder() / "runs") if resume_argument == LAST else Path(resume_argument).resolve()
     request = read_request(directory)
     require_something_to_do(request, directory)
     return request, directory
 
 
-def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[RunRecord]:
-    """Carry out a request's runs one after the other. A resumed one does not repeat those that had passed."""
+def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
+    """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
     from labhelpers.cli.lab import ensure_up
     from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
     from labhelpers.lab.nodes.host import require_root_without_terminal
@@ -152,27 +152,27 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
     require_root_without_terminal()
     course = read_course()
     by_name = {chapter.name: chapter for chapter in course}
-    chosen = [(file, by_name[file.name]) for file in choose(request.chapters, chapter_files())]
+    selected_chapters = [(file, by_name[file.name]) for file in choose(request.chapters, chapter_files())]
     ensure_up(request.lab)
     records: list[RunRecord] = []
     checkpoints = LabCheckpoints(request.lab)
     for output in request.directories(directory):
-        earlier = read_record(output) if again else None
-        if earlier and earlier.passed and not is_cut_off(request, earlier):
-            records.append(earlier)
+        previous_record = read_record(output) if is_resumed else None
+        if previous_record and previous_record.passed and not is_cut_off(request, previous_record):
+            records.append(previous_record)
             continue
-        with watcher() as shown:
+        with watcher() as progress_watcher:
             record = runner.run_batch(
-                chosen,
+                selected_chapters,
                 foundations=foundations(course),
                 lab=request.lab,
                 language=request.language,
                 output=output,
                 parameters=request.parameters,
-                watcher=shown,
+                watcher=progress_watcher,
                 checkpoints=checkpoints,
                 after_each=partial(write_report, directory=output),
-                earlier=earlier,
+                earlier=previous_record,
             )
         records.append(record)
         _print_summary(record, output)
@@ -185,26 +185,36 @@ def _carry_out(request: RunRequest, directory: Path, *, again: bool) -> list[Run
     return records
 
 
-def fresh_directory(wanted: Path | None) -> Path:
-    """The requested directory, or a new ``runs/DATE`` in the clone. It is created."""
+def fresh_directory(directory: Path | None) -> Path:
+    """Create the output directory of a batch, and check that it is writable.
+
+    Args:
+        directory: The directory from ``--output``; None for a new ``runs/DATE`` in the clone.
+
+    Returns:
+        The directory's absolute path.
+
+    Raises:
+        LabError: The directory can't be created or written.
+    """
     from labhelpers.common.errors import LabError
     from labhelpers.course.authoring.chapter_index import own_folder
 
-    if wanted is None:
-        wanted = own_folder() / "runs" / datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
+    if directory is None:
+        directory = own_folder() / "runs" / datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
     try:
-        wanted.mkdir(parents=True, exist_ok=True)
-        (wanted / ".writable").touch()
-        (wanted / ".writable").unlink()
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / ".writable").touch()
+        (directory / ".writable").unlink()
     except OSError as error:
         raise LabError(
             tr(
                 "{wanted} can't be written ({reason}). Name another directory: --output DIR",
-                wanted=wanted,
+                wanted=directory,
                 reason=error.strerror,
             )
         ) from None
-    return wanted.resolve()
+    return directory.resolve()
 
 
 def _print_summary(record: RunRecord, directory: Path) -> None:
@@ -220,15 +230,15 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     table.add_column(LazyText("Cells").translate(record.language), justify="right")
     table.add_column(LazyText("Duration").translate(record.language), justify="right")
     for chapter in record.chapters:
-        passed = sum(cell.outcome == "passed" for cell in chapter.cells)
+        passed_count = sum(cell.outcome == "passed" for cell in chapter.cells)
         table.add_row(
             f"{chapter.number} {chapter.title}",
             OUTCOMES[chapter.outcome].translate(record.language),
-            f"{passed}/{len(chapter.cells)}" if chapter.cells else "",
+            f"{passed_count}/{len(chapter.cells)}" if chapter.cells else "",
             duration(chapter.seconds, record.language) if chapter.started_at else "",
         )
     console = Console(highlight=False, soft_wrap=True)
     console.print()
     console.print(table)
-    took, report = duration(record.seconds, record.language), LazyText("Report").translate(record.language)
-    console.print(f"\n{counts(record)}, {took}. {report}: {directory}/report.html")
+    elapsed, report = duration(record.seconds, record.language), LazyText("Report").translate(record.language)
+    console.print(f"\n{counts(record)}, {elapsed}. {report}: {directory}/report.html")

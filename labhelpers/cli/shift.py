@@ -1,4 +1,4 @@
-"""``workshop shift``: on call."""
+"""``workshop shift``: begins an on-call shift, or sends the trainee's actions to a running one."""
 
 from __future__ import annotations
 
@@ -8,19 +8,36 @@ from typing import Any
 import click
 
 from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import lab_option, seed_option, tell_what_was_cut_off
+from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
 from labhelpers.common.i18n import tr
 
 
 def complete_causes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    """Complete the cause of an alert in a shell.
+
+    Args:
+        ctx: The context of the command line that is being completed.
+        param: The parameter that is being completed.
+        incomplete: The text typed so far.
+
+    Returns:
+        The matching causes.
+    """
     from labhelpers.course.oncall.scenarios import CAUSES
 
     return [cause for cause in CAUSES if cause.startswith(incomplete)]
 
 
 def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """What describes a shift, for one trainee or for a class."""
+    """Add the options that define a shift, for one trainee or for a class.
+
+    Args:
+        command: The command's function, which receives ``minutes``, ``seed``, ``chapters`` and ``exam``.
+
+    Returns:
+        The decorated function.
+    """
     for option in (
         click.option("--exam", is_flag=True, help=tr("No hints, no heal and no goto.")),
         click.option("--chapters", metavar="LIST", help=tr("Only their faults, such as 03-09,11. Default: 03-17.")),
@@ -57,17 +74,23 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.option("--report", "action", flag_value="report", help=tr("Show the last shift again."))
 @click.option("--give-up", "action", flag_value="give-up", help=tr("Return the lab to its state before the shift."))
 def shift(
-    lab: str, minutes: int | None, seed: int | None, chapters: str | None, exam: bool, no_wait: bool,
-    cause: str | None, action: str | None,
-) -> None:  # fmt: skip
+    lab: str,
+    minutes: int | None,
+    seed: int | None,
+    chapters: str | None,
+    exam: bool,
+    no_wait: bool,
+    cause: str | None,
+    action: str | None,
+) -> None:
     from labhelpers.course.oncall import commands
     from labhelpers.lab import exam_mode
     from labhelpers.lab.lab import open_lab
 
-    taught = commands.chapters_in(chapters or commands.FIRST_YEAR)
-    opened = open_lab(lab)
-    paths = opened.paths
-    tell_what_was_cut_off(lab)
+    chapter_numbers = commands.chapters_in(chapters or commands.FIRST_YEAR)
+    opened_lab = open_lab(lab)
+    paths = opened_lab.paths
+    warn_if_unfinished(lab)
     if cause is not None:
         commands.name_cause(paths, cause)
     if action == "hint":
@@ -76,8 +99,8 @@ def shift(
         commands.listen(paths, click.echo, wait=False)
     elif action == "give-up":
         with steps() as progress:
-            arrival = commands.give_up(opened, progress=progress)
-        click.echo(arrival.describe())
+            result = commands.give_up(opened_lab, progress=progress)
+        click.echo(result.describe())
     elif action or cause:
         if action:
             (commands.hurry if action == "next" else commands.acknowledge)(paths)
@@ -85,7 +108,9 @@ def shift(
     else:
         if minutes or chapters or exam or seed is not None or not (no_wait or commands.has_news(paths)):
             with steps() as progress:
-                commands.begin(opened, minutes or commands.MINUTES, seed, taught, exam=exam, progress=progress)
+                commands.begin(
+                    opened_lab, minutes or commands.MINUTES, seed, chapter_numbers, exam=exam, progress=progress
+                )
         try:
             commands.listen(paths, click.echo, wait=not no_wait)
         except KeyboardInterrupt:

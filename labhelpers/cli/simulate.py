@@ -1,4 +1,4 @@
-"""``workshop simulate``: what one's own cluster will do, without a lab."""
+"""``workshop simulate``: simulates how the user's own cluster reacts to faults, without a lab."""
 
 from __future__ import annotations
 
@@ -14,34 +14,36 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
 
-MOST_RUNS = 200
+MAX_RUNS = 200
 
 
 def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """Those that a usual cluster has."""
+    """Complete the name of a scenario, among those of a default cluster with three members."""
     from labhelpers.simulation import SimulatedCluster
     from labhelpers.simulation.report.cluster_spec import ClusterSpec
     from labhelpers.simulation.report.scenarios import scenarios_for
 
-    usual = ClusterSpec(SimulatedCluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
+    default_spec = ClusterSpec(SimulatedCluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
     return [
-        CompletionItem(trouble.name, help=trouble.title)
-        for trouble in scenarios_for(usual)
-        if trouble.name.startswith(incomplete)
+        CompletionItem(scenario.name, help=scenario.title)
+        for scenario in scenarios_for(default_spec)
+        if scenario.name.startswith(incomplete)
     ]
 
 
-def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> dict[str, tuple[str, ...]]:
+def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[str]) -> dict[str, tuple[str, ...]]:
     sites: dict[str, tuple[str, ...]] = {}
-    for each in given:
-        name, _, nodes = each.partition("=")
+    for value in values:
+        name, _, nodes = value.partition("=")
         machines = tuple(filter(None, (node.strip() for node in nodes.split(","))))
         if not name.isidentifier() or name in sites or not machines:
-            raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=each))
+            raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=value))
         sites[name] = machines
-    twice = {node for site in sites.values() for node in site if sum(node in other for other in sites.values()) > 1}
-    if twice:
-        raise UsageError(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(twice))))
+    duplicates = {
+        node for site in sites.values() for node in site if sum(node in other for other in sites.values()) > 1
+    }
+    if duplicates:
+        raise UsageError(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(duplicates))))
     return sites
 
 
@@ -63,41 +65,66 @@ def _sites(ctx: click.Context, param: click.Parameter, given: Sequence[str]) -> 
     )
 )
 @click.argument(
-    "sources", nargs=-1, required=True, metavar="SOURCE...", type=click.Path(),
+    "sources",
+    nargs=-1,
+    required=True,
+    metavar="SOURCE...",
+    type=click.Path(),
     help=tr("A Patroni configuration file, or the address of a member's REST API."),
-)  # fmt: skip
+)
 @click.option(
     "--against", type=click.Path(), metavar="SOURCE", help=tr("A second configuration: show only the differences.")
 )
 @click.option("--members", type=click.IntRange(1, 9), help=tr("How many members there are."))
 @click.option("--etcd", type=click.IntRange(1, 9), help=tr("How many etcd members there are."))
 @click.option(
-    "--etcd-two-names", is_flag=True,
+    "--etcd-two-names",
+    is_flag=True,
     help=tr("etcd advertises other names than Patroni's file has for it, as in the lab: Patroni tries each twice."),
-)  # fmt: skip
+)
 @click.option("--leader", metavar="MEMBER", help=tr("The leader before the fault. Default: the first member."))
 @click.option(
-    "--site", "sites", multiple=True, callback=_sites, metavar="NAME=NODES",
+    "--site",
+    "sites",
+    multiple=True,
+    callback=_parse_sites,
+    metavar="NAME=NODES",
     help=tr("The nodes of a site, such as paris=pg-1,e1. It can be lost or cut off; once for each site."),
-)  # fmt: skip
+)
 @click.option(
-    "--tell", metavar="FAULT", shell_complete=_complete_faults,
+    "--tell",
+    metavar="FAULT",
+    shell_complete=_complete_faults,
     help=tr("Show the trace of one run: Patroni's log, with the lines of its source."),
-)  # fmt: skip
+)
 @click.option(
-    "--runs", type=click.IntRange(1, MOST_RUNS), default=RUNS, show_default=True,
+    "--runs",
+    type=click.IntRange(1, MAX_RUNS),
+    default=RUNS,
+    show_default=True,
     help=tr("How often each fault is simulated."),
-)  # fmt: skip
+)
 @click.option(
-    "--html", "page", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE",
+    "--html",
+    "page",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE",
     help=tr("Write the results as a page too, with the outages and a typical run of each fault."),
-)  # fmt: skip
+)
 @json_option
 def simulate(
-    sources: tuple[str, ...], against: str | None, members: int | None, etcd: int | None, leader: str | None,
-    sites: dict[str, tuple[str, ...]], tell: str | None, runs: int, page: Path | None, as_json: bool,
+    sources: tuple[str, ...],
+    against: str | None,
+    members: int | None,
+    etcd: int | None,
+    leader: str | None,
+    sites: dict[str, tuple[str, ...]],
+    tell: str | None,
+    runs: int,
+    page: Path | None,
+    as_json: bool,
     etcd_two_names: bool,
-) -> None:  # fmt: skip
+) -> None:
     from labhelpers.cli import simulate_output as printing
     from labhelpers.recording.charts.simulation_page import require_place, write_page
     from labhelpers.simulation.report.clamped_settings import effective_settings
@@ -110,24 +137,26 @@ def simulate(
     if page:
         require_place(page)
     wishes = Wishes(members, etcd, leader, sites, etcd_two_names)
-    described = describe(sources, wishes)
-    both = (described, describe_other(against, wishes, described)) if against else (described,)
-    troubles = (scenario_named(described, tell),) if tell else scenarios_for(described)
-    with results([SimulationJob(each, trouble, runs) for trouble in troubles for each in both]) as found:
-        known = [effective_settings(each) for each in both]  # while the first results are under way
+    spec = describe(sources, wishes)
+    specs = (spec, describe_other(against, wishes, spec)) if against else (spec,)
+    scenarios = (scenario_named(spec, tell),) if tell else scenarios_for(spec)
+    with results(
+        [SimulationJob(variant, scenario, runs) for scenario in scenarios for variant in specs]
+    ) as result_stream:
+        settings = [effective_settings(variant) for variant in specs]  # while the first results are being computed
         if as_json:
-            told = printing.print_document(described, known, found, tells=tell is not None)
+            scenario_results = printing.print_document(spec, settings, result_stream, with_trace=tell is not None)
         elif against:
-            printing.print_differences(described, known, printing.differing(found), (*sources, against))
+            printing.print_differences(spec, settings, printing.differing(result_stream), (*sources, against))
             return
         elif tell:
-            told = [next(found)]
-            printing.print_trace(described, told[0])
+            scenario_results = [next(result_stream)]
+            printing.print_trace(spec, scenario_results[0])
         else:
-            told = printing.print_table(described, known[0], found)
+            scenario_results = printing.print_table(spec, settings[0], result_stream)
     if page:
-        write_page(page, described, known[0], told)
+        write_page(page, spec, settings[0], scenario_results)
         if not as_json:
             click.echo(tr("The page: {address}", address=page.absolute().as_uri()))
     if not as_json:
-        require_all(told)
+        require_all(scenario_results)

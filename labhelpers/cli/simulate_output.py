@@ -1,4 +1,4 @@
-"""Prints what ``workshop simulate`` finds: a table whose rows come one by one, a comparison, the story of a run."""
+"""Prints the results of ``workshop simulate``: as a table, a comparison, the trace of a run, or JSON."""
 
 from __future__ import annotations
 
@@ -18,148 +18,237 @@ from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.effects import ScenarioResult, differ, surprises
 from labhelpers.simulation.summary import OutcomeSummary
 
-NAME, OUTAGE = 25, 8
+NAME_WIDTH, OUTAGE_WIDTH = 25, 8
 """Column widths of the fault and the outage, in characters. A row fits into 80."""
-BAD = "bold red"
+BAD_STYLE = "bold red"
 
 
 class Sheet:
-    """The terminal, or a file in which nothing is coloured or cut."""
+    """A printer of simulation results, for a terminal or for a file in which nothing is coloured or truncated.
 
-    def __init__(self, described: ClusterSpec) -> None:
+    Args:
+        spec: The simulated cluster, whose member names determine the width of a column.
+
+    Attributes:
+        width: The width of the output, in characters.
+        is_terminal: True if the output goes to a terminal.
+    """
+
+    def __init__(self, spec: ClusterSpec) -> None:
         nobody = tr("nobody, after {span}", span="10–24 s")
-        self._who = max(len(nobody), 2 * max(map(len, described.cluster.members)) + len(tr(" and ")))
+        self._writers_width = max(len(nobody), 2 * max(map(len, spec.cluster.members)) + len(tr(" and ")))
         self._console = Console(highlight=False, soft_wrap=True, emoji=False)
         self.width = self._console.width
-        self._outage = OUTAGE
-        self.cuts = self._console.is_terminal
-        """Whether long lines are cut."""
+        self._outage_width = OUTAGE_WIDTH
+        self.is_terminal = self._console.is_terminal
 
     def line(self, *parts: str | tuple[str, str]) -> None:
-        """Parts with their style. What came from a file does not control the terminal."""
-        clean = (printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in parts)
-        line = Text.assemble(*clean)
+        """Print one line. Control characters are escaped, because the text may come from a configuration file.
+
+        Args:
+            *parts: The pieces of the line, each a text or a pair of a text and its Rich style.
+        """
+        safe_parts = (printable(part) if isinstance(part, str) else (printable(part[0]), part[1]) for part in parts)
+        line = Text.assemble(*safe_parts)
         line.rstrip()
         self._console.print(line)
 
     def paragraph(self, text: str, mark: str = "  ", style: str = "") -> None:
-        """Wrapped, with what follows the mark aligned."""
+        """Print a wrapped paragraph with a hanging indent.
+
+        Args:
+            text: The paragraph.
+            mark: Two characters that precede the first line.
+            style: The Rich style of the text.
+        """
         lines = textwrap.wrap(printable(text), min(self.width, 100) - 2, break_long_words=False, break_on_hyphens=False)
         for number, line in enumerate(lines):
-            self.line((mark if not number else "  ", BAD), (line, style))
+            self.line((mark if not number else "  ", BAD_STYLE), (line, style))
 
-    def heading(self, begin: str = "  ") -> None:
-        fault, who, outage = tr("Fault"), tr("Who writes then"), tr("Outage")
-        self._outage = max(OUTAGE, len(outage))
-        line = f"{begin}{fault:{NAME}}  {who:{self._who}}  {outage:{self._outage}}  {tr('Lost commits')}"
+    def heading(self, prefix: str = "  ") -> None:
+        """Print the table's column headings.
+
+        Args:
+            prefix: The indentation that aligns the headings with the rows.
+        """
+        fault, writers, outage = tr("Fault"), tr("Who writes then"), tr("Outage")
+        self._outage_width = max(OUTAGE_WIDTH, len(outage))
+        line = (
+            f"{prefix}{fault:{NAME_WIDTH}}  {writers:{self._writers_width}}  "
+            f"{outage:{self._outage_width}}  {tr('Lost commits')}"
+        )
         self.line((line, "bold"))
 
     def row(
-        self, result: ScenarioResult, leader: str, synchronous: bool, begin: str = "", name_too: bool = True
+        self, result: ScenarioResult, leader: str, synchronous: bool, prefix: str = "", show_name: bool = True
     ) -> None:
-        """A line for each kind of outcome; the first one has the fault's name."""
+        """Print a scenario's result, with one line for each kind of outcome.
+
+        Args:
+            result: The scenario and its outcomes.
+            leader: The name of the leader before the fault.
+            synchronous: True if replication is synchronous, which affects the outcomes that are marked as bad.
+            prefix: The text that begins each line, such as the ``-`` or ``+`` of a comparison.
+            show_name: Print the scenario's name on the first line.
+        """
         if not result.effects:
-            self.line(begin, ("? ", BAD), f"{result.scenario.name:{NAME}}  ", tr("not known"))
+            self.line(prefix, ("? ", BAD_STYLE), f"{result.scenario.name:{NAME_WIDTH}}  ", tr("not known"))
         for number, effect in enumerate(result.effects):
-            style = BAD if effect.is_bad(synchronous) else ""
-            fault = result.scenario.name if name_too and not number else ""
-            who, outage = formatting.who_writes(effect, leader), formatting.outage_text(effect)
+            style = BAD_STYLE if effect.is_bad(synchronous) else ""
+            fault = result.scenario.name if show_name and not number else ""
+            writers, outage = formatting.who_writes(effect, leader), formatting.outage_text(effect)
             self.line(
-                begin, ("! " if style else "  ", style), f"{fault:{NAME}}  ",
-                (f"{who:{self._who}}  ", style), f"{outage:{self._outage}}  ",
-                formatting.loss_text(effect), formatting.share_text(effect, result),
-            )  # fmt: skip
+                prefix,
+                ("! " if style else "  ", style),
+                f"{fault:{NAME_WIDTH}}  ",
+                (f"{writers:{self._writers_width}}  ", style),
+                f"{outage:{self._outage_width}}  ",
+                formatting.loss_text(effect),
+                formatting.share_text(effect, result),
+            )
 
 
 def print_table(
-    described: ClusterSpec, known: EffectiveSettings, found: Iterable[ScenarioResult]
+    spec: ClusterSpec, settings: EffectiveSettings, result_stream: Iterable[ScenarioResult]
 ) -> list[ScenarioResult]:
-    """All faults, and below them what should surprise nobody."""
-    sheet = Sheet(described)
-    for line in formatting.cluster_text(described, known).splitlines():
+    """Print the table of all scenarios, followed by surprises, corrected settings and the simulation's limits.
+
+    Args:
+        spec: The simulated cluster.
+        settings: The cluster's settings as Patroni uses them.
+        result_stream: The results; each row is printed as soon as its result arrives.
+
+    Returns:
+        The printed results.
+    """
+    sheet = Sheet(spec)
+    for line in formatting.cluster_text(spec, settings).splitlines():
         sheet.line(line)
     sheet.line()
     sheet.heading()
     results = []
-    for result in found:
-        sheet.row(result, described.leader, known.synchronous)
+    for result in result_stream:
+        sheet.row(result, spec.leader, settings.synchronous)
         results.append(result)
     sheet.line()
-    for surprise in surprises(results, known.synchronous):
+    for surprise in surprises(results, settings.synchronous):
         sheet.paragraph(f"{surprise.text} ({', '.join(surprise.faults)})", "! ")
-    for sentence in formatting.corrections_text(known):
+    for sentence in formatting.corrections_text(settings):
         sheet.paragraph(sentence, "! ")
-    for sentence in formatting.limits_text(described):
+    for sentence in formatting.limits_text(spec):
         sheet.paragraph(sentence, style="dim")
-    bad = (one.scenario.name for one in results if any(effect.is_bad(known.synchronous) for effect in one.effects))
-    sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=next(bad, results[0].scenario.name)))
+    bad_scenarios = (
+        result.scenario.name
+        for result in results
+        if any(effect.is_bad(settings.synchronous) for effect in result.effects)
+    )
+    sheet.paragraph(
+        tr("To see why, in Patroni's own words: --tell {fault}", fault=next(bad_scenarios, results[0].scenario.name))
+    )
     return results
 
 
-def differing(found: Iterator[ScenarioResult]) -> Iterator[tuple[ScenarioResult, ScenarioResult]]:
-    """The pairs, one result from each configuration, that end differently."""
-    return ((one, other) for one, other in zip(found, found, strict=True) if differ(one.effects, other.effects))
+def differing(result_stream: Iterator[ScenarioResult]) -> Iterator[tuple[ScenarioResult, ScenarioResult]]:
+    """Select the scenarios that end differently with two configurations.
+
+    Args:
+        result_stream: For each scenario, the result with the first configuration and then that with the second.
+
+    Returns:
+        A lazy iterator over the pairs of results that differ.
+    """
+    return (
+        (before, after)
+        for before, after in zip(result_stream, result_stream, strict=True)
+        if differ(before.effects, after.effects)
+    )
 
 
 def print_differences(
-    described: ClusterSpec,
-    known: Sequence[EffectiveSettings],
+    spec: ClusterSpec,
+    settings: Sequence[EffectiveSettings],
     pairs: Iterable[tuple[ScenarioResult, ScenarioResult]],
     names: Sequence[str],
 ) -> None:
-    """The settings and the faults in which two configurations differ."""
-    sheet = Sheet(described)
-    before, after = known
+    """Print the settings and the scenarios in which two configurations differ.
+
+    Args:
+        spec: The cluster with the first configuration.
+        settings: The effective settings of the first and of the second configuration.
+        pairs: The results that differ, from ``differing``.
+        names: The sources of the first configuration, followed by the one source of the second.
+    """
+    sheet = Sheet(spec)
+    before, after = settings
     sheet.line(f"- {', '.join(names[:-1])}")
     sheet.line(f"+ {names[-1]}")
     sheet.line()
     for line in formatting.settings_that_differ(before, after):
         sheet.line(line)
     number = 0
-    for number, (one, other) in enumerate(pairs, start=1):
+    for number, (old_result, new_result) in enumerate(pairs, start=1):
         if number == 1:
             sheet.line()
             sheet.heading("    ")
-        sheet.row(one, described.leader, before.synchronous, "- ")
-        sheet.row(other, described.leader, after.synchronous, "+ ", name_too=False)
+        sheet.row(old_result, spec.leader, before.synchronous, "- ")
+        sheet.row(new_result, spec.leader, after.synchronous, "+ ", show_name=False)
     if not number:
         sheet.line(tr("Every fault ends as before."))
 
 
-def print_trace(described: ClusterSpec, result: ScenarioResult) -> None:
-    """A typical run, as its members' Patroni has logged it. What a member repeats is told once."""
-    sheet = Sheet(described)
+def print_trace(spec: ClusterSpec, result: ScenarioResult) -> None:
+    """Print the Patroni log of a typical run. A message that a member repeats is printed once.
+
+    Args:
+        spec: The simulated cluster.
+        result: The result of the scenario to trace.
+    """
+    sheet = Sheet(spec)
     sheet.line((f"{result.scenario.name}{tr(':')} {result.scenario.title}", "bold"))
     lines = result.told
-    member, source = (max((len(getattr(line, part)) for line in lines), default=0) for part in ("member", "source"))
+    member_width, source_width = (
+        max((len(getattr(line, part)) for line in lines), default=0) for part in ("member", "source")
+    )
     for line in lines:
         sheet.line(
             f"{decimal(line.at, 2):>7} s  ",
-            f"{line.member:{member}}  ",
-            (f"{line.source:{source}}  ", "dim"),
+            f"{line.member:{member_width}}  ",
+            (f"{line.source:{source_width}}  ", "dim"),
             line.text,
         )
 
 
 def print_document(
-    described: ClusterSpec, known: Sequence[EffectiveSettings], found: Iterator[ScenarioResult], tells: bool
+    spec: ClusterSpec, settings: Sequence[EffectiveSettings], result_stream: Iterator[ScenarioResult], with_trace: bool
 ) -> list[ScenarioResult]:
-    """Print what a program gets, and return the results with the first configuration."""
-    pairs = list(differing(found)) if len(known) > 1 else None
-    results = list(found) if pairs is None else [one for one, _ in pairs]
-    cluster = described.cluster
+    """Print the results as a ``SimulateJson`` document.
+
+    Args:
+        spec: The cluster with the first configuration.
+        settings: The effective settings of each configuration; two for a comparison.
+        result_stream: The results; for a comparison, alternating between the two configurations.
+        with_trace: Include the trace of the first scenario, unless this is a comparison.
+
+    Returns:
+        The printed results of the first configuration.
+    """
+    pairs = list(differing(result_stream)) if len(settings) > 1 else None
+    results = list(result_stream) if pairs is None else [before for before, _ in pairs]
+    cluster = spec.cluster
     document: json_output.SimulateJson = {
         "patroni": version("patroni"),
-        "members": list(cluster.members), "etcd": list(cluster.etcd), "leader": described.leader,
-        "settings": dict(known[0].settings),
-        "corrections": known[0].corrections,
-        "not_simulated": list(described.not_simulated),
-        "faults": _faults(results),
-        "surprises": list(surprises(results, known[0].synchronous)),
-    }  # fmt: skip
+        "members": list(cluster.members),
+        "etcd": list(cluster.etcd),
+        "leader": spec.leader,
+        "settings": dict(settings[0].settings),
+        "corrections": settings[0].corrections,
+        "not_simulated": list(spec.not_simulated),
+        "faults": _scenario_documents(results),
+        "surprises": list(surprises(results, settings[0].synchronous)),
+    }
     if pairs is not None:
-        document["against"] = _faults(other for _, other in pairs)
-    elif tells:
+        document["against"] = _scenario_documents(after for _, after in pairs)
+    elif with_trace:
         document["told"] = [
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
             for line in results[0].told
@@ -168,17 +257,24 @@ def print_document(
     return results
 
 
-def _faults(results: Iterable[ScenarioResult]) -> list[json_output.ScenarioJson]:
-    """Their part of the document."""
+def _scenario_documents(results: Iterable[ScenarioResult]) -> list[json_output.ScenarioJson]:
+    """Return the JSON form of each scenario's result."""
     return [
-        {"name": each.scenario.name, "title": each.scenario.title, "effects": [_effect(one) for one in each.effects]}
-        for each in results
+        {
+            "name": result.scenario.name,
+            "title": result.scenario.title,
+            "effects": [_outcome_document(effect) for effect in result.effects],
+        }
+        for result in results
     ]
 
 
-def _effect(effect: OutcomeSummary) -> json_output.OutcomeSummaryJson:
+def _outcome_document(effect: OutcomeSummary) -> json_output.OutcomeSummaryJson:
     return {
-        "kind": effect.kind, "share": effect.share, "writers": list(effect.writers),
+        "kind": effect.kind,
+        "share": effect.share,
+        "writers": list(effect.writers),
         "outage_seconds": None if effect.outage is None else [round(seconds, 1) for seconds in effect.outage],
-        "lost_seconds": round(effect.lost_seconds, 1), "two_writers_seconds": round(effect.twice_seconds, 1),
-    }  # fmt: skip
+        "lost_seconds": round(effect.lost_seconds, 1),
+        "two_writers_seconds": round(effect.twice_seconds, 1),
+    }

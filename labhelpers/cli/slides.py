@@ -1,4 +1,4 @@
-"""``workshop slides``: the slides of a class."""
+"""``workshop slides``: builds the slide decks for a class."""
 
 from __future__ import annotations
 
@@ -38,17 +38,17 @@ def slides(chapters: tuple[str, ...], sources: tuple[Path, ...], output: Path | 
     from labhelpers.course.authoring.chapter_index import own_folder
     from labhelpers.trainer.slides import make_decks
 
-    made = make_decks(chapters, sources or (own_folder() / "runs",), output or own_folder() / "slides")
-    if made.left_out:
-        listed = " ".join(made.left_out)
-        click.echo(tr("These chapters have no slides and are left out: {listed}.", listed=listed), err=True)
-    _say_what_lacks(made)
-    click.echo(tr("{count} decks in {directory}", count=len(made.made), directory=made.directory.as_uri()))
+    decks = make_decks(chapters, sources or (own_folder() / "runs",), output or own_folder() / "slides")
+    if decks.left_out:
+        numbers = " ".join(decks.left_out)
+        click.echo(tr("These chapters have no slides and are left out: {listed}.", listed=numbers), err=True)
+    _warn_of_missing_charts(decks)
+    click.echo(tr("{count} decks in {directory}", count=len(decks.editions), directory=decks.directory.as_uri()))
 
 
-def _say_what_lacks(made: Decks) -> None:
+def _warn_of_missing_charts(decks: Decks) -> None:
     for language in LANGUAGES:
-        numbers = " ".join(deck.chapter.number for deck in made.without_outputs if deck.language == language)
+        numbers = " ".join(deck.chapter.number for deck in decks.without_outputs if deck.language == language)
         if numbers:
-            run = command_hint(f"run {numbers} --language {language}")
-            click.echo(tr("Some charts are missing. Execute their chapters: {run}", run=run), err=True)
+            run_hint = command_hint(f"run {numbers} --language {language}")
+            click.echo(tr("Some charts are missing. Execute their chapters: {run}", run=run_hint), err=True)

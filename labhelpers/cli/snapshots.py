@@ -1,4 +1,4 @@
-"""``workshop goto``, ``snapshot`` and ``snapshots``: keep and restore the lab's states."""
+"""``workshop goto``, ``snapshot`` and ``snapshots``: take, restore and manage a lab's snapshots."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ if TYPE_CHECKING:
     from labhelpers.lifecycle.snapshots.records import Snapshot
 
 
-def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """The chapters' numbers and the saves' names that begin with what is typed."""
+def _complete_snapshots(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+    """Complete the name of a snapshot and, for ``goto``, the number of a chapter."""
     from labhelpers.common.paths import LabPaths
     from labhelpers.course.authoring.chapter_index import chapter_numbers
     from labhelpers.lifecycle.snapshots.records import FRESH, read_snapshots
 
-    names = [save.name for save in read_snapshots(LabPaths(ctx.params.get("lab") or default_lab()))]
+    names = [record.name for record in read_snapshots(LabPaths(ctx.params.get("lab") or default_lab()))]
     chapters = [*chapter_numbers(), FRESH] if param.name == "target" else []
     return [name for name in (*chapters, *names) if name.startswith(incomplete)]
 
@@ -46,7 +46,7 @@ def _complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 @click.argument(
     "target",
     metavar="CHAPTER|SNAPSHOT",
-    shell_complete=_complete,
+    shell_complete=_complete_snapshots,
     help=tr("A chapter's number, a snapshot's name, or fresh."),
 )
 def goto(lab: str, target: str, as_json: bool) -> None:
@@ -54,14 +54,18 @@ def goto(lab: str, target: str, as_json: bool) -> None:
     from labhelpers.lab.lab import open_lab
 
     with steps() as report:
-        arrival = start_states.goto(open_lab(lab), target, progress=report)
+        result = start_states.goto(open_lab(lab), target, progress=report)
     if as_json:
-        json_output.print_document(json_output.GotoJson(
-            lab=lab, save=arrival.save.name if arrival.save else None,
-            kept=arrival.automatic.name if arrival.automatic else None, seconds=round(arrival.ready_seconds, 1),
-        ))  # fmt: skip
+        json_output.print_document(
+            json_output.GotoJson(
+                lab=lab,
+                save=result.snapshot.name if result.snapshot else None,
+                kept=result.automatic.name if result.automatic else None,
+                seconds=round(result.ready_seconds, 1),
+            )
+        )
     else:
-        click.echo(arrival.describe())
+        click.echo(result.describe())
 
 
 @click.command(
@@ -79,14 +83,14 @@ def snapshot(lab: str, name: str, force: bool) -> None:
     from labhelpers.lifecycle.snapshots import operations
 
     with steps() as report:
-        arrival = operations.save(open_lab(lab), name, replace=force, progress=report)
-    took, back = duration(arrival.ready_seconds), command_hint(f"goto {name}", lab)
+        result = operations.save(open_lab(lab), name, replace=force, progress=report)
+    elapsed, goto_hint = duration(result.ready_seconds), command_hint(f"goto {name}", lab)
     click.echo(
         tr(
             "The snapshot {name!r} is taken; the lab is running again ({took}). Return to this snapshot: {back}",
             name=name,
-            took=took,
-            back=back,
+            took=elapsed,
+            back=goto_hint,
         )
     )
 
@@ -102,13 +106,7 @@ def snapshot(lab: str, name: str, force: bool) -> None:
     )
 )
 @lab_option
-@click.option(
-    "--delete",
-    "deleted",
-    metavar="NAME",
-    shell_complete=_complete,
-    help=tr("Delete a snapshot."),
-)
+@click.option("--delete", "deleted", metavar="NAME", shell_complete=_complete_snapshots, help=tr("Delete a snapshot."))
 @click.option(
     "--export",
     "exported",
@@ -132,7 +130,7 @@ def snapshots(
     from labhelpers.lifecycle.snapshots import archive, operations
     from labhelpers.lifecycle.snapshots.records import read_snapshots
 
-    paths, done = LabPaths(lab), json_output.SnapshotsJson(saves=[])
+    paths, document = LabPaths(lab), json_output.SnapshotsJson(saves=[])
     if deleted:
         operations.find_in(paths, deleted)
         with steps() as report:
@@ -141,62 +139,66 @@ def snapshots(
         click.echo(tr("The snapshot {deleted!r} is deleted.", deleted=deleted), err=as_json)
     if exported:
         with steps() as report:
-            chosen = operations.find_in(paths, exported[0])
-            file = archive.export(chosen, paths, Path(exported[1]), progress=report)
+            exported_snapshot = operations.find_in(paths, exported[0])
+            file = archive.export(exported_snapshot, paths, Path(exported[1]), progress=report)
         size = megabytes(file.stat().st_size)
         click.echo(
-            tr("{file}: the snapshot {chosen!r} ({size}).", file=file, chosen=chosen.name, size=size), err=as_json
+            tr("{file}: the snapshot {chosen!r} ({size}).", file=file, chosen=exported_snapshot.name, size=size),
+            err=as_json,
         )
-        done["exported"] = str(file)
+        document["exported"] = str(file)
     if imported:
         from labhelpers.lab.lab import open_lab
 
         with steps() as report:
-            taken = archive.take(open_lab(lab), imported, progress=report)
-        go = command_hint(f"goto {taken.name}", lab)
-        click.echo(tr("The snapshot {taken!r} is imported. Go to it: {go}", taken=taken.name, go=go), err=as_json)
-        done["imported"] = taken.name
+            imported_snapshot = archive.take(open_lab(lab), imported, progress=report)
+        goto_hint = command_hint(f"goto {imported_snapshot.name}", lab)
+        click.echo(
+            tr("The snapshot {taken!r} is imported. Go to it: {go}", taken=imported_snapshot.name, go=goto_hint),
+            err=as_json,
+        )
+        document["imported"] = imported_snapshot.name
     if (deleted or exported or imported) and not as_json:
         return
-    found = read_snapshots(paths)
-    if not (found or paths.exists or as_json):
+    records = read_snapshots(paths)
+    if not (records or paths.exists or as_json):
         raise LabNotFoundError(lab)
     sizes = operations.sizes(paths)
-    done["saves"] = [_row(save, found, sizes) for save in found]
+    document["saves"] = [_row(record, records, sizes) for record in records]
     if as_json:
-        json_output.print_document(done)
+        json_output.print_document(document)
     else:
-        _print(done["saves"])
+        _print(document["saves"])
 
 
 def _print(rows: list[json_output.SnapshotJson]) -> None:
     if not rows:
-        keep = command_hint(tr("snapshot NAME"))
-        click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=keep))
+        snapshot_hint = command_hint(tr("snapshot NAME"))
+        click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=snapshot_hint))
         return
-    kinds = {
-        "named": tr("named"),
-        "automatic": tr("automatic"),
-        "state": tr("chapter's state"),
-    }
+    kinds = {"named": tr("named"), "automatic": tr("automatic"), "state": tr("chapter's state")}
     headings = (tr("Name"), tr("Kind"), tr("Made"), tr("Size"), tr("only here"))
     lines = [
-        (row["name"], kinds[row["kind"]],
-         datetime.datetime.fromisoformat(row["created_at"]).strftime("%Y-%m-%d %H:%M:%S"),
-         megabytes(row["size_bytes"]), megabytes(row["own_bytes"]))
+        (
+            row["name"],
+            kinds[row["kind"]],
+            datetime.datetime.fromisoformat(row["created_at"]).strftime("%Y-%m-%d %H:%M:%S"),
+            megabytes(row["size_bytes"]),
+            megabytes(row["own_bytes"]),
+        )
         for row in rows
-    ]  # fmt: skip
+    ]
     print_table(headings, lines, right=(3, 4))
 
 
-def _row(save: Snapshot, others: list[Snapshot], sizes: dict[str, int]) -> json_output.SnapshotJson:
-    """``own_bytes`` are in no other save: deleting this one frees them unless the lab itself uses it."""
-    elsewhere = {layer for other in others if other.id != save.id for layer in other.layers}
+def _row(record: Snapshot, all_records: list[Snapshot], sizes: dict[str, int]) -> json_output.SnapshotJson:
+    """Return a snapshot's JSON form. Deleting the snapshot frees its ``own_bytes``, unless the lab uses them."""
+    shared_layers = {layer for other in all_records if other.id != record.id for layer in other.layers}
     return {
-        "name": save.name,
-        "kind": save.kind,
-        "created_at": save.created_at,
-        "size_bytes": sum(sizes.get(layer, 0) for layer in save.layers),
-        "own_bytes": sum(sizes.get(layer, 0) for layer in save.layers if layer not in elsewhere),
-        "layers": list(save.layers),
+        "name": record.name,
+        "kind": record.kind,
+        "created_at": record.created_at,
+        "size_bytes": sum(sizes.get(layer, 0) for layer in record.layers),
+        "own_bytes": sum(sizes.get(layer, 0) for layer in record.layers if layer not in shared_layers),
+        "layers": list(record.layers),
     }

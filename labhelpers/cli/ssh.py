@@ -1,4 +1,4 @@
-"""``workshop ssh`` and ``ssh-config``: reach the nodes with OpenSSH, as at work."""
+"""``workshop ssh`` and ``ssh-config``: connect to the nodes with OpenSSH, as in production."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import shutil
 import click
 
 from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import complete_nodes, lab_option, tell_what_was_cut_off
+from labhelpers.cli.options import complete_nodes, lab_option, warn_if_unfinished
 from labhelpers.common import command_hints
 from labhelpers.common.errors import HostError, LabError, LabNotFoundError
 from labhelpers.common.i18n import state_text, tr
@@ -24,12 +24,7 @@ from labhelpers.common.i18n import state_text, tr
 )
 @lab_option
 @click.argument("node", shell_complete=complete_nodes, help=tr("A node's name, such as pg-1."))
-@click.argument(
-    "command",
-    nargs=-1,
-    type=click.UNPROCESSED,
-    help=tr("What to run there; without it, a shell."),
-)
+@click.argument("command", nargs=-1, type=click.UNPROCESSED, help=tr("What to run there; without it, a shell."))
 def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     from labhelpers.common.paths import LabPaths
     from labhelpers.lab import exam_mode
@@ -44,11 +39,11 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     if not paths.exists or state == "absent" or not bridge_is_up(topology):
         raise LabNotFoundError(lab)
     if state != "running":
-        heal = command_hints.command_hint("heal", lab)
-        if exam_mode.holder(paths):  # a shift is practice for a place that has no `heal`
-            heal = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
-        raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=heal))
-    tell_what_was_cut_off(lab)
+        remedy = command_hints.command_hint("heal", lab)
+        if exam_mode.holder(paths):  # a shift is practice for production, which has no `heal`
+            remedy = f"sudo lxc-{'unfreeze' if state == 'frozen' else 'start'} -P {topology.lxc_path} {name}"
+        raise LabError(tr("{node} is {state}. Bring it back: {heal}", node=name, state=state_text(state), heal=remedy))
+    warn_if_unfinished(lab)
     client = shutil.which("ssh")
     if client is None:
         raise HostError(tr("This machine has no ssh. Install it: sudo apt install openssh-client"))

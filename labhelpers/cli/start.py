@@ -14,7 +14,7 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LANGUAGES, Language, tr
 
 SERVER = "server.pid"
-"""The file of a lab that names the process of its JupyterLab."""
+"""The name of the file that holds the pid of a lab's JupyterLab."""
 
 
 @click.command(
@@ -30,10 +30,7 @@ SERVER = "server.pid"
 )
 @lab_option
 @click.option(
-    "--language",
-    "spoken",
-    type=click.Choice(LANGUAGES),
-    help=tr("Default: the one that the browser asks for."),
+    "--language", "spoken", type=click.Choice(LANGUAGES), help=tr("Default: the one that the browser asks for.")
 )
 @click.option(
     "--port",
@@ -42,11 +39,7 @@ SERVER = "server.pid"
     show_default=True,
     help=tr("JupyterLab's port on this machine."),
 )
-@click.option(
-    "--no-browser",
-    is_flag=True,
-    help=tr("Print the address and don't open a browser."),
-)
+@click.option("--no-browser", is_flag=True, help=tr("Print the address and don't open a browser."))
 def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> None:
     from labhelpers.cli.lab import ensure_up
     from labhelpers.common.errors import LabError
@@ -57,26 +50,26 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
     from labhelpers.jupyter import jupyterlab_settings, server_extension
     from labhelpers.lab.nodes.host import require_root_without_terminal
 
-    first = chapter_files()[0]
+    first_chapter = chapter_files()[0]
     require_root_without_terminal()
-    root = _notebooks()
+    root = _prepare_notebooks()
     ensure_up(lab)
-    _undo_what_a_reboot_left(lab)
+    _restart_auto_undo(lab)
     ensure_kernels()
     jupyterlab_settings.ensure_settings()
     paths = LabPaths(lab)
     directory = paths.root / "jupyter"
-    server = _running(directory)
+    server = _running_server(directory)
     if server:
         click.echo(tr("JupyterLab is already running."), err=True)
         click.echo(server_extension.address_message(server), err=True)
         if not no_browser and _has_desktop():
             click.launch(server_extension.address(server))
         return
-    jupyterlab_settings.ensure_workspaces(directory / "workspaces", first)
-    theirs = environment(lab)
+    jupyterlab_settings.ensure_workspaces(directory / "workspaces", first_chapter)
+    kernel_environment = environment(lab)
     os.environ.clear()
-    os.environ.update(theirs)
+    os.environ.update(kernel_environment)
     os.environ["SHELL"] = "/bin/bash"
     if spoken:
         os.environ[server_extension.CHOSEN] = spoken
@@ -106,20 +99,20 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
 
     try:
         LabApp.launch_instance(argv=argv)
-    except SystemExit as end:
-        if end.code not in (None, 0):
-            another = command_hint("start --port 8889")
+    except SystemExit as exit_error:
+        if exit_error.code not in (None, 0):
+            port_hint = command_hint("start --port 8889")
             raise LabError(
                 tr(
                     "JupyterLab could not start; its messages are above. If the port is taken, choose another: "
                     "{another}",
-                    another=another,
+                    another=port_hint,
                 )
             ) from None
 
 
-def _undo_what_a_reboot_left(lab: str) -> None:
-    """Incidents stay in the journal when this machine or container is killed, and their automatic undo does not."""
+def _restart_auto_undo(lab: str) -> None:
+    """Restart the automatic undo if the journal has incidents, which outlive a killed machine or container."""
     from labhelpers.common.paths import LabPaths
 
     if any(LabPaths(lab).journal.glob("*.json")):
@@ -128,8 +121,8 @@ def _undo_what_a_reboot_left(lab: str) -> None:
         auto_undo.start(lab, LabPaths(lab).log)
 
 
-def _notebooks() -> Path:
-    """The folder that JupyterLab shows: the clone's or, once the notebooks are delivered there, the person's own."""
+def _prepare_notebooks() -> Path:
+    """Return the folder that JupyterLab shows: the clone's, or the user's own after copying the notebooks there."""
     from labhelpers.course.authoring.chapter_index import OWN, notebooks_directory, own_folder
     from labhelpers.course.authoring.install import deliver
 
@@ -149,15 +142,15 @@ def _notebooks() -> Path:
     return own_folder()
 
 
-def _running(directory: Path) -> dict[str, Any] | None:
-    """Jupyter's description of the lab's JupyterLab, if this user has one running."""
+def _running_server(directory: Path) -> dict[str, Any] | None:
+    """Return Jupyter's description of the lab's JupyterLab, or None if this user has none running."""
     from jupyter_server.serverapp import list_running_servers
 
     file = directory / SERVER
-    process = file.read_text(encoding="ascii", errors="replace") if file.exists() else None
-    return next((server for server in list_running_servers() if str(server["pid"]) == process), None)
+    pid = file.read_text(encoding="ascii", errors="replace") if file.exists() else None
+    return next((server for server in list_running_servers() if str(server["pid"]) == pid), None)
 
 
 def _has_desktop() -> bool:
-    """Whether a graphical browser can open. On a server, Python would choose a text browser."""
+    """Return whether a graphical browser can open. On a server, Python would choose a text browser."""
     return bool(os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"))

@@ -1,8 +1,8 @@
-"""Decides which of a person's settings child processes and connections inherit.
+"""Decides which of the user's environment variables and settings child processes and connections inherit.
 
-Only listed variables pass, because nobody can name all those that change what a program does (``PYTHONPATH``,
+Only listed variables are inherited, because nobody can name all those that change what a program does (``PYTHONPATH``,
 ``BASH_ENV``, ``ANSIBLE_*``, ``PGSERVICE``, …), and root does not go through ``sudo``, which has such a list. A
-trainee's kernels and terminals keep everything except what would change the lab's own tools.
+trainee's kernels and terminals keep everything except the variables that would affect the lab's own tools.
 """
 
 from __future__ import annotations
@@ -16,33 +16,43 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from fabric import Config
 
-SPOKEN = {"LC_ALL": "C.UTF-8"}
-"""The locale of ``sudo`` and of what runs as root, because their messages are parsed."""
+C_LOCALE = {"LC_ALL": "C.UTF-8"}
+"""The locale of ``sudo`` and of processes that run as root, because their messages are parsed."""
 
-PASSES = frozenset({
+INHERITED_VARIABLES = frozenset({
     "PATH", "HOME", "USER", "LOGNAME", "TERM", "TZ",
     "http_proxy", "https_proxy", "ftp_proxy", "all_proxy", "no_proxy",
     "HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "ALL_PROXY", "NO_PROXY",
 })  # fmt: skip
-"""What every process may know: where programs are, who runs it, and the site's proxies and certificates (the image is
-downloaded)."""
+"""Variables that every child process inherits: the search path, the user and the site's proxies.
 
-OURS = "WORKSHOP_"
+The proxies are needed to download the image.
+"""
+
+WORKSHOP_PREFIX = "WORKSHOP_"
 """The prefix of the workshop's own variables."""
 
-NOT_FOR_A_KERNEL = ("PG", "ANSIBLE_", "FABRIC_", "INVOKE_", "PYTHON")
-"""Prefixes of the variables that the course's kernels and terminals do not inherit
-(https://www.postgresql.org/docs/17/libpq-envars.html, https://docs.python.org/3/using/cmdline.html)."""
+KERNEL_EXCLUDED_PREFIXES = ("PG", "ANSIBLE_", "FABRIC_", "INVOKE_", "PYTHON")
+"""Prefixes of the variables that the course's kernels and terminals do not inherit.
 
-OF_A_SHELL = frozenset({"BASH_ENV", "ENV", "CDPATH", "POSIXLY_CORRECT"})
-"""Variables that run code before a cell's script or change what it means
-(https://www.gnu.org/software/bash/manual/html_node/Bash-Variables.html). A terminal reads ``~/.bashrc`` anyway."""
+See https://www.postgresql.org/docs/17/libpq-envars.html and https://docs.python.org/3/using/cmdline.html.
+"""
 
-OF_PYTHON_THAT_PASS = frozenset({"PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE", "PYTHONUTF8", "PYTHONIOENCODING"})
+SHELL_VARIABLES = frozenset({"BASH_ENV", "ENV", "CDPATH", "POSIXLY_CORRECT"})
+"""Variables that run code before a cell's script or change its meaning.
+
+A terminal reads ``~/.bashrc`` anyway. See https://www.gnu.org/software/bash/manual/html_node/Bash-Variables.html.
+"""
+
+INHERITED_PYTHON_VARIABLES = frozenset(
+    {"PYTHONUNBUFFERED", "PYTHONDONTWRITEBYTECODE", "PYTHONUTF8", "PYTHONIOENCODING"}
+)
 
 NOWHERE = "/nonexistent"
-"""A path that Debian keeps free
-(https://www.debian.org/doc/debian-policy/ch-opersys.html#non-existent-home-directories)."""
+"""A path that never exists on Debian.
+
+See https://www.debian.org/doc/debian-policy/ch-opersys.html#non-existent-home-directories.
+"""
 
 LIBPQ = {
     "sslmode": "prefer", "gssencmode": "disable", "sslrootcert": NOWHERE, "sslcert": NOWHERE, "sslkey": NOWHERE,
@@ -53,22 +63,41 @@ LIBPQ = {
 PACKAGE_PARENT = Path(__file__).resolve().parents[2]
 
 
-def for_child(given: Mapping[str, str] | None = None) -> dict[str, str]:
-    """The environment of a process that the lab starts for itself, as root or not."""
-    environ = os.environ if given is None else given
-    passed = {name: value for name, value in environ.items() if name in PASSES or name.startswith(OURS)}
-    return {**passed, **SPOKEN}
+def for_child(source: Mapping[str, str] | None = None) -> dict[str, str]:
+    """Return the environment for a process that the lab starts for itself, as root or not.
+
+    Args:
+        source: The environment to filter; None for this process's.
+
+    Returns:
+        The listed variables and the workshop's own, with a fixed locale.
+    """
+    environ = os.environ if source is None else source
+    inherited = {
+        name: value
+        for name, value in environ.items()
+        if name in INHERITED_VARIABLES or name.startswith(WORKSHOP_PREFIX)
+    }
+    return {**inherited, **C_LOCALE}
 
 
 def as_child(environment: Mapping[str, str] | None = None) -> dict[str, Any]:
-    """Arguments with which ``subprocess`` starts a process of the lab. Neither the person's umask matters nor the
-    current directory, which may be gone or closed to root."""
+    """Return the keyword arguments with which ``subprocess`` starts a process of the lab.
+
+    The process depends neither on the user's umask nor on the current directory, which may be deleted or inaccessible
+    to root.
+
+    Args:
+        environment: The process's environment; by default that of ``for_child``.
+
+    Returns:
+        The arguments ``env``, ``cwd`` and ``umask``.
+    """
     return {"env": dict(environment or for_child()), "cwd": "/", "umask": 0o022}
 
 
 def for_python() -> dict[str, str]:
-    """The environment of a process that :func:`python_argv` starts: it has only our values of Python's own
-    variables."""
+    """Return the environment for a command from ``python_argv``, with only our values of Python's own variables."""
     return {**for_child(), **PYTHON}
 
 
@@ -76,36 +105,60 @@ PYTHON = {"PYTHONPATH": str(PACKAGE_PARENT), "PYTHONUTF8": "1"}
 
 
 def python_argv(module: str, *arguments: str) -> list[str]:
-    """The command that runs a module of this package: nothing is imported from the current directory (``-P``) or from
-    the user's own packages (``-s``)."""
+    """Return the command line that runs a module of this package.
+
+    Nothing is imported from the current directory (``-P``) or from the user's own packages (``-s``).
+
+    Args:
+        module: The module's dotted name.
+        *arguments: The module's command-line arguments.
+
+    Returns:
+        The argument vector, starting with this Python interpreter.
+    """
     return [sys.executable, "-P", "-s", "-m", module, *arguments]
 
 
-def for_kernel(near: Sequence[str] = ()) -> dict[str, str]:
-    """The environment of a trainee's kernel or terminal: the present one without what would change the lab's tools.
+def for_kernel(direct_hosts: Sequence[str] = ()) -> dict[str, str]:
+    """Return the environment for a trainee's kernel or terminal.
 
-    ``near``: hosts that ``curl`` and similar tools reach directly, without the site's proxy.
+    Args:
+        direct_hosts: Hosts that ``curl`` and similar tools must reach without the site's proxy.
+
+    Returns:
+        This process's environment, without the variables that would affect the lab's tools.
     """
-    kept = {
+    inherited = {
         name: value
         for name, value in os.environ.items()
-        if name in OF_PYTHON_THAT_PASS or not (name.startswith(NOT_FOR_A_KERNEL) or name in OF_A_SHELL)
+        if name in INHERITED_PYTHON_VARIABLES
+        or not (name.startswith(KERNEL_EXCLUDED_PREFIXES) or name in SHELL_VARIABLES)
     }
-    theirs = kept.get("no_proxy") or kept.get("NO_PROXY") or ""
-    direct = ",".join(dict.fromkeys([*filter(None, theirs.split(",")), *near]))
-    return {**kept, "no_proxy": direct, "NO_PROXY": direct} if near else kept
+    user_no_proxy = inherited.get("no_proxy") or inherited.get("NO_PROXY") or ""
+    no_proxy = ",".join(dict.fromkeys([*filter(None, user_no_proxy.split(",")), *direct_hosts]))
+    return {**inherited, "no_proxy": no_proxy, "NO_PROXY": no_proxy} if direct_hosts else inherited
 
 
 def forget_libpq() -> None:
-    """Remove libpq's variables from this process. libpq reads them at each connection, and no parameter overrides
-    ``PGSERVICE``."""
+    """Remove libpq's variables from this process's environment.
+
+    libpq reads them at each connection, and no connection parameter overrides ``PGSERVICE``.
+    """
     for name in [name for name in os.environ if name.startswith("PG")]:
         os.environ.pop(name, None)
 
 
 def fabric_config(**runners: Any) -> Config:
-    """Fabric's built-in settings only: no ``ssh_config`` (whose ``Match exec`` runs commands), no ``fabric.yml`` or
-    ``invoke.yml`` of the person or of the machine."""
+    """Return a Fabric configuration that ignores the user's and the machine's configuration files.
+
+    It reads no ``ssh_config`` (whose ``Match exec`` runs commands), no ``fabric.yml`` and no ``invoke.yml``.
+
+    Args:
+        **runners: Runner classes that replace Fabric's own, by their key in ``Config.runners``.
+
+    Returns:
+        Fabric's built-in settings with those runners.
+    """
     from fabric import Config
     from paramiko import SSHConfig
 

@@ -1,10 +1,9 @@
-"""The selected lab, and commands that target it.
+"""Tracks the selected lab, and composes the commands that messages suggest for it.
 
-People copy the command at the end of a message, so it must reach the lab that the message is about. It has ``--lab``
-only if the person's shell or notebook would otherwise select another lab.
+Users copy the command at the end of a message, so it must reach the lab that the message is about. It has ``--lab``
+only if the user's shell or notebook would otherwise select another lab. For example::
 
->>> command_hint("heal", "scratch")
-'./workshop heal --lab scratch'
+    command_hint("heal", "scratch")  # './workshop heal --lab scratch'
 """
 
 from __future__ import annotations
@@ -31,39 +30,50 @@ _selection: _Selection | None = None
 
 @contextmanager
 def selecting(lab: str) -> Iterator[None]:
-    """Within this context, ``lab`` is the default lab: the one that the running command got by ``--lab``."""
+    """Make a lab the default lab for the duration of a ``with`` block.
+
+    Args:
+        lab: The name of the lab that the running command received with ``--lab``.
+    """
     global _selection
-    before = _selection
+    previous = _selection
     # Messages of JupyterLab's server are read in the shell that started it, whose environment differs.
     _selection = _Selection(lab, shell_lab())
     program()
     try:
         yield
     finally:
-        _selection = before
+        _selection = previous
 
 
 def default_lab() -> str:
-    """The default lab: the running command's, else :func:`shell_lab`."""
+    """Return the name of the running command's lab or, outside a command, that of ``shell_lab``."""
     return _selection.lab if _selection else shell_lab()
 
 
 def shell_lab() -> str:
-    """The lab of a command that is typed without ``--lab``: ``WORKSHOP_LAB``, else the trainee's."""
+    """Return the lab of a command that is typed without ``--lab``: ``WORKSHOP_LAB``, else the trainee's lab."""
     return _selection.shell_lab if _selection else os.environ.get("WORKSHOP_LAB") or MAIN
 
 
 def command_hint(words: str, lab: str | None = None) -> str:
-    """The command to type for that lab, by default for :func:`default_lab`.
+    """Return the command that a user types to operate on a lab.
 
-    Only for commands that have ``--lab``. For the others, use :func:`program`.
+    Use it only for commands that have ``--lab``. For the others, use ``program``.
+
+    Args:
+        words: The subcommand and its arguments, such as ``goto 07``.
+        lab: The lab's name; None for ``default_lab``.
+
+    Returns:
+        The command line, with ``--lab`` only if the user's shell would select another lab.
     """
-    named = lab or default_lab()
-    option = "" if named == shell_lab() else f" --lab {named}"
+    lab_name = lab or default_lab()
+    option = "" if lab_name == shell_lab() else f" --lab {lab_name}"
     return f"{program()} {words}{option}"
 
 
 @cache
 def program() -> str:
-    """``workshop`` where a shell finds it, as JupyterLab's terminals do; else ``./workshop``, as in the clone."""
+    """Return ``workshop`` if it is on the ``PATH``, as in JupyterLab's terminals, else the clone's ``./workshop``."""
     return "workshop" if shutil.which("workshop") else "./workshop"

@@ -1,6 +1,6 @@
 """Collects a command's output, however long it is, in bounded memory and linear time.
 
-Nobody knows beforehand whether a cell prints ten lines or one of 30 MB. So a line is passed on up to a maximum length,
+A cell may print ten lines or a single line of 30 MB. Therefore a line is passed on only up to a maximum length,
 and only the end of a text is kept once its lines were passed on.
 """
 
@@ -16,17 +16,24 @@ CHUNK = 1 << 16
 """Bytes that are read at once."""
 
 LONGEST_LINE = 1 << 20
-"""So many characters of a line are passed on, from its beginning."""
+"""Maximum number of characters that are passed on from the beginning of a line."""
 
 KEPT_END = 1 << 20
-"""So many characters are kept at the end of a text whose lines were passed on, for an error to quote."""
+"""Number of characters kept from the end of a text whose lines were passed on, for an error to quote."""
 
 KEPT_BEFORE = 1 << 12
-"""So many characters are kept of what comes before the output."""
+"""Number of characters kept from the text that precedes the start marker."""
 
 
 def decoded(read: Callable[[int], bytes]) -> Iterator[str]:
-    """What ``read`` returns, piece by piece as it comes; a character that is split between two pieces stays whole."""
+    """Decode a byte stream as UTF-8 while it arrives.
+
+    Args:
+        read: Returns at most the requested number of bytes, and no bytes at the end of the stream.
+
+    Yields:
+        The text of each chunk. A character that is split between two chunks stays whole.
+    """
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     while data := read(CHUNK):
         yield decoder.decode(data)
@@ -34,16 +41,28 @@ def decoded(read: Callable[[int], bytes]) -> Iterator[str]:
 
 
 def shortened(text: str, longest: int) -> str:
-    """The text; a longer one is cut after ``longest`` characters, and the rest is counted."""
-    more = len(text) - longest
-    return text if more <= 0 else text[:longest] + tr("… (characters left out: {more})", more=more)
+    """Truncate a long text, and say how much was left out.
+
+    Args:
+        text: The text to quote.
+        longest: The maximum number of characters to keep.
+
+    Returns:
+        The text itself if it fits, else its beginning and the number of omitted characters.
+    """
+    excess = len(text) - longest
+    return text if excess <= 0 else text[:longest] + tr("… (characters left out: {more})", more=excess)
 
 
 class OutputStream:
-    """One stream of a command's output. At its end, ``text`` holds it.
+    """A file-like collector for the stdout or stderr of a command.
 
-    With ``on_line``, each line is passed on as soon as it is complete, without its line feed. With ``after``, the
-    output begins behind that mark; ``before`` has the end of what came before it.
+    Args:
+        on_line: Called with each line as soon as it is complete, without its line feed.
+        after: A marker after which the output begins; empty if it begins at once.
+
+    Attributes:
+        before: The end of the text that preceded the marker.
     """
 
     encoding = "utf-8"
@@ -52,49 +71,59 @@ class OutputStream:
         self.before = ""
         self._mark = after
         self._on_line = on_line
-        self._kept: list[str] = []
-        self._kept_length = 0
+        self._chunks: list[str] = []
+        self._chunks_length = 0
         self._line: list[str] = []
         self._line_length = 0
         self._line_is_full = False
 
     @property
     def text(self) -> str:
-        return "".join(self._kept)
+        """The output so far; only its end if the output is long and lines are passed to ``on_line``."""
+        return "".join(self._chunks)
 
     @property
     def has_begun(self) -> bool:
+        """True once the start marker has arrived, or if there is none."""
         return not self._mark
 
     def write(self, text: str) -> int:
-        written = len(text)
+        """Add text to the output, and pass on each line that it completes.
+
+        Args:
+            text: The next chunk, which may end in the middle of a line.
+
+        Returns:
+            The number of characters in the chunk.
+        """
+        length = len(text)
         if self._mark:
             self.before, mark, text = (self.before + text).partition(self._mark)
             if not mark:
                 self.before = self.before[-KEPT_BEFORE:]
-                return written
+                return length
             self._mark = ""
-        self._kept.append(text)
+        self._chunks.append(text)
         if self._on_line is None:
-            return written
-        self._kept_length += len(text)
-        if self._kept_length > 2 * KEPT_END:
-            self._kept = [self.text[-KEPT_END:]]
-            self._kept_length = KEPT_END
-        *ends, beginning = text.split("\n")
-        for end in ends:
-            self._extend_line(end)
-            self._hand_on()
-        self._extend_line(beginning)
-        return written
+            return length
+        self._chunks_length += len(text)
+        if self._chunks_length > 2 * KEPT_END:
+            self._chunks = [self.text[-KEPT_END:]]
+            self._chunks_length = KEPT_END
+        *line_ends, partial_line = text.split("\n")
+        for line_end in line_ends:
+            self._extend_line(line_end)
+            self._emit_line()
+        self._extend_line(partial_line)
+        return length
 
     def flush(self) -> None:
-        """Pass on what has come; only an incomplete line is held back."""
+        """Do nothing: complete lines are already passed on, and an incomplete line is held back."""
 
     def end(self) -> None:
-        """The command has ended: a last line may have no line feed."""
+        """Pass on a last line that has no line feed. Call this when the command has ended."""
         if self._line_length:
-            self._hand_on()
+            self._emit_line()
 
     def _extend_line(self, part: str) -> None:
         if self._line_is_full or not part or self._on_line is None:
@@ -102,28 +131,34 @@ class OutputStream:
         self._line.append(part)
         self._line_length += len(part)
         if self._line_length > LONGEST_LINE:
-            line = _last_drawing("".join(self._line))[:LONGEST_LINE]
+            line = _after_last_redraw("".join(self._line))[:LONGEST_LINE]
             self._line, self._line_length = [line], len(line)
             self._line_is_full = len(line) > LONGEST_LINE // 2
 
-    def _hand_on(self) -> None:
+    def _emit_line(self) -> None:
         line = "".join(self._line)
         self._line, self._line_length, self._line_is_full = [], 0, False
         if self._on_line is not None:
             self._on_line(line)
 
 
-def _last_drawing(line: str) -> str:
-    """The final state of a line that is redrawn by carriage returns, as a progress bar is."""
+def _after_last_redraw(line: str) -> str:
+    """Return the final state of a line that is redrawn by carriage returns, as a progress bar is."""
     return line[line.rstrip("\r").rfind("\r") + 1 :]
 
 
 @dataclass(frozen=True, slots=True)
 class CommandResult:
-    """What a command did on one node.
+    """The result of a command on one node.
 
-    ``exited`` is its exit status; ``None`` if it did not run or did not end, and ``error`` says why. If lines were
-    passed on (``on_line``), ``stdout`` and ``stderr`` have only the end.
+    Attributes:
+        node: The node's name.
+        command: The command that was run.
+        exited: The exit status; None if the command did not run or did not end.
+        stdout: The standard output; only its end if the output is long and lines were passed to ``on_line``.
+        stderr: The standard error, limited in the same way.
+        seconds: How long the command took.
+        error: The reason why there is no exit status.
     """
 
     node: str
@@ -136,8 +171,10 @@ class CommandResult:
 
     @property
     def ok(self) -> bool:
+        """True if the command exited with status 0."""
         return self.exited == 0
 
     @property
     def failed(self) -> bool:
+        """True if the command exited with another status than 0, or has no exit status."""
         return not self.ok

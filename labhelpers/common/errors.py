@@ -1,31 +1,7 @@
-"""The errors that a person can cause or meet. Each is one sentence that says what to do next.
+"""The base class of the errors that a user can cause or meet, and the errors that several packages share.
 
-The sentence stands at the ``raise``. A class of its own is for an error that a caller handles, or that several
-modules raise. Below each class, by folder, those that are derived from it:
-
-LabError: what a person can cause or meet
-    support     Busy CommandFailedError CommandSucceededError HostError LabNotFoundError LockHeldError
-                ServiceUnreachableError StateFileDamagedError StateFileTooNewError UsageError WaitTimeoutError
-    simulation  ImpossibleStateError NotSimulatedError
-    nodes       LabConfigDamagedError
-    cluster     BackupInfoUnreadableError SqlError
-    incidents   AutoUndoNotRunningError HealIncompleteError IncidentNotPossibleError JournalUnwritableError
-    snapshots   BadArchiveError DiskError
-    checks      CheckFailedError
-    course      NotebooksMissingError SourceError InvalidSourcesError
-    magics      Interrupted WrongStateError
-HostError: this machine lacks something
-    nodes       NodesRefusedError RootCommandFailedError RootNeedsPasswordError
-ServiceUnreachableError: etcd, Patroni or PostgreSQL does not answer
-    support     EtcdUnreachableError PatroniUnreachableError PostgresUnreachableError
-UsageError: wrong input; exit status 2
-    support     UnknownNodeError
-    snapshots   UnknownSnapshotError
-    course      NothingToResumeError UnknownChapterError
-EtcdUnreachableError
-    support     EtcdRefusedError
-PatroniUnreachableError
-    support     PatroniRefusedError
+Each message is one sentence that says what to do next, and is written at the ``raise``. An error has a class of its own
+only if a caller handles it or several modules raise it.
 """
 
 from __future__ import annotations
@@ -40,50 +16,78 @@ from labhelpers.common.i18n import tr
 
 STDERR_LINES = 5
 LONGEST_QUOTE = 1_000
-"""Characters of one line that an error quotes."""
+"""Maximum number of characters that an error quotes from one line."""
 
 
 def printable(text: str) -> str:
-    """The text with its control characters escaped, so that input or a node's output never controls a terminal."""
+    """Escape control characters, so that user input or a node's output cannot control a terminal.
+
+    Args:
+        text: The untrusted text.
+
+    Returns:
+        The text with each control character, except line feed and tab, written as its Python escape sequence.
+    """
     return "".join(
         repr(character)[1:-1] if category(character) == "Cc" and character not in "\n\t" else character
         for character in text
     )
 
 
-def did_you_mean(word: str, known: Iterable[str]) -> str:
-    """`` Did you mean 'heal'?``, to add to a sentence; empty if no word is similar."""
-    nearest = difflib.get_close_matches(word, list(known), n=1)
+def did_you_mean(word: str, candidates: Iterable[str]) -> str:
+    """Return a suggestion for a mistyped word, to append to an error message.
+
+    Args:
+        word: The word that the user typed.
+        candidates: The valid words.
+
+    Returns:
+        A sentence with a leading space, such as " Did you mean 'heal'?"; empty if no candidate is similar.
+    """
+    nearest = difflib.get_close_matches(word, list(candidates), n=1)
     return tr(" Did you mean {nearest!r}?", nearest=nearest[0]) if nearest else ""
 
 
 class LabError(Exception):
-    """What failed, where, why, and what to do next, in one sentence.
+    """The base class of all errors that a user can cause or meet.
 
-    In a notebook it shows as that sentence alone: IPython asks an exception for
-    ``_render_traceback_``, and papermill and nbval still see the cell fail.
+    A notebook shows only the message, without a traceback: IPython asks an exception for ``_render_traceback_``.
+    Papermill and nbval still see the cell fail.
+
+    Args:
+        message: What failed, where, why, and what to do next, in one sentence. Control characters are escaped.
+
+    Attributes:
+        exit_code: The exit status of a command that ends with this error.
     """
 
     exit_code = 1
 
-    def __init__(self, said: str) -> None:
-        super().__init__(printable(said))
+    def __init__(self, message: str) -> None:
+        super().__init__(printable(message))
 
     def _render_traceback_(self) -> list[str]:
         return [f"{type(self).__name__}: {self}"]
 
 
 class BusyError(LabError):
-    """Something else is at work: the same command succeeds once that has ended."""
+    """Another operation is in progress; the same command succeeds once that operation has ended."""
 
 
 class UsageError(LabError):
-    """Wrong input: what exists, or the rule."""
+    """The input is wrong; the message names the valid values or the rule. The exit status is 2."""
 
     exit_code = 2
 
 
 class UnknownNodeError(UsageError):
+    """The lab has no node of that name.
+
+    Attributes:
+        name: The name that was requested.
+        known: The names of the lab's nodes.
+    """
+
     def __init__(self, name: str, known: Iterable[str]) -> None:
         self.name, self.known = name, tuple(known)
         listed = ", ".join(self.known)
@@ -94,6 +98,12 @@ class UnknownNodeError(UsageError):
 
 
 class LabNotFoundError(LabError):
+    """The lab does not exist.
+
+    Attributes:
+        lab: The lab's name.
+    """
+
     def __init__(self, lab: str) -> None:
         self.lab = lab
         up = command_hint("up", lab)
@@ -101,20 +111,24 @@ class LabNotFoundError(LabError):
 
 
 class HostError(LabError):
-    """This machine lacks something; the sentence says what to do."""
+    """This machine lacks something that the lab needs; the message says what to do."""
 
 
 def _describe(result: CommandResult) -> str:
     if result.exited is None:
         return f"{result.node}: {result.error}"
     sentence = tr("{node}: exit status {exited}", node=result.node, exited=result.exited)
-    last = [line for line in result.stderr.splitlines() if line.strip()][-STDERR_LINES:]
-    return sentence + (" — " + "\n".join(shortened(line, LONGEST_QUOTE) for line in last) if last else "")
+    last_lines = [line for line in result.stderr.splitlines() if line.strip()][-STDERR_LINES:]
+    return sentence + (" — " + "\n".join(shortened(line, LONGEST_QUOTE) for line in last_lines) if last_lines else "")
 
 
 class CommandFailedError(LabError):
-    """A command failed on at least one node. ``results`` has the results of all nodes, including the successful
-    ones."""
+    """A command failed on at least one node.
+
+    Attributes:
+        results: The results of all nodes, including the successful ones.
+        failed: The results of the nodes on which the command failed.
+    """
 
     def __init__(self, results: Sequence[CommandResult]) -> None:
         self.results = tuple(results)
@@ -125,7 +139,11 @@ class CommandFailedError(LabError):
 
 
 class CommandSucceededError(LabError):
-    """A command succeeded although the lesson needs it to fail."""
+    """A command succeeded although the lesson needs it to fail.
+
+    Attributes:
+        nodes: The names of the nodes on which it succeeded.
+    """
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
@@ -140,7 +158,13 @@ class CommandSucceededError(LabError):
 
 
 class WaitTimeoutError(LabError):
-    """What was awaited did not come in time; the sentence repeats the limit (seconds) and what was seen last."""
+    """A wait timed out; the message repeats the timeout and the last observed state.
+
+    Attributes:
+        what: The awaited condition, as a noun phrase.
+        timeout: Seconds that were waited.
+        last_seen: A description of the last observed state.
+    """
 
     def __init__(self, what: str, timeout: float, last_seen: str) -> None:
         self.what, self.timeout, self.last_seen = what, timeout, last_seen
@@ -155,7 +179,16 @@ class WaitTimeoutError(LabError):
 
 
 class ServiceUnreachableError(LabError):
-    """A service does not answer: where it was asked, and why it did not."""
+    """A service on a node does not answer.
+
+    Args:
+        node: The name of the node that was contacted.
+        reason: Why the request failed, in a few words.
+        lab: The lab to name in the suggested command; None for the default lab.
+
+    Attributes:
+        service: The service's name, set by each subclass.
+    """
 
     service = ""
 
@@ -163,21 +196,32 @@ class ServiceUnreachableError(LabError):
         self.node, self.reason = node, reason
         status = command_hint("status", lab)
         super().__init__(
-            tr("{service} does not answer on {node} ({reason}). See what runs: {status}", service=self.service,
-               node=node, reason=reason, status=status)
-        )  # fmt: skip
+            tr(
+                "{service} does not answer on {node} ({reason}). See what runs: {status}",
+                service=self.service,
+                node=node,
+                reason=reason,
+                status=status,
+            )
+        )
 
 
 class EtcdUnreachableError(ServiceUnreachableError):
+    """An etcd member does not answer."""
+
     service = "etcd"
 
 
 class EtcdRefusedError(EtcdUnreachableError):
-    """It answers, but only with this reason for not answering."""
+    """An etcd member answers, but refuses the request; ``reason`` says why."""
 
 
 class PatroniUnreachableError(ServiceUnreachableError):
-    """``status``: the HTTP status, if it answered."""
+    """Patroni's REST API gives no usable answer.
+
+    Attributes:
+        status: The HTTP status, or None if there was no response.
+    """
 
     service = "Patroni"
 
@@ -187,7 +231,7 @@ class PatroniUnreachableError(ServiceUnreachableError):
 
 
 class PatroniRefusedError(PatroniUnreachableError):
-    """Its REST API wants another password, certificate or address than the node's own file names."""
+    """Patroni's REST API requires another password, certificate or address than the node's own file specifies."""
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         super().__init__(node, reason, lab)
@@ -197,14 +241,14 @@ class PatroniRefusedError(PatroniUnreachableError):
                     "Patroni on {node} refuses the request ({reason}). {remedy}",
                     node=node,
                     reason=reason,
-                    remedy=letting_in(),
+                    remedy=rest_api_access_hint(),
                 )
             ),
         )
 
 
-def letting_in() -> str:
-    """What to do where Patroni's REST API refuses other nodes or this machine."""
+def rest_api_access_hint() -> str:
+    """Return the translated remedy for a Patroni REST API that refuses other nodes or this machine."""
     return tr(
         "In each node's Patroni file, give restapi the same authentication, and let its allowlist name all nodes and "
         "this machine. If it has a certfile, ctl needs the cacert that signed it; if it has verify_client, ctl also "
@@ -213,4 +257,6 @@ def letting_in() -> str:
 
 
 class PostgresUnreachableError(ServiceUnreachableError):
+    """PostgreSQL does not answer."""
+
     service = "PostgreSQL"

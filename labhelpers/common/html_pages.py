@@ -1,4 +1,4 @@
-"""What all pages share: texts and numbers in the page's language and, for reports and a class's pages, one look."""
+"""The Jinja environment of all HTML pages: translation, number formats, and the layout of reports and class pages."""
 
 from __future__ import annotations
 
@@ -13,15 +13,26 @@ if TYPE_CHECKING:
 
 
 def environment(language: Language, package: str) -> Environment:
-    """The templates of that package, which may extend ``page.html.j2``. Everything is escaped."""
+    """Create a Jinja environment that escapes all values and formats them in a page's language.
+
+    Args:
+        language: The page's language.
+        package: The dotted name of the package with the templates, which may extend ``page.html.j2``.
+
+    Returns:
+        The environment, with ``tr`` and the formatting functions as globals.
+    """
     from jinja2 import ChoiceLoader, Environment, PackageLoader, StrictUndefined
 
-    made = Environment(
+    jinja = Environment(
         loader=ChoiceLoader([PackageLoader(package), PackageLoader("labhelpers.common")]),
-        autoescape=True, undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True,
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
         auto_reload=False,  # the clone may be brought up to date during a long run
-    )  # fmt: skip
-    made.globals.update(
+    )
+    jinja.globals.update(
         language=language,
         tr=translator(language),
         duration=partial(duration, of=language),
@@ -29,10 +40,18 @@ def environment(language: Language, package: str) -> Environment:
         decimal=lambda value, digits: decimal(value, digits, language),
         moment=lambda text: moment(text, language),
     )
-    return made
+    return jinja
 
 
 def moment(text: str, language: Language) -> str:
-    """``2026-11-24 03:04``, or the French form."""
-    at = datetime.datetime.fromisoformat(text)
-    return at.strftime("%d/%m/%Y %H:%M" if language == "fr" else "%Y-%m-%d %H:%M")
+    """Format a date and time to the minute.
+
+    Args:
+        text: The time in ISO 8601.
+        language: The page's language.
+
+    Returns:
+        For example ``2026-11-24 03:04``; in French ``24/11/2026 03:04``.
+    """
+    timestamp = datetime.datetime.fromisoformat(text)
+    return timestamp.strftime("%d/%m/%Y %H:%M" if language == "fr" else "%Y-%m-%d %H:%M")

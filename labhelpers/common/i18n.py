@@ -23,13 +23,18 @@ LANGUAGES: tuple[Language, ...] = ("en", "fr")
 NARROW_NO_BREAK_SPACE = "\u202f"
 LOCALE = Path(__file__).parents[1] / "locale"
 
-_spoken: ContextVar[Language | None] = ContextVar("spoken", default=None)
+_language_override: ContextVar[Language | None] = ContextVar("spoken", default=None)
 
 
 def language() -> Language:
-    """``WORKSHOP_LANGUAGE`` where it is set, else the locale's language, else English."""
-    if spoken := _spoken.get():
-        return spoken
+    """Return the language in which messages are shown.
+
+    Returns:
+        The language of an enclosing ``speaking`` block, else ``WORKSHOP_LANGUAGE``, else the locale's language, else
+        English.
+    """
+    if override := _language_override.get():
+        return override
     for variable in ("WORKSHOP_LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG"):
         value = os.environ.get(variable)
         if value:
@@ -39,35 +44,61 @@ def language() -> Language:
 
 @contextmanager
 def speaking(of: Language) -> Iterator[None]:
-    """Within the block this thread speaks that language: for a page whose language is not the reader's."""
-    before = _spoken.set(of)
+    """Override this thread's language within a block, for a page whose language is not the reader's.
+
+    Args:
+        of: The language to use.
+    """
+    token = _language_override.set(of)
     try:
         yield
     finally:
-        _spoken.reset(before)
+        _language_override.reset(token)
 
 
 def tr(message: str, /, **fields: object) -> str:
-    """The message in the language of the person at the keyboard.
+    """Translate a message into the current language and fill in its placeholders.
 
     >>> tr("There is no node {name!r}.", name="pg-9")
     "There is no node 'pg-9'."
+
+    Args:
+        message: The English text, as a ``str.format`` template. Without fields it is taken literally.
+        **fields: The values of the placeholders.
+
+    Returns:
+        The translated message.
     """
-    return _told(_catalogue(language()).gettext(message), fields)
+    return _format(_catalogue(language()).gettext(message), fields)
 
 
-def plural(one: str, many: str, count: int, /, **fields: object) -> str:
-    """The singular or plural message for a number of things, which is ``{count}``. French counts 0 as one.
+def plural(singular_form: str, plural_form: str, count: int, /, **fields: object) -> str:
+    """Translate the singular or the plural form of a message. French uses the singular for 0.
 
     >>> plural("{count} attempt", "{count} attempts", 2)
     '2 attempts'
+
+    Args:
+        singular_form: The English template for one item.
+        plural_form: The English template for any other number.
+        count: The number of items, which fills the placeholder ``{count}``.
+        **fields: The values of the other placeholders.
+
+    Returns:
+        The translated message.
     """
-    return _told(_catalogue(language()).ngettext(one, many, count), {"count": number(count), **fields})
+    return _format(
+        _catalogue(language()).ngettext(singular_form, plural_form, count), {"count": number(count), **fields}
+    )
 
 
 @dataclass(frozen=True, slots=True)
 class LazyText:
-    """A message that is declared before anybody reads it: it is translated each time it is shown."""
+    """A message that is declared before the language is known, and translated each time it is shown.
+
+    Attributes:
+        english: The English text, which is the key in the message catalogue.
+    """
 
     english: str
 
@@ -75,17 +106,32 @@ class LazyText:
         return self.translate()
 
     def translate(self, of: Language | None = None, /, **fields: object) -> str:
-        """In the reader's language, or in the language ``of``."""
-        return _told(_catalogue(of or language()).gettext(self.english), fields)
+        """Translate the message and fill in its placeholders.
+
+        Args:
+            of: The target language; None for the current one.
+            **fields: The values of the placeholders.
+
+        Returns:
+            The translated message.
+        """
+        return _format(_catalogue(of or language()).gettext(self.english), fields)
 
 
 def translator(default: Language) -> Callable[..., str]:
-    """``tr`` for the templates of a page in that language. A second argument names another one."""
-    return lambda message, of=default, /, **fields: _told(_catalogue(of or default).gettext(message), fields)
+    """Return a ``tr`` function for the templates of a page.
+
+    Args:
+        default: The page's language.
+
+    Returns:
+        A function like ``tr``, whose optional second argument selects another language.
+    """
+    return lambda message, of=default, /, **fields: _format(_catalogue(of or default).gettext(message), fields)
 
 
-def _told(template: str, fields: dict[str, object]) -> str:
-    """Without fields the message is taken literally, so that it may contain braces."""
+def _format(template: str, fields: dict[str, object]) -> str:
+    """Fill in the placeholders; without fields the template is taken literally, so that it may contain braces."""
     return template.format(**fields) if fields else template
 
 
@@ -95,43 +141,89 @@ def _catalogue(of: Language) -> gettext.NullTranslations:
 
 
 def number(value: int) -> str:
-    """``4,812``; in French ``4 812``."""
+    """Format an integer with the current language's thousands separator.
+
+    Args:
+        value: The integer to format.
+
+    Returns:
+        For example ``4,812``; in French ``4 812``.
+    """
     return f"{value:,}".replace(",", NARROW_NO_BREAK_SPACE) if language() == "fr" else f"{value:,}"
 
 
 def decimal(value: float, digits: int = 1, of: Language | None = None) -> str:
-    """``31.8``; in French (or in the language ``of``) ``31,8``."""
+    """Format a number with a language's decimal separator.
+
+    Args:
+        value: The number to format.
+        digits: The number of decimal places.
+        of: The language; None for the current one.
+
+    Returns:
+        For example ``31.8``; in French ``31,8``.
+    """
     return _with_comma(f"{value:.{digits}f}", of)
 
 
-def _with_comma(written: str, of: Language | None = None) -> str:
-    return written.replace(".", ",") if (of or language()) == "fr" else written
+def _with_comma(text: str, of: Language | None = None) -> str:
+    return text.replace(".", ",") if (of or language()) == "fr" else text
 
 
 def seconds(value: float) -> str:
-    """``32.1 s``; in French ``32,1 s``. Below a second, milliseconds."""
+    """Format a short duration in seconds or, below one second, in milliseconds.
+
+    Args:
+        value: The duration in seconds.
+
+    Returns:
+        For example ``250 ms`` or ``32.1 s``; in French ``32,1 s``.
+    """
     return f"{value * 1000:.0f} ms" if abs(value) < 0.995 else in_seconds(value)
 
 
 def in_seconds(value: float, digits: int = 1) -> str:
-    """``0.3 s``; in French ``0,3 s``: as :func:`seconds`, but milliseconds never."""
+    """Format a duration in seconds, however short it is.
+
+    Args:
+        value: The duration in seconds.
+        digits: The number of decimal places.
+
+    Returns:
+        For example ``0.3 s``; in French ``0,3 s``.
+    """
     return f"{decimal(value, digits)} s"
 
 
 def duration(value: float, of: Language | None = None) -> str:
-    """``0.8 s``, ``42 s``, ``3 min 05 s``, ``1 h 02 min``; in French (or in the language ``of``) ``0,8 s``."""
-    whole = round(value)
+    """Format a duration in the units that suit its length.
+
+    Args:
+        value: The duration in seconds.
+        of: The language; None for the current one.
+
+    Returns:
+        For example ``0.8 s``, ``42 s``, ``3 min 05 s`` or ``1 h 02 min``; in French ``0,8 s``.
+    """
+    whole_seconds = round(value)
     if value < 10:
         return f"{decimal(value, of=of)} s"
-    if whole < 60:
-        return f"{whole} s"
-    if whole < 3600:
-        return f"{whole // 60} min {whole % 60:02d} s"
-    return f"{whole // 3600} h {whole % 3600 // 60:02d} min"
+    if whole_seconds < 60:
+        return f"{whole_seconds} s"
+    if whole_seconds < 3600:
+        return f"{whole_seconds // 60} min {whole_seconds % 60:02d} s"
+    return f"{whole_seconds // 3600} h {whole_seconds % 3600 // 60:02d} min"
 
 
 def bytes_text(value: float) -> str:
-    """``0``, ``512 B``, ``16 kB``, ``1.5 MB``; in French ``512 o``, ``1,5 Mo``. Powers of 1000."""
+    """Format a size with a unit that suits it, in powers of 1000.
+
+    Args:
+        value: The size in bytes.
+
+    Returns:
+        For example ``0``, ``512 B``, ``16 kB`` or ``1.5 MB``; in French ``512 o`` or ``1,5 Mo``.
+    """
     power = min(int(math.log10(abs(value)) / 3), 4) if abs(value) >= 1 else 0
     scaled, prefix = value / 1000**power, ("", "k", "M", "G", "T")[power]
     if scaled == 0:
@@ -140,7 +232,14 @@ def bytes_text(value: float) -> str:
 
 
 def megabytes(size: int) -> str:
-    """A size in bytes as ``59 MB``; in French ``59 Mo``."""
+    """Format a size in whole megabytes.
+
+    Args:
+        size: The size in bytes.
+
+    Returns:
+        For example ``59 MB``; in French ``59 Mo``.
+    """
     return f"{size / 1e6:.0f} M{tr('B')}"
 
 
@@ -148,5 +247,12 @@ STATES = {"running": LazyText("running"), "frozen": LazyText("frozen"), "stopped
 
 
 def state_text(state: str) -> str:
-    """What a node's state is called: ``frozen``; in French ``gelé``."""
+    """Translate a node's state.
+
+    Args:
+        state: ``running``, ``frozen`` or ``stopped``. Any other state is returned unchanged.
+
+    Returns:
+        For example ``frozen``; in French ``gelé``.
+    """
     return str(STATES.get(state, state))

@@ -1,4 +1,4 @@
-"""Tells whether a person uses the notebook, or a batch."""
+"""Detects whether a notebook is used interactively or executed in a batch."""
 
 from __future__ import annotations
 
@@ -6,10 +6,14 @@ import os
 
 
 def in_batch() -> bool:
-    """Whether this is a batch: ``WORKSHOP_BATCH`` is set, or the kernel was not started by JupyterLab.
+    """Return whether this kernel executes a notebook in a batch.
 
-    Jupyter's server names the notebook to the kernels that it starts (``JPY_SESSION_NAME``); papermill and nbval do
-    not.
+    Jupyter's server passes the notebook's name to the kernels that it starts (``JPY_SESSION_NAME``); papermill and
+    nbval do not.
+
+    Returns:
+        If ``WORKSHOP_BATCH`` is set, True unless it is empty or ``0``. Otherwise True if JupyterLab did not start the
+        kernel.
     """
-    said = os.environ.get("WORKSHOP_BATCH")
-    return said not in ("", "0") if said is not None else "JPY_SESSION_NAME" not in os.environ
+    setting = os.environ.get("WORKSHOP_BATCH")
+    return setting not in ("", "0") if setting is not None else "JPY_SESSION_NAME" not in os.environ

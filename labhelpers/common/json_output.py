@@ -1,13 +1,13 @@
-"""The documents that commands print with ``--json``, and their fields.
+"""The schemas of the documents that commands print with ``--json``.
 
-Each class is a document (its docstring begins with the command) or a part of one. Later versions may add fields, and
-take none away. A time is ISO 8601 with its zone. None means unknown, or that there is none. Sentences are in the
-reader's language; names and kinds are the same in each.
+Each class is a document (its docstring begins with the command) or a part of one. Later versions may add fields, but
+never remove one. A time is ISO 8601 with its zone. None means unknown or absent. Sentences are in the reader's
+language; names and kinds are the same in every language.
 
-Where the program's own model says the same, it is printed as it is, and the field's docstring names its class.
-``progress`` prints ``lab`` and the fields of :class:`labhelpers.trainer.progress_summary.Tally`.
+Where the program's own model has the same content, it is printed as it is, and the field's description names its class.
+``progress`` prints ``lab`` and the fields of ``labhelpers.trainer.progress_summary.Tally``.
 
-The exit status is the same as without ``--json``. A command that fails prints a :class:`ErrorJson`.
+The exit status is the same as without ``--json``. A command that fails prints an ``ErrorJson``.
 
 This module needs only Python's standard library, as ``doctor`` does.
 """
@@ -21,69 +21,112 @@ from typing import NotRequired, TypedDict
 
 
 def print_document(document: Mapping[str, object]) -> None:
-    """Print the document, which is all that a command with ``--json`` writes to standard output."""
+    """Print a JSON document, which is all that a command with ``--json`` writes to standard output.
+
+    Args:
+        document: The fields to print. Dataclasses among the values are printed as objects.
+    """
     print(json.dumps(document, indent=2, default=asdict))
 
 
 class ErrorJson(TypedDict):
-    """Any command that fails."""
+    """The document that any command prints when it fails.
+
+    Attributes:
+        error: The message that is otherwise printed on standard error.
+    """
 
     error: str
-    """The sentence that is otherwise on standard error."""
 
 
 class UpJson(TypedDict):
-    """``up``"""
+    """``up``: the result of building or starting a lab.
+
+    Attributes:
+        lab: The lab's name.
+        changed: False if the lab was already up.
+        seconds: How long the command took.
+    """
 
     lab: str
     changed: bool
-    """False: it was already up."""
     seconds: float
 
 
 class GotoJson(TypedDict):
-    """``goto``"""
+    """``goto``: the result of restoring a snapshot or a chapter's start state.
+
+    Attributes:
+        lab: The lab's name.
+        save: The snapshot at which the lab is now. None if the chapter starts from any state, and nothing was changed.
+        kept: The automatic snapshot of the former state. None if that state was unchanged.
+        seconds: How long it took until the lab was ready.
+    """
 
     lab: str
     save: str | None
-    """The save at which the lab is now; None: the chapter starts from any state, and nothing was changed."""
     kept: str | None
-    """The automatic save of the former state; None: it was unchanged."""
     seconds: float
 
 
 class HealJson(TypedDict):
-    """``heal``. The exit status is 1 if something is unresolved."""
+    """``heal``: the result of healing a lab. The exit status is 1 if something is unresolved.
+
+    Attributes:
+        lab: The lab's name.
+        undone: The incidents that ended.
+        repaired: The repairs that were made in addition.
+        unresolved: The problems that remain.
+        notes: Remarks on what healing does not change.
+        healthy: True if the cluster is healthy; None if Patroni is not set up yet.
+        cluster: The last observed state of the members, in words.
+        seconds: How long healing took.
+    """
 
     lab: str
     undone: list[str]
-    """The incidents that ended."""
     repaired: list[str]
-    """What was repaired beyond them."""
     unresolved: list[str]
     notes: list[str]
-    """Remarks on what healing does not change."""
     healthy: bool | None
-    """Whether the cluster is whole; None: Patroni is not set up yet."""
     cluster: str
-    """The members as they were seen last, in words."""
     seconds: float
 
 
 class CheckJson(TypedDict):
-    """``check``. The exit status is 1 if a check failed."""
+    """``check``: the results of the chapters' checks. The exit status is 1 if a check failed.
+
+    Attributes:
+        lab: The lab's name.
+        chapters: The requested chapter, or all chapters up to the first with a step that is not done.
+    """
 
     lab: str
     chapters: list[CheckedChapterJson]
-    """The chapter that was asked for, or all up to the first with a step that is not done."""
 
 
 class CheckedChapterJson(TypedDict):
+    """The results of one chapter's checks.
+
+    Attributes:
+        chapter: The chapter's number, such as ``03``.
+        checks: One result for each check, in order.
+    """
+
     chapter: str
     checks: list[CheckedStepJson]
 
 
 class CheckedStepJson(TypedDict):
+    """The result of one check.
+
+    Attributes:
+        name: The check's identifier.
+        title: The check's translated title.
+        passed: True if the step is done.
+        findings: The mistakes that the check found.
+    """
+
     name: str
     title: str
     passed: bool
@@ -91,51 +134,84 @@ class CheckedStepJson(TypedDict):
 
 
 class FindingJson(TypedDict):
-    """Something that is not as it should be."""
+    """One mistake that a check found.
+
+    Attributes:
+        key: The kind of mistake.
+        node: The node on which it was found.
+        found: The observed state.
+        expected: The correct state.
+        hints: Where to look; with ``--hint`` also what to do.
+        command: The command that repairs it, with ``--solution``.
+    """
 
     key: str
-    """The kind of mistake."""
     node: str
     found: str
     expected: str
     hints: list[str]
-    """Where to look; with ``--hint`` also what to do."""
     command: str | None
-    """What to type, with ``--solution``."""
 
 
 class DoctorJson(TypedDict):
-    """``doctor``. The exit status is 1 if something needs repair."""
+    """``doctor``: the findings about this machine. The exit status is 1 if something needs repair.
+
+    Attributes:
+        lab: The lab's name.
+        machine: Objects of the class ``labhelpers.lifecycle.doctor.MachineFact``.
+    """
 
     lab: str
     machine: Sequence[object]
-    """:class:`labhelpers.lifecycle.doctor.MachineFact`"""
 
 
 class StatusJson(TypedDict):
-    """``status``"""
+    """``status``: a lab's nodes, cluster and active incidents.
+
+    Attributes:
+        lab: The lab's name.
+        subnet: The lab's network.
+        nodes: Objects of the class ``labhelpers.lifecycle.status.NodeStatus``.
+        cluster: The Patroni cluster; None if Patroni does not answer.
+        other_clusters: Further clusters, by their scope. Earlier versions omit this field.
+        incidents: The active incidents.
+        troubles: The reasons why the cluster is not healthy: objects of the class ``labhelpers.lab.diagnosis.Problem``.
+        unfinished: A description of a ``goto`` or ``snapshot`` that is in progress or was interrupted.
+    """
 
     lab: str
     subnet: str
     nodes: Sequence[object]
-    """:class:`labhelpers.lifecycle.status.NodeStatus`"""
     cluster: ClusterJson | None
-    """None: Patroni does not answer."""
     other_clusters: NotRequired[dict[str, ClusterJson]]
-    """By their scope. Earlier versions do not tell them."""
     incidents: list[IncidentJson]
     troubles: Sequence[object]
-    """What keeps the cluster from being whole: :class:`labhelpers.lab.diagnosis.Problem`"""
     unfinished: str | None
-    """A ``goto`` or ``snapshot`` that is under way or was interrupted, in words."""
 
 
 class ClusterJson(TypedDict):
+    """A Patroni cluster.
+
+    Attributes:
+        leader: The leader's name; None if there is no leader.
+        members: All members, including the leader.
+    """
+
     leader: str | None
     members: list[MemberJson]
 
 
 class MemberJson(TypedDict):
+    """A member of a Patroni cluster.
+
+    Attributes:
+        name: The member's name, such as ``pg-1``.
+        role: Its role, as Patroni reports it.
+        state: Its state, as Patroni reports it.
+        timeline: Its PostgreSQL timeline.
+        lag_bytes: Its replication lag.
+    """
+
     name: str
     role: str
     state: str
@@ -144,95 +220,144 @@ class MemberJson(TypedDict):
 
 
 class IncidentJson(TypedDict):
+    """An active incident.
+
+    Attributes:
+        id: Its identifier in the journal.
+        kind: Its name in the catalogue, such as ``primary-frozen``.
+        nodes: The affected nodes.
+        since: The time of its injection.
+        remaining_seconds: The time until it is undone automatically.
+    """
+
     id: str
     kind: str
     nodes: list[str]
     since: str
     remaining_seconds: int
-    """Until it undoes itself."""
 
 
 class LabsJson(TypedDict):
-    """``labs``"""
+    """``labs``: the labs on this machine.
+
+    Attributes:
+        labs: Objects of the class ``labhelpers.lifecycle.list_labs.LabOnMachine``.
+    """
 
     labs: Sequence[object]
-    """:class:`labhelpers.lifecycle.list_labs.LabOnMachine`"""
 
 
 class SnapshotsJson(TypedDict):
-    """``snapshots``: those that there are after a deletion, an export or an import."""
+    """``snapshots``: a lab's snapshots.
+
+    Attributes:
+        saves: The snapshots that exist after any deletion, export or import.
+        exported: The file that ``--export`` wrote.
+        imported: The name of the snapshot that ``--import`` added.
+    """
 
     saves: list[SnapshotJson]
     exported: NotRequired[str]
-    """The file that ``--export`` wrote."""
     imported: NotRequired[str]
-    """The name of the save that ``--import`` took."""
 
 
 class SnapshotJson(TypedDict):
+    """A snapshot of a lab.
+
+    Attributes:
+        name: The name that ``goto`` accepts.
+        kind: ``named``, ``automatic`` or ``state`` (a chapter's start state).
+        created_at: The time at which it was taken.
+        size_bytes: The size of all its layers.
+        own_bytes: The size of the layers that no other snapshot uses.
+        layers: The layers that it consists of. Snapshots share layers, even across machines.
+    """
+
     name: str
     kind: str
-    """``named``, ``automatic`` or ``state`` (where a chapter starts)."""
     created_at: str
     size_bytes: int
     own_bytes: int
-    """In no other save."""
     layers: list[str]
-    """What it is made of. Saves have layers in common, also on two machines."""
 
 
 class SimulateJson(TypedDict):
-    """``simulate``"""
+    """``simulate``: the simulated cluster and the outcome of each scenario.
+
+    Attributes:
+        patroni: The version of Patroni whose code was simulated.
+        members: The names of the Patroni members.
+        etcd: The names of the etcd members.
+        leader: The leader before the fault.
+        settings: The settings as Patroni uses them.
+        corrections: Objects of the class ``labhelpers.simulation.report.clamped_settings.Correction``.
+        not_simulated: The parts of the configuration that the simulation ignores.
+        faults: The scenarios; with ``--against``, only those that end differently.
+        surprises: Objects of the class ``labhelpers.simulation.report.effects.Surprise``.
+        against: The same scenarios with the other configuration.
+        told: With ``--tell``, the trace of a typical run.
+    """
 
     patroni: str
-    """The version whose code was simulated."""
     members: list[str]
     etcd: list[str]
     leader: str
-    """Who leads before the fault."""
     settings: dict[str, str]
-    """As Patroni uses them."""
     corrections: Sequence[object]
-    """:class:`labhelpers.simulation.report.clamped_settings.Correction`"""
     not_simulated: list[str]
     faults: list[ScenarioJson]
-    """With ``--against``, only those that end differently."""
     surprises: Sequence[object]
-    """:class:`labhelpers.simulation.report.effects.Surprise`"""
     against: NotRequired[list[ScenarioJson]]
-    """The same faults with the other configuration."""
     told: NotRequired[list[LogLineJson]]
-    """With ``--tell``: a typical run."""
 
 
 class ScenarioJson(TypedDict):
+    """The result of simulating one scenario.
+
+    Attributes:
+        name: The name that ``--tell`` accepts.
+        title: The scenario's translated title.
+        effects: One summary for each kind of outcome, the most frequent first. Empty if the simulation itself failed.
+    """
+
     name: str
     title: str
     effects: list[OutcomeSummaryJson]
-    """One for each kind of outcome, the most frequent first; none: the simulation itself has failed."""
 
 
 class OutcomeSummaryJson(TypedDict):
+    """A summary of the simulated runs that have the same kind of outcome.
+
+    Attributes:
+        kind: ``steady``, ``resumed``, ``another`` (leader), ``both`` (write), ``read-only`` (after a while) or
+            ``nobody``.
+        share: The fraction of all runs that end this way.
+        writers: The members that accept writes in the end. Unless the kind is ``both``, they are alternatives, the most
+            frequent first.
+        outage_seconds: The shortest and the longest outage; None if it lasts until an operator intervenes.
+        lost_seconds: The longest period whose acknowledged commits were lost.
+        two_writers_seconds: The longest period in which two members accepted writes at once.
+    """
+
     kind: str
-    """``steady``, ``resumed``, ``another`` (leader), ``both`` (write), ``read-only`` (after a while) or ``nobody``."""
     share: float
-    """Of the runs."""
     writers: list[str]
-    """Who writes in the end; alternatives, the most frequent first, unless the kind is ``both``."""
     outage_seconds: list[float] | None
-    """The shortest and the longest; None: it does not end by itself."""
     lost_seconds: float
-    """Acknowledged commits of so long a time are gone, at worst."""
     two_writers_seconds: float
-    """For how long two members accepted writes at once, at worst."""
 
 
 class LogLineJson(TypedDict):
-    """What a member's Patroni has logged."""
+    """A line of a simulated member's Patroni log.
+
+    Attributes:
+        seconds: The time since the fault.
+        member: The member that logged it.
+        source: The file and line in Patroni's source.
+        text: The log message.
+    """
 
     seconds: float
-    """Since the fault."""
     member: str
     source: str
-    """File and line in Patroni's source."""
     text: str

@@ -1,11 +1,13 @@
-"""File locks (flock) that end with the process that holds them. Only a lab's user and root can take them.
+"""File locks (flock) that are released when their process ends. Only a lab's user and root can take them.
 
-Whoever can open a lock's file can hold it. So only its owner and root can open it, it belongs to the owner of its
-directory even if root made it, and others may not write into a directory with locks. The file names its holder, by
-more than the process number, because others may be told to end that process.
+Any user who can open a lock file can hold the lock. Therefore only the file's owner and root can open it, it belongs to
+the owner of its directory even if root created it, and other users may not write into a directory with locks. The file
+identifies its holder by more than the pid, because a user may be told to end that process.
 
->>> with held(journal / "journal.lock", "healing", timeout=30):
-...     ...
+For example::
+
+    with held(journal / "journal.lock", "healing", timeout=30):
+        ...
 """
 
 from __future__ import annotations
@@ -29,14 +31,19 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import wait_until
 
-LOOK_AGAIN_SECONDS = 0.05
+RETRY_SECONDS = 0.05
 LONGEST_NOTE_BYTES = 4096
 OTHERS_WRITE = stat.S_IWGRP | stat.S_IWOTH
 
 
 @dataclass(frozen=True, slots=True)
 class Holder:
-    """Who holds a lock, and what for."""
+    """The process that holds a lock, as recorded in the lock file.
+
+    Attributes:
+        doing: The operation for which it took the lock, such as ``healing``.
+        process: The identity of the process.
+    """
 
     doing: str
     process: Owner
@@ -46,20 +53,34 @@ class Holder:
 
 
 class LockHeldError(LabError):
-    """Another process holds the lock. ``holder`` is None if the lock does not name it."""
+    """Another process holds the lock.
+
+    Attributes:
+        path: The lock file.
+        holder: The process that holds the lock, or None if the file does not name it.
+    """
 
     def __init__(self, path: Path, holder: Holder | None) -> None:
         self.path, self.holder = path, holder
-        who = holder or tr("another process")
-        super().__init__(tr("{path} is locked: {who}. Try again when that has finished.", path=path, who=who))
+        holder_label = holder or tr("another process")
+        super().__init__(tr("{path} is locked: {who}. Try again when that has finished.", path=path, who=holder_label))
 
 
 def take(path: Path, doing: str = "") -> IO[bytes] | None:
-    """Take the lock, and hold it until the returned file is closed or this process ends. None: another process has it.
+    """Take a lock without waiting for its holder.
 
-    Raises ``PermissionError`` where the lock is another user's.
+    Args:
+        path: The lock file, which is created if necessary.
+        doing: The operation to record in the file, for other processes' error messages.
+
+    Returns:
+        The open file, which holds the lock until it is closed or this process ends. None if another process holds the
+        lock.
+
+    Raises:
+        PermissionError: The lock belongs to another user.
     """
-    for pause in (LOOK_AGAIN_SECONDS, 0.0):  # :func:`is_locked` holds it for a moment
+    for pause in (RETRY_SECONDS, 0.0):  # is_locked() holds it for a moment
         lock = _open(path)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -67,8 +88,8 @@ def take(path: Path, doing: str = "") -> IO[bytes] | None:
             lock.close()
             time.sleep(pause)
             continue
-        if _is_there(path, lock.fileno()):
-            _note(lock.fileno(), doing)
+        if _is_same_file(path, lock.fileno()):
+            _record_holder(lock.fileno(), doing)
             return lock
         lock.close()  # its holder removed the file: the lock is a new file now
     return None
@@ -76,9 +97,18 @@ def take(path: Path, doing: str = "") -> IO[bytes] | None:
 
 @contextmanager
 def held(path: Path, doing: str = "", *, timeout: float = 0.0) -> Iterator[None]:
-    """Hold the lock, or raise :class:`LockHeldError` after ``timeout`` seconds."""
+    """Hold a lock for the duration of a ``with`` block.
+
+    Args:
+        path: The lock file, which is created if necessary.
+        doing: The operation to record in the file, for other processes' error messages.
+        timeout: Seconds to wait for the lock.
+
+    Raises:
+        LockHeldError: Another process still holds the lock after ``timeout``.
+    """
     try:
-        lock = wait_until(lambda: take(path, doing), what=str(path), timeout=timeout, every=LOOK_AGAIN_SECONDS)
+        lock = wait_until(lambda: take(path, doing), what=str(path), timeout=timeout, every=RETRY_SECONDS)
     except WaitTimeoutError as problem:
         raise LockHeldError(path, holder_of(path)) from problem
     with lock:
@@ -86,18 +116,34 @@ def held(path: Path, doing: str = "", *, timeout: float = 0.0) -> Iterator[None]
 
 
 def is_closed(directory: Path) -> bool:
-    """Whether the directory exists, and only root and this user can create files in it."""
+    """Return whether a directory is protected from other users.
+
+    Args:
+        directory: The directory for lock files.
+
+    Returns:
+        True if it exists, and only root and this user can create files in it.
+    """
     try:
-        seen = directory.lstat()
+        status = directory.lstat()
     except FileNotFoundError:
         return False
-    return stat.S_ISDIR(seen.st_mode) and seen.st_uid in (0, os.geteuid()) and not seen.st_mode & OTHERS_WRITE
+    return stat.S_ISDIR(status.st_mode) and status.st_uid in (0, os.geteuid()) and not status.st_mode & OTHERS_WRITE
 
 
 def is_locked(path: Path) -> bool:
-    """Whether any process holds the lock. Taking it for a moment is the only sure way to know.
+    """Return whether any process holds a lock.
 
-    Raises ``PermissionError`` where the lock is another user's.
+    The lock is taken for a moment, which is the only reliable test.
+
+    Args:
+        path: The lock file.
+
+    Returns:
+        True if the lock is held; False if it is free or the file does not exist.
+
+    Raises:
+        PermissionError: The lock belongs to another user.
     """
     try:
         with suppress(FileNotFoundError, NotADirectoryError), path.open("rb") as lock:
@@ -108,7 +154,14 @@ def is_locked(path: Path) -> bool:
 
 
 def holder_of(path: Path) -> Holder | None:
-    """Who holds the lock. None: nobody, or the lock does not name its holder."""
+    """Return the process that holds a lock.
+
+    Args:
+        path: The lock file.
+
+    Returns:
+        The holder, or None if the lock is free or the file does not name its holder.
+    """
     with suppress_and_log(LabError, OSError):
         holder = state_files.read(path, Holder, largest=LONGEST_NOTE_BYTES)
         return holder if is_locked(path) else None
@@ -117,35 +170,35 @@ def holder_of(path: Path) -> Holder | None:
 
 def _open(path: Path) -> IO[bytes]:
     """Open the lock's file and create it if necessary."""
-    if path.is_symlink():  # the note would overwrite another file
+    if path.is_symlink():  # recording the holder would overwrite another file
         path.unlink()
     while True:
         with suppress(FileNotFoundError):
             return path.open("r+b", buffering=0)
-        _make(path)
+        _create(path)
 
 
-def _make(path: Path) -> None:
+def _create(path: Path) -> None:
     """Create the file with its final owner in one step: the user must be able to open what root creates here."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    with NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.") as new:  # only its owner can open it
+    with NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.") as temporary:  # only its owner can open it
         if os.geteuid() == 0:
-            home = path.parent.stat()
-            os.fchown(new.fileno(), home.st_uid, home.st_gid)
+            directory_stat = path.parent.stat()
+            os.fchown(temporary.fileno(), directory_stat.st_uid, directory_stat.st_gid)
         with suppress(FileExistsError):  # another process was faster
-            os.link(new.name, path)
+            os.link(temporary.name, path)
 
 
-def _is_there(path: Path, handle: int) -> bool:
+def _is_same_file(path: Path, handle: int) -> bool:
     try:
         return os.path.samestat(path.lstat(), os.fstat(handle))
     except FileNotFoundError:
         return False
 
 
-def _note(handle: int, doing: str) -> None:
+def _record_holder(handle: int, doing: str) -> None:
     holder = Owner.of()
-    with suppress_and_log(OSError):  # a full disk: the lock holds without its note
+    with suppress_and_log(OSError):  # a full disk: the lock still works, without naming its holder
         os.ftruncate(handle, 0)
         if holder is not None:
             os.pwrite(handle, json.dumps(asdict(Holder(doing, holder))).encode(), 0)

@@ -80,9 +80,11 @@ class _RedactingFormatter(logging.Formatter):
     """Masks credentials that an error message quotes."""
 
     def format(self, record: logging.LogRecord) -> str:
+        """Return the formatted record with credentials masked."""
         return _CREDENTIALS.sub(r"\g<key>***", super().format(record))
 
     def formatException(self, ei: tuple) -> str:  # noqa: N802
+        """Return the traceback of the exception alone."""
         # Without the chained causes: a parser's error quotes the configuration file that it could not read.
         return "".join(traceback.format_exception(*ei, chain=False)).rstrip()
 
@@ -91,6 +93,7 @@ class _SharedFileHandler(logging.Handler):
     """Opens the file for each record, because ``RotatingFileHandler`` cannot share a file between processes."""
 
     def emit(self, record: logging.LogRecord) -> None:
+        """Append the record to the log file, and rotate the file if it is too large."""
         if (path := log_file()) is None:
             return
         # A link or a FIFO that another user has put there must neither be followed nor block.

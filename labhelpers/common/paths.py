@@ -1,7 +1,7 @@
 """The paths of a lab's files.
 
-A lab outlives the clone that made it: its keys, journal, saves and recordings are in its own directory on the machine,
-so that any clone can work with it.
+A lab outlives the clone that made it: its keys, journal, snapshots and recordings are in its own directory on the
+machine, so that any clone can work with it.
 """
 
 from __future__ import annotations
@@ -25,11 +25,30 @@ SECRET_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,63}")
 
 
 def is_lab_name(name: str) -> bool:
+    """Return whether a string is a valid name for a lab.
+
+    Args:
+        name: The string to test. The lab need not exist.
+
+    Returns:
+        True for a lower-case letter followed by lower-case letters, digits or hyphens, up to ``LONGEST_LAB_NAME``
+        characters in all.
+    """
     return _LAB_NAME.fullmatch(name) is not None
 
 
 def validate_lab_name(name: str) -> str:
-    """Return the name if it is valid. Raises :class:`UsageError`."""
+    """Check that a string is a valid name for a lab.
+
+    Args:
+        name: The name, as the user typed it.
+
+    Returns:
+        The name, unchanged.
+
+    Raises:
+        UsageError: The name is not valid.
+    """
     if not is_lab_name(name):
         raise UsageError(
             tr(
@@ -44,9 +63,15 @@ def validate_lab_name(name: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class LabPaths:
-    """The files of one lab. Those below ``nodes`` and ``lxc`` belong to root, the others to the lab's user.
+    """The paths of one lab's files.
 
-    Raises :class:`UsageError`: so no file is ever read, created or locked for an invalid name.
+    The files below ``nodes`` and ``lxc`` belong to root, the others to the lab's user.
+
+    Attributes:
+        lab: The lab's name.
+
+    Raises:
+        UsageError: The name is not valid, so that no file is ever read, created or locked for an invalid name.
     """
 
     lab: str
@@ -56,60 +81,73 @@ class LabPaths:
 
     @property
     def root(self) -> Path:
+        """The lab's own directory."""
         return STATE / "labs" / self.lab
 
     @property
     def description(self) -> Path:
-        """``lab.json``, written last by the set-up: network, image and creation of this lab."""
+        """The file ``lab.json``, which the set-up writes last: the lab's network, image and creation."""
         return self.root / "lab.json"
 
     @property
     def keys(self) -> Path:
+        """The directory of the lab's SSH keys and secrets."""
         return self.root / "keys"
 
     @property
     def private_key(self) -> Path:
+        """The private SSH key for logging in to the nodes."""
         return self.keys / "id_ed25519"
 
     @property
     def known_hosts(self) -> Path:
+        """The file with the nodes' SSH host keys."""
         return self.keys / "known_hosts"
 
     @property
     def ssh_config(self) -> Path:
+        """The OpenSSH client configuration for the nodes."""
         return self.root / "ssh_config"
 
     @property
     def nodes(self) -> Path:
+        """The directory of the nodes' files, which belong to root."""
         return self.root / "nodes"
 
     @property
     def journal(self) -> Path:
+        """The directory of the incident journal."""
         return self.root / "journal"
 
     @property
     def snapshots(self) -> Path:
+        """The directory of the lab's snapshots."""
         return self.root / "saves"
 
     @property
     def recordings(self) -> Path:
+        """The directory of the lab's recordings."""
         return self.root / "recordings"
 
     @property
     def log(self) -> Path:
+        """The directory of the lab's log files."""
         return self.root / "log"
 
     @property
     def ledger(self) -> Path:
-        """``ledger.jsonl``: what its trainee answered, checked and measured (:mod:`labhelpers.lab.progress_log`)."""
+        """The trainee's progress log of answers, checks and measurements (see ``labhelpers.lab.progress_log``)."""
         return self.root / "ledger.jsonl"
 
     @property
     def lock(self) -> Path:
-        """Locked while the lab is built, restored or destroyed. It is beside the lab's directory, so that it outlives a
-        ``down``."""
+        """The file that is locked while the lab is built, restored or destroyed.
+
+        It is outside the lab's directory, so that it outlives ``workshop down``.
+        """
         return STATE / "locks" / self.lab
 
     @property
     def exists(self) -> bool:
+        """True if the lab's set-up has finished, that is, ``lab.json`` exists."""
         return self.description.exists()

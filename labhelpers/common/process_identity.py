@@ -14,12 +14,12 @@ PROC = Path("/proc")
 
 
 def boot_id() -> str:
-    """The kernel's boot id; process ids from another boot are invalid."""
+    """Return the kernel's boot id; process ids from another boot are invalid."""
     return (PROC / "sys/kernel/random/boot_id").read_text().strip()
 
 
 def _start_ticks(pid: int) -> int | None:
-    """Field 22 of ``/proc/PID/stat`` (proc(5)): clock ticks after the boot. None: no such process, or a zombie."""
+    """Return the start time (field 22 of ``/proc/PID/stat``, proc(5)); None for a missing process or a zombie."""
     try:
         stat = (PROC / str(pid) / "stat").read_text(encoding="ascii", errors="replace")
     except OSError:
@@ -30,7 +30,13 @@ def _start_ticks(pid: int) -> int | None:
 
 @dataclass(frozen=True, slots=True)
 class Owner:
-    """One process of this machine, identified for good."""
+    """The identity of one process of this machine, which stays unique when its pid is reused.
+
+    Attributes:
+        pid: The process id.
+        start_ticks: The process's start time, in clock ticks after the boot.
+        boot: The kernel's boot id.
+    """
 
     pid: int
     start_ticks: int
@@ -38,11 +44,19 @@ class Owner:
 
     @classmethod
     def of(cls, pid: int | None = None) -> Owner | None:
-        """The process ``pid``, by default this one; None if it is gone."""
+        """Identify a running process.
+
+        Args:
+            pid: The process id; None for this process.
+
+        Returns:
+            The identity, or None if the process has ended.
+        """
         number = os.getpid() if pid is None else pid
         ticks = _start_ticks(number)
         return None if ticks is None else cls(number, ticks, boot_id())
 
     @property
     def alive(self) -> bool:
+        """True if this same process still runs."""
         return self.boot == boot_id() and _start_ticks(self.pid) == self.start_ticks

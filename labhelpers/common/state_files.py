@@ -1,15 +1,14 @@
-"""Reads and writes a lab's state as JSON. The reader checks everything; the writer replaces a file completely or not at
-all.
+"""Reads and writes a lab's state as JSON files, validated on reading and replaced atomically on writing.
 
-Values are typed: a dataclass is checked field by field (msgspec, https://jcristharif.com/msgspec/). Fields that a
-later version added are ignored. A file is **damaged** if it can't be read, is not a regular file, is too
-large, is not UTF-8 or JSON, or does not match its type. A damaged file is
-renamed and reported once, and the program continues. A file whose ``format`` is above the type's own is not damaged but
-from a later version: it stays where it is.
+Values are typed: a dataclass is checked field by field (msgspec, https://jcristharif.com/msgspec/). Fields that a later
+version added are ignored. A file is **damaged** if it can't be read, is not a regular file, is too large, is not UTF-8
+or JSON, or does not match its type. A damaged file is renamed and reported once, and the program continues. A file
+whose ``format`` is above the type's own is not damaged but from a later version: it stays where it is.
 
->>> write(path, LabChange("goto"))
->>> try_read(path, LabChange) == LabChange("goto")
-True
+For example::
+
+    write(path, LabChange("goto"))
+    assert try_read(path, LabChange) == LabChange("goto")
 """
 
 from __future__ import annotations
@@ -33,21 +32,29 @@ from labhelpers.common.logs import suppress_and_log
 T = TypeVar("T")
 
 LARGEST_BYTES = 8 << 20
-"""The limit for a state file. The largest one, a long run's report, has a few hundred kilobytes."""
+"""Maximum size of a state file. The largest one, a long run's report, has a few hundred kilobytes."""
 SET_ASIDE_KEPT = 5
-"""So many damaged files of one name are kept; the oldest is removed first."""
+"""Number of damaged files that are kept for each name; the oldest is removed first."""
 LONGEST_REASON = 200
 
-_named: set[tuple[Path, str]] = set()
-"""What this process has already reported."""
+_reported: set[tuple[Path, str]] = set()
+"""The path and reason of each problem that this process has already reported."""
 
 
 class StateFileDamagedError(LabError):
-    """A file of state that can't be used. ``why`` says it in words. ``aside`` is its new place, or None if it was not
-    moved."""
+    """A state file is damaged and can't be used.
 
-    def __init__(self, path: Path, why: str, seen: os.stat_result | None = None, aside: Path | None = None) -> None:
-        self.path, self.why, self.seen, self.aside = path, why, seen, aside
+    Attributes:
+        path: The file's original path.
+        why: The kind of damage, in a few translated words.
+        file_stat: The file's status when it was read, which identifies the file; None if unknown.
+        aside: The path to which the file was renamed, or None if it was not moved.
+    """
+
+    def __init__(
+        self, path: Path, why: str, file_stat: os.stat_result | None = None, aside: Path | None = None
+    ) -> None:
+        self.path, self.why, self.file_stat, self.aside = path, why, file_stat, aside
         super().__init__(
             tr("{path} was damaged ({why}): it is set aside as {aside}.", path=path, why=why, aside=aside.name)
             if aside
@@ -56,36 +63,67 @@ class StateFileDamagedError(LabError):
 
 
 class StateFileTooNewError(LabError):
-    """A file that a later version of the workshop has written, and that this one can't read."""
+    """A state file was written by a later version of the workshop, and this version can't read it.
 
-    def __init__(self, path: Path, its: int, known: int) -> None:
-        self.path, self.format = path, its
+    Args:
+        path: The file, which stays where it is.
+        file_format: The format number in the file.
+        supported_format: The format number that this version writes.
+    """
+
+    def __init__(self, path: Path, file_format: int, supported_format: int) -> None:
+        self.path, self.format = path, file_format
         super().__init__(
-            tr("{path} was written by a later version of the workshop (format {its}, this one knows {known}): it stays "
-               "as it is. Use that version.", path=path, its=its, known=known)
-        )  # fmt: skip
+            tr(
+                "{path} was written by a later version of the workshop (format {its}, this one knows {known}): it "
+                "stays as it is. Use that version.",
+                path=path,
+                its=file_format,
+                known=supported_format,
+            )
+        )
 
 
 def read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T:
-    """The value in that file, at most ``largest`` bytes; the file stays as it is.
+    """Read and validate a state file, without ever moving it.
 
-    With ``dict`` as the type, any object is read, and Debian's own Python is enough. Raises
-    :class:`StateFileDamagedError`, :class:`StateFileTooNewError`, ``FileNotFoundError`` and ``PermissionError``.
+    Args:
+        path: The JSON file.
+        kind: The type of its value. ``dict`` accepts any JSON object and needs no msgspec, so Debian's own Python is
+            enough.
+        largest: The maximum file size in bytes.
+
+    Returns:
+        The decoded value.
+
+    Raises:
+        StateFileDamagedError: The file is damaged.
+        StateFileTooNewError: The file does not match the type and has a later format.
+        FileNotFoundError: The file does not exist.
+        PermissionError: This user may not read the file.
     """
-    content, seen = read_bytes(path, largest=largest)
+    content, file_stat = read_bytes(path, largest=largest)
     try:
         return decode(content, kind)
     except ValueError as problem:
-        its, known = _format_in(content), _format_of(kind)
-        if its > known:
-            raise StateFileTooNewError(path, its, known) from problem
-        raise StateFileDamagedError(path, str(problem), seen) from problem
+        file_format, supported_format = _format_in(content), _format_of(kind)
+        if file_format > supported_format:
+            raise StateFileTooNewError(path, file_format, supported_format) from problem
+        raise StateFileDamagedError(path, str(problem), file_stat) from problem
 
 
 def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | None:
-    """The value in that file, or None if there is no usable one; a problem is reported once on stderr.
+    """Read a state file, and report a problem once on stderr instead of raising it.
 
     A damaged file is renamed if this user may do so.
+
+    Args:
+        path: The JSON file.
+        kind: The type of its value.
+        largest: The maximum file size in bytes.
+
+    Returns:
+        The decoded value, or None if the file is missing or unusable.
     """
     try:
         return read(path, kind, largest=largest)
@@ -101,7 +139,18 @@ def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | 
 
 
 def decode(content: bytes | str, kind: type[T]) -> T:
-    """The value of this JSON text. Raises ``ValueError``, which says in a few words why it does not match the type."""
+    """Decode JSON text and validate it against a type.
+
+    Args:
+        content: The JSON text; bytes must be UTF-8.
+        kind: The type of the value; ``dict`` accepts any JSON object.
+
+    Returns:
+        The decoded value.
+
+    Raises:
+        ValueError: The text is not JSON of that type; the message says why in a few words.
+    """
     if isinstance(content, bytes):
         try:
             content = content.decode("utf-8")
@@ -128,41 +177,58 @@ def _decode(content: str, kind: type[T]) -> T:
 
 
 def set_aside(problem: StateFileDamagedError) -> StateFileDamagedError:
-    """Rename the damaged file, without replacing another one; returns the problem with the new name.
+    """Rename a damaged file to ``NAME.damaged-TIMESTAMP``, without replacing another one.
 
-    Nothing is changed if this user may not do so, or if another file has taken its place meanwhile.
+    Nothing is changed if this user may not rename it, or if another file has taken its place meanwhile.
+
+    Args:
+        problem: The error that reading the file raised.
+
+    Returns:
+        An error that includes the new name, or ``problem`` itself if the file was not renamed.
     """
     path = problem.path
     aside = path.with_name(f"{path.name}.damaged-{datetime.datetime.now():%Y%m%d-%H%M%S-%f}")
     with suppress_and_log(OSError):
-        now = path.lstat()
-        if problem.seen is not None and not os.path.samestat(now, problem.seen):
+        current_stat = path.lstat()
+        if problem.file_stat is not None and not os.path.samestat(current_stat, problem.file_stat):
             return problem
         path.rename(aside)
         with suppress_and_log(OSError):
             sync(path.parent)
-        _keep_few(path)
-        return StateFileDamagedError(path, problem.why, problem.seen, aside)
+        _prune_damaged_files(path)
+        return StateFileDamagedError(path, problem.why, problem.file_stat, aside)
     return problem
 
 
 def set_aside_of(path: Path) -> list[Path]:
-    """The renamed damaged files of this name, the oldest first. The name may be a pattern, such as ``*.json``."""
-    return sorted(path.parent.glob(f"{path.name}.damaged-*"), key=lambda each: each.name.rpartition(".damaged-")[2])
+    """Return the damaged files that were renamed from a path.
+
+    Args:
+        path: The original path. Its name may be a glob pattern, such as ``*.json``.
+
+    Returns:
+        The renamed files, the oldest first.
+    """
+    return sorted(path.parent.glob(f"{path.name}.damaged-*"), key=lambda file: file.name.rpartition(".damaged-")[2])
 
 
-def _keep_few(path: Path) -> None:
-    """Remove the oldest ones. Anything that is not a file, such as a directory, stays."""
+def _prune_damaged_files(path: Path) -> None:
+    """Remove the oldest damaged files of this name. Anything that is not a file, such as a directory, stays."""
     for oldest in set_aside_of(path)[:-SET_ASIDE_KEPT]:
         with suppress_and_log(OSError):
             oldest.unlink()
 
 
 def report_once(problem: LabError) -> None:
-    """Report it on stderr, once in this process."""
+    """Print an error on stderr, unless this process has already printed it.
+
+    Args:
+        problem: The error. Errors with the same path and reason count as one.
+    """
     key = (getattr(problem, "path", Path()), getattr(problem, "why", str(problem)))
-    if key not in _named:
-        _named.add(key)
+    if key not in _reported:
+        _reported.add(key)
         print(problem, file=sys.stderr, flush=True)
 
 
@@ -174,9 +240,17 @@ def write(
     owner: os.stat_result | None = None,
     otherwise: Callable[[Any], Any] | None = None,
 ) -> None:
-    """Put the value into that file, as :func:`write_text` does.
+    """Write a value as JSON, atomically as ``write_text`` does.
 
-    ``otherwise`` converts values that JSON does not know. Raises ``OSError``.
+    Args:
+        path: The file to create or replace.
+        value: Anything that msgspec can encode, such as a dataclass.
+        mode: The file's permission bits.
+        owner: The status of a file whose user and group the new file gets; None for this process's.
+        otherwise: Converts values that have no JSON representation.
+
+    Raises:
+        OSError: The file can't be written.
     """
     import msgspec
 
@@ -185,16 +259,24 @@ def write(
 
 
 def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.stat_result | None = None) -> None:
-    """Replace the file in one step. When this returns, the new file is safely on the disk.
+    """Replace a file atomically. When this returns, the new file is safely on the disk.
 
-    It has the permissions ``mode`` and the owner of ``owner`` from the first byte on. Its directory is created if
-    necessary. Raises ``OSError``, and then leaves the old file untouched.
+    The file has its permissions and owner from the first byte on.
+
+    Args:
+        path: The file to create or replace. Its directory is created if necessary.
+        text: The content; a string is encoded as UTF-8.
+        mode: The file's permission bits.
+        owner: The status of a file whose user and group the new file gets; None for this process's.
+
+    Raises:
+        OSError: The file can't be written. The old file is left untouched.
     """
     path.parent.mkdir(parents=True, exist_ok=True)
-    new = path.with_name(f".{path.name}.{os.getpid()}-{threading.get_ident()}.new")
+    temporary = path.with_name(f".{path.name}.{os.getpid()}-{threading.get_ident()}.new")
     with contextlib.suppress(FileNotFoundError):
-        new.unlink()  # left by a killed process with the same number
-    handle = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        temporary.unlink()  # left by a killed process with the same pid
+    handle = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         with os.fdopen(handle, "wb") as file:
             if owner:
@@ -203,22 +285,31 @@ def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.st
             file.write(text.encode("utf-8") if isinstance(text, str) else text)
             file.flush()
             os.fsync(handle)
-        new.replace(path)
+        temporary.replace(path)
     except BaseException:
         with suppress_and_log(OSError):
-            new.unlink()
+            temporary.unlink()
         raise
     sync(path.parent)
 
 
 def ensure_text(path: Path, text: str) -> None:
-    """Put the text into that file, as :func:`write_text` does, unless it is there already."""
+    """Write a file as ``write_text`` does, unless it already has that content.
+
+    Args:
+        path: The file to create or replace.
+        text: The content that the file must have.
+    """
     if not path.exists() or path.read_text(encoding="utf-8") != text:
         write_text(path, text)
 
 
 def sync(directory: Path) -> None:
-    """Write the directory's changed names through to the disk."""
+    """Flush a directory's entries to the disk.
+
+    Args:
+        directory: The directory in which a file was created, renamed or removed.
+    """
     handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(handle)
@@ -227,18 +318,31 @@ def sync(directory: Path) -> None:
 
 
 def read_bytes(path: Path, *, largest: int = LARGEST_BYTES) -> tuple[bytes, os.stat_result]:
-    """The file's bytes, and its identity. Raises what :func:`read` does."""
-    seen = path.lstat()
-    if not stat.S_ISREG(seen.st_mode):
-        raise StateFileDamagedError(path, tr("not a regular file"), seen)
-    if seen.st_size > largest:
-        raise StateFileDamagedError(path, tr("larger than {largest}", largest=megabytes(largest)), seen)
+    """Read a regular file of limited size.
+
+    Args:
+        path: The file. A symbolic link counts as damaged.
+        largest: The maximum file size in bytes.
+
+    Returns:
+        The content, and the file's status, which identifies the file.
+
+    Raises:
+        StateFileDamagedError: The file is not a regular file, is too large, or the disk fails.
+        FileNotFoundError: The file does not exist.
+        PermissionError: This user may not read the file.
+    """
+    file_stat = path.lstat()
+    if not stat.S_ISREG(file_stat.st_mode):
+        raise StateFileDamagedError(path, tr("not a regular file"), file_stat)
+    if file_stat.st_size > largest:
+        raise StateFileDamagedError(path, tr("larger than {largest}", largest=megabytes(largest)), file_stat)
     try:
-        return path.read_bytes(), seen
+        return path.read_bytes(), file_stat
     except (FileNotFoundError, PermissionError):
         raise
     except OSError as problem:  # a disk that fails
-        raise StateFileDamagedError(path, problem.strerror or str(problem), seen) from problem
+        raise StateFileDamagedError(path, problem.strerror or str(problem), file_stat) from problem
 
 
 def _not_permitted(path: Path, problem: OSError) -> str:
@@ -246,17 +350,17 @@ def _not_permitted(path: Path, problem: OSError) -> str:
 
 
 def _format_in(content: bytes) -> int:
-    """The ``format`` in the file; 0 if it has none."""
+    """Return the ``format`` field of a JSON document, or 0 if it has none."""
     try:
-        written = json.loads(content)
+        document = json.loads(content)
     except (ValueError, RecursionError):
         return 0
-    its = written.get("format") if isinstance(written, dict) else None
-    return its if isinstance(its, int) else 0
+    file_format = document.get("format") if isinstance(document, dict) else None
+    return file_format if isinstance(file_format, int) else 0
 
 
 def _format_of(kind: type[Any]) -> int:
-    """The ``format`` that this version writes: the default of the type's field, or 1 without such a field."""
+    """Return the ``format`` that this version writes: the default of the type's field, or 1 without that field."""
     if dataclasses.is_dataclass(kind):
         for field in dataclasses.fields(kind):
             if field.name == "format" and isinstance(field.default, int):

@@ -33,13 +33,21 @@ _PIECES = re.compile(
 
 
 def french(text: str) -> str:
-    """The Markdown with a narrow no-break space before ``;``, ``?``, ``!``, and a no-break space before ``:`` and
-    inside ``« »``, wherever an ordinary one stands there. Repeating this changes nothing.
+    """Replace the ordinary spaces around French punctuation by no-break spaces.
+
+    Applying it twice changes nothing more.
+
+    Args:
+        text: French Markdown.
+
+    Returns:
+        The text with a narrow no-break space before ``;``, ``?`` and ``!``, and a no-break space before ``:`` and
+        inside ``« »``, wherever it had an ordinary space there.
     """
-    return _PIECES.sub(_spaced, text)
+    return _PIECES.sub(_replacement, text)
 
 
-def _spaced(piece: re.Match[str]) -> str:
+def _replacement(piece: re.Match[str]) -> str:
     if piece["narrow"]:
         return NARROW_NO_BREAK_SPACE
     return NO_BREAK_SPACE if piece["wide"] else piece[0]

@@ -1,6 +1,6 @@
-"""Waits for conditions, and stretches limits on slow machines.
+"""Polls for a condition with a timeout, which is extended on slow machines.
 
-Every wait has a limit. If it is reached, the error names the limit and what was seen last.
+Every wait has a timeout. When it expires, the error names the timeout and the last observed state.
 """
 
 from __future__ import annotations
@@ -19,23 +19,37 @@ T = TypeVar("T")
 
 
 def bounded(seconds: float) -> float:
-    """Return the seconds. Raises :class:`UsageError` if they are not a usable limit."""
+    """Check that a timeout is finite.
+
+    Args:
+        seconds: The timeout.
+
+    Returns:
+        The timeout, unchanged.
+
+    Raises:
+        UsageError: The timeout is infinite or NaN.
+    """
     if not math.isfinite(seconds):
         raise UsageError(tr("A wait needs a limit: a finite number of seconds, not {seconds}.", seconds=seconds))
     return seconds
 
 
 def timeout_factor() -> float:
-    """The factor by which the limits of waits for a state are stretched: ``WORKSHOP_SLOWNESS``, else 1.
+    """Return the factor by which the timeouts of waits for a state are multiplied on a slow machine.
 
-    Raises :class:`UsageError` where it is no positive number.
+    Returns:
+        The value of ``WORKSHOP_SLOWNESS``, else 1.
+
+    Raises:
+        UsageError: ``WORKSHOP_SLOWNESS`` is not a positive number.
     """
-    given = os.environ.get("WORKSHOP_SLOWNESS") or "1"
+    setting = os.environ.get("WORKSHOP_SLOWNESS") or "1"
     with suppress(ValueError):
-        factor = float(given)
+        factor = float(setting)
         if math.isfinite(factor) and factor > 0:
             return factor
-    raise UsageError(tr("WORKSHOP_SLOWNESS is a positive number, such as 2, not {given!r}.", given=given))
+    raise UsageError(tr("WORKSHOP_SLOWNESS is a positive number, such as 2, not {given!r}.", given=setting))
 
 
 def wait_until(
@@ -46,18 +60,29 @@ def wait_until(
     every: float = 0.2,
     seen: Callable[[], str] | None = None,
 ) -> T:
-    """Call ``condition`` every ``every`` seconds until it is true, and return what it returned.
+    """Call a function repeatedly until it returns a true value.
 
-    ``seen`` describes the last state, for the error. Raises :class:`WaitTimeoutError` after ``timeout`` seconds
-    (times :func:`timeout_factor`); what ``condition`` raises passes through.
+    Args:
+        condition: The function to poll. Its exceptions propagate.
+        what: The awaited condition as a noun phrase, for the error message.
+        timeout: Seconds to wait, which are multiplied by ``timeout_factor``.
+        every: Seconds to sleep between two calls.
+        seen: Returns a description of the last state, for the error message. By default the last value is quoted.
+
+    Returns:
+        The first true value that ``condition`` returned.
+
+    Raises:
+        WaitTimeoutError: The condition is still false after the timeout.
+        UsageError: The timeout is not finite, or ``WORKSHOP_SLOWNESS`` is invalid.
     """
-    bound = bounded(timeout) * timeout_factor()
-    deadline = time.monotonic() + bound
+    scaled_timeout = bounded(timeout) * timeout_factor()
+    deadline = time.monotonic() + scaled_timeout
     while True:
         value = condition()
         if value:
             return value
         remaining = deadline - time.monotonic()
         if remaining <= 0:
-            raise WaitTimeoutError(what, bound, seen() if seen else repr(value))
+            raise WaitTimeoutError(what, scaled_timeout, seen() if seen else repr(value))
         time.sleep(min(every, remaining))

@@ -1,4 +1,4 @@
-"""Injects faults into the lab, and always repairs them.
+"""Injects incidents into the lab, and always undoes them.
 
     frozen = incidents.inject(lab, "primary-frozen")  # the current leader, for at most five minutes
     incidents.extend(lab, frozen, 5)                  # give it more time
@@ -10,33 +10,9 @@
 
     incidents.inject(lab, "partition", "pg-1,e1", "pg-2,pg-3,e2,e3")
 
-Each incident is written to the disk with its inverse before it is injected (:mod:`.journal`). A process of the lab
-undoes it after its time, or when the notebook has ended (:mod:`.auto_undo`).
-
-What there is:
-
-catalogue  the incidents: their targets, their acts, and what to watch
-acts       the acts that incidents consist of, each with its inverse
-situation  the lab's present state, and the nodes that an incident would strike
-usual      makes the table of the predictions that the course needs most
-errors     the errors of incidents
-
-Injecting and undoing:
-
-engine     inject, undo, give more time
-journal    the incidents on the disk, from before the act until it is undone
-auto_undo  the process that undoes incidents automatically
-heal       undoes the journal, then repairs everything else
-recovery   waits for a healthy cluster, and reports what prevents it
-signals    blocks signals, so that acts and their inverses are never interrupted
-eventlog   the log of incidents, shared by all processes
-
-Access to the lab:
-
-lab_driver      the parts of a lab that acts and healing use, real or scripted
-live_cluster    the present state of Patroni and etcd, and repairs without data loss
-network         cuts and slow links, by rules of this machine's network
-client_network  a separate network for the client, so that it can be cut off from a node
+Each incident is written to the disk with its inverse before it is injected (``journal``). A background process undoes
+it when its time is over, or when the notebook has ended (``auto_undo``). Start with ``catalogue``, which lists the
+incidents, and ``engine``, which injects and undoes them.
 """
 
 from __future__ import annotations
@@ -72,12 +48,19 @@ _engines: dict[str, tuple[Lab, Engine]] = {}
 
 
 def engine(lab: Lab) -> Engine:
-    """The lab's engine, which is reused with its open connections."""
-    known = _engines.get(lab.name)
-    if known is None or known[0] is not lab:
-        made = Engine(driver_of(lab), ensure_auto_undo=lambda: auto_undo.ensure_running(lab))
-        known = _engines[lab.name] = (lab, made)
-    return known[1]
+    """Return the lab's incident engine, which is reused with its open connections.
+
+    Args:
+        lab: The lab whose incidents the engine injects and undoes.
+
+    Returns:
+        The same engine for every call with this ``Lab`` object.
+    """
+    cached = _engines.get(lab.name)
+    if cached is None or cached[0] is not lab:
+        new_engine = Engine(driver_of(lab), ensure_auto_undo=lambda: auto_undo.ensure_running(lab))
+        cached = _engines[lab.name] = (lab, new_engine)
+    return cached[1]
 
 
 def inject(
@@ -87,12 +70,27 @@ def inject(
     minutes: float = DEFAULT_MINUTES,
     owned: bool = True,
 ) -> Incident:
-    """Inject an incident for at most ``minutes``, on ``nodes`` or on suitable ones.
+    """Inject an incident, which is undone automatically after a time.
 
-    For a partition, name its groups instead, each as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``.
+    Args:
+        lab: The lab to break.
+        kind: The incident's id in ``CATALOGUE``, such as ``"primary-frozen"``.
+        *nodes: The target nodes; suitable ones are chosen if there is none. For a partition, its groups instead, each
+            as one word: ``"pg-1,e1", "pg-2,pg-3,e2,e3"``.
+        minutes: The longest duration of the incident, at most 120.
+        owned: If true, the incident belongs to this process, and is undone within 10 s after the process ends.
+            Incidents from the command line have no owner, and end after their time.
 
-    With ``owned``, the incident belongs to this process: when that ends, it is undone within 10 s. Incidents from the
-    command line have no owner, and end after their time. Raises the errors of :mod:`labhelpers.incidents.errors`.
+    Returns:
+        The running incident.
+
+    Raises:
+        UsageError: The kind, the nodes or the duration are invalid.
+        IncidentNotPossibleError: The lab's present state does not allow the incident.
+        BusyError: The lab's nodes are being replaced, or another incident is being injected.
+        JournalUnwritableError: The incident could not be written to the disk.
+        AutoUndoNotRunningError: The process that would undo the incident did not start.
+        LabError: The action itself failed.
     """
     _refuse_while_busy(lab)
     owner = Owner.of() if owned else None
@@ -100,7 +98,7 @@ def inject(
 
 
 def _refuse_while_busy(lab: Lab) -> None:
-    """Raise :class:`BusyError` while the lab's nodes are being replaced."""
+    """Raise ``BusyError`` while the lab's nodes are being replaced."""
     if is_held(lab.name):
         raise BusyError(
             tr(
@@ -112,19 +110,44 @@ def _refuse_while_busy(lab: Lab) -> None:
 
 @contextmanager
 def incident(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MINUTES) -> Iterator[Incident]:
-    """Inject an incident for at most ``minutes``, and always undo it at the end of the block.
+    """Inject an incident, and always undo it at the end of the ``with`` block.
 
-    Raises what :func:`inject` raises, and :class:`HealIncompleteError` on exit.
+    On entry, it raises the same errors as ``inject``.
+
+    Args:
+        lab: The lab to break.
+        kind: The incident's id in ``CATALOGUE``.
+        *nodes: The target nodes, or the groups of a partition, as for ``inject``.
+        minutes: The longest duration of the incident, even if the block lasts longer.
+
+    Yields:
+        The running incident.
+
+    Raises:
+        HealIncompleteError: The incident could not be undone on exit.
     """
-    running = inject(lab, kind, *nodes, minutes=minutes)
+    injected = inject(lab, kind, *nodes, minutes=minutes)
     try:
-        yield running
+        yield injected
     finally:
-        engine(lab).undo(running.id)
+        engine(lab).undo(injected.id)
 
 
 def extend(lab: Lab, incident: Incident | str, minutes: float = DEFAULT_MINUTES) -> Incident:
-    """Give the incident ``minutes`` more. Raises :class:`LabError` if it is over, or if they are too many."""
+    """Postpone the automatic undo of an incident.
+
+    Args:
+        lab: The lab in which the incident runs.
+        incident: The incident, or its id.
+        minutes: The time to add, at most 120.
+
+    Returns:
+        The incident with its new end.
+
+    Raises:
+        UsageError: ``minutes`` is out of range.
+        LabError: The incident is over.
+    """
     return Journal(lab.paths.journal).extend(_id_of(incident), checked_minutes(minutes))
 
 
@@ -139,30 +162,55 @@ def heal(
     wait: bool = True,
     progress: Callable[[str], None] = lambda _: None,
 ) -> HealReport:
-    """Undo one incident or everything. The latter also repairs what was done by hand, and waits until the lab is
-    healthy.
+    """Undo one incident, or heal the whole lab.
 
-    Raises :class:`BusyError`, and for one incident :class:`HealIncompleteError`; for everything, the
-    report has what could not be undone.
+    Healing the whole lab also repairs what was done by hand, and waits until the lab is healthy.
+
+    Args:
+        lab: The lab to heal.
+        incident: The incident to undo, or its id; None for the whole lab.
+        wait: For the whole lab, False to return without waiting for a healthy cluster.
+        progress: For the whole lab, called with a line of text at each step.
+
+    Returns:
+        The report. For the whole lab, it includes what could not be undone.
+
+    Raises:
+        BusyError: The lab's nodes are being replaced, or the journal stays locked.
+        HealIncompleteError: The single ``incident`` could not be undone.
     """
     _refuse_while_busy(lab)
     refuse_in_exam(lab.paths)
     if incident is None:
         return _heal_everything(engine(lab), wait=wait, progress=progress)
     report = HealReport()
-    undone = engine(lab).undo(_id_of(incident))
-    if undone is not None:
-        report.undone.append(label_of(undone))
+    entry = engine(lab).undo(_id_of(incident))
+    if entry is not None:
+        report.undone.append(label_of(entry))
     return report
 
 
 def active(lab: Lab) -> list[Incident]:
-    """The running incidents in the journal, oldest first, whoever injected them."""
+    """Return the running incidents, whoever injected them.
+
+    Args:
+        lab: The lab whose journal is read.
+
+    Returns:
+        The incidents, oldest first.
+    """
     return Journal(lab.paths.journal).entries()
 
 
 def leftovers(lab: Lab) -> list[Leftover]:
-    """Everything that differs from a healed lab; empty if there is nothing to repair."""
+    """Return everything that differs from a healed lab.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The leftovers, including running incidents; empty if there is nothing to repair.
+    """
     return find_leftovers(engine(lab).driver, [incident.id for incident in active(lab)])
 
 

@@ -1,4 +1,4 @@
-"""``python -m labhelpers.incidents auto_undo --lab NAME``: undo a lab's incidents (the lab starts it)."""
+"""Runs a lab's automatic undo. The lab starts it as ``python -m labhelpers.incidents auto_undo --lab NAME``."""
 
 from __future__ import annotations
 

@@ -1,12 +1,12 @@
-"""The acts that incidents consist of, each with its inverse.
+"""The actions that incidents consist of, each with its inverse.
 
 **Invariant.** ``undo`` may be repeated, also if ``inject`` never happened, was interrupted, or was already repaired by
-hand: it first looks at the state and changes only what is wrong. An act is plain data, so that the journal can store it
-and any process can undo it.
+hand: it first looks at the state and changes only what is wrong. An action is plain data, so that the journal can store
+it and any process can undo it.
 
-    act = Freeze(("pg-1",))
-    act.inject(driver, tag="primary-frozen-1a2b3c")
-    act.undo(driver, tag="primary-frozen-1a2b3c")
+    action = Freeze(("pg-1",))
+    action.inject(driver, tag="primary-frozen-1a2b3c")
+    action.undo(driver, tag="primary-frozen-1a2b3c")
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ REACH_SECONDS = 30.0
 POWEROFF_SECONDS = 60.0
 SCRIPT_SECONDS = 15.0
 DISK_SECONDS = 60.0
-"""PostgreSQL stops, and up to a small disk of WAL is copied."""
+"""The timeout for placing or removing the small disk: PostgreSQL stops, and up to a diskful of WAL is copied."""
 SMALL_DISK_MEGABYTES = 320
 """Enough for a healthy cluster: Patroni keeps 128 MB (wal_keep_size), PostgreSQL prepares 80 MB (min_wal_size)."""
 SLOW_KILOBITS_PER_SECOND = 256
@@ -42,12 +42,26 @@ SLOW_KILOBITS_PER_SECOND = 256
 
 
 def run_on(nodes: Nodes, node: str, script: str) -> None:
-    """Run a short script on a node. Raises :class:`CommandFailedError`, also after its time limit."""
+    """Run a short script on a node.
+
+    Args:
+        nodes: The connections to the lab's nodes.
+        node: The name of the node.
+        script: Shell code that needs less than ``SCRIPT_SECONDS``.
+
+    Raises:
+        CommandFailedError: The script failed or timed out.
+    """
     nodes.run([node], script, timeout=SCRIPT_SECONDS)
 
 
 def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
-    """Start or thaw the nodes, and bring their links up."""
+    """Start or thaw the nodes, and bring their links up.
+
+    Args:
+        driver: The driver of the nodes' lab.
+        nodes: The names of the nodes, in any state.
+    """
     states = driver.containers.states()
     frozen = [node for node in nodes if states.get(node) == "frozen"]
     stopped = [node for node in nodes if states.get(node) == "stopped"]
@@ -60,104 +74,155 @@ def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
 
 
 def wait_until_reachable(nodes: Nodes, *names: str) -> None:
-    """Wait until the nodes accept commands, all in parallel and with one time limit."""
-    silent: list[CommandResult] = []
+    """Wait until the nodes accept commands, all in parallel and with one timeout.
 
-    def answer() -> bool:
-        silent[:] = [result for result in nodes.try_run(names, "true", timeout=3) if not result.ok]
-        return not silent
+    Args:
+        nodes: The connections to the lab's nodes.
+        *names: The nodes to wait for.
 
-    listed = " ".join(names)
-    wait_until(answer, what=tr("{listed} to answer", listed=listed), timeout=REACH_SECONDS,
-               every=0.3, seen=lambda: "; ".join(f"{at.node}: {at.error or at.stderr}" for at in silent))  # fmt: skip
+    Raises:
+        WaitTimeoutError: A node does not answer after ``REACH_SECONDS``.
+    """
+    failures: list[CommandResult] = []
+
+    def all_answer() -> bool:
+        failures[:] = [result for result in nodes.try_run(names, "true", timeout=3) if not result.ok]
+        return not failures
+
+    node_list = " ".join(names)
+    wait_until(
+        all_answer,
+        what=tr("{listed} to answer", listed=node_list),
+        timeout=REACH_SECONDS,
+        every=0.3,
+        seen=lambda: "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures),
+    )
 
 
 class _Action(msgspec.Struct, frozen=True, tag_field="do"):
-    """One change and its inverse, as data. The tag ``do`` identifies the class in the journal.
+    """One change to the lab and its inverse, as data. The field ``do`` identifies the class in the journal.
 
-    The methods' argument ``tag`` is the incident's id. ``holds_data``: data of the node's PostgreSQL is in memory until
-    it is undone.
+    Subclasses define ``inject`` and ``undo``. Both take the lab's driver, and the incident's id as ``tag``.
+
+    Attributes:
+        holds_data: Whether data of the node's PostgreSQL is only in memory until the action is undone.
     """
 
     holds_data: ClassVar[bool] = False
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
-        """Whether somebody else has already undone it, or it has ended by itself. ``since``: a time before it was
-        injected."""
+        """Return whether somebody else has already undone the action, or it has ended by itself.
+
+        Args:
+            driver: The driver of the lab to inspect.
+            since: A time before the action was injected.
+
+        Returns:
+            True if there is nothing left to undo; always False for actions that cannot tell.
+        """
         return False
 
     @property
     def fault(self) -> Fault:
-        """The same for the simulation."""
+        """The equivalent fault in the simulation."""
         raise NotImplementedError
 
     def fault_on(self, driver: LabDriver) -> Fault:
-        """The same on this lab, where a node's own settings may prevent it."""
+        """Return the equivalent fault on this lab, where a node's own settings may change the effect.
+
+        Args:
+            driver: The driver of the lab whose settings count.
+
+        Returns:
+            The fault to simulate.
+        """
         return self.fault
 
 
 class _NodeAction(_Action, frozen=True):
-    """An act on one node. Its tag is the name of its fault."""
+    """An action on one node. Its msgspec tag is the name of its fault."""
 
     node: str
 
     @property
     def nodes(self) -> tuple[str, ...]:
+        """The target node, as a tuple."""
         return (self.node,)
 
     @property
     def fault(self) -> Fault:
+        """The equivalent fault in the simulation."""
         return Fault(cast(Kind, self.__struct_config__.tag), self.nodes)
 
 
 class Freeze(_Action, frozen=True, tag="freeze"):
-    """Freeze nodes: processes stop between two instructions, TCP sessions stay open, and the kernel still accepts
-    connections."""
+    """An action that freezes nodes.
+
+    Processes stop between two instructions, TCP sessions stay open, and the kernel still accepts connections.
+
+    Attributes:
+        nodes: The nodes to freeze.
+    """
 
     nodes: tuple[str, ...]
 
     @property
     def fault(self) -> Fault:
+        """The equivalent fault in the simulation."""
         return Fault("freeze", self.nodes)
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Freeze the nodes."""
         driver.containers.freeze(*self.nodes)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
+        """Thaw the nodes, or start them if they have stopped."""
         start_or_thaw(driver, self.nodes)
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
+        """Return whether none of the nodes is frozen."""
         states = driver.containers.states()
         return all(states.get(node) != "frozen" for node in self.nodes)
 
 
 class PowerCut(_NodeAction, frozen=True, tag="power-cut"):
-    """Cut a node's power. Its link is cut first, because killed processes would still close their sockets, which a
-    power cut does not do."""
+    """An action that cuts a node's power.
+
+    The link goes down first, because killed processes would still close their sockets, which a power cut does not do.
+    """
 
     def inject(self, driver: LabDriver, tag: str) -> float:
+        """Take the link down, and kill the node.
+
+        Returns:
+            The monotonic time at which the node became unreachable.
+        """
         driver.network.set_link(self.node, up=False)
-        silent_since = time.monotonic()  # the kill takes a while, and the node is already unreachable
+        unreachable_since = time.monotonic()  # the kill takes a while, and the node is already unreachable
         driver.containers.kill(self.node)
-        return silent_since
+        return unreachable_since
 
     def undo(self, driver: LabDriver, tag: str) -> None:
+        """Start the node, and wait until it accepts commands."""
         start_or_thaw(driver, self.nodes)
         wait_until_reachable(driver.nodes, self.node)
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
+        """Return whether the node runs and its link is not down."""
         return driver.containers.states().get(self.node) == "running" and driver.network.is_up(self.node) is not False
 
 
 class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
-    """Shut a node down with ``systemctl poweroff``: services stop in order and the leader key is released."""
+    """An action that runs ``systemctl poweroff`` on a node: services stop in order and the leader key is released."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Begin the shutdown, without waiting for its end."""
         [answer] = driver.nodes.try_run([self.node], "systemctl poweroff --no-block", timeout=5)
         if not answer.ok and answer.exited is not None:
             raise CommandFailedError([answer])  # without any answer, the node went down before it could reply
 
     def undo(self, driver: LabDriver, tag: str) -> None:
+        """Let the shutdown finish, start the node, and wait until it accepts commands."""
         if driver.containers.states().get(self.node) == "running" and self._going_down(driver):
             wait_until(
                 lambda: driver.containers.states().get(self.node) != "running",
@@ -173,7 +238,7 @@ class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
 
 
 class _ServiceAction(_NodeAction, frozen=True):
-    def _ready(self, driver: LabDriver) -> None:
+    def _ensure_running(self, driver: LabDriver) -> None:
         """Bring the node back first, because it may be frozen or stopped by now."""
         if driver.containers.states().get(self.node) != "running":
             start_or_thaw(driver, self.nodes)
@@ -181,9 +246,10 @@ class _ServiceAction(_NodeAction, frozen=True):
 
 
 class CrashPostgres(_ServiceAction, frozen=True, tag="crash-postgres"):
-    """Kill the postmaster with SIGKILL. Patroni restarts it, so there is nothing to undo."""
+    """An action that kills the postmaster with SIGKILL. Patroni restarts it, so there is nothing to undo."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Kill the postmaster."""
         run_on(
             driver.nodes,
             self.node,
@@ -192,12 +258,14 @@ class CrashPostgres(_ServiceAction, frozen=True, tag="crash-postgres"):
         )
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Only make sure that the node runs."""
+        self._ensure_running(driver)
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
+        """Return whether PostgreSQL has started again after ``since``."""
         # Not from the cluster's list: the DCS still says "running" for some seconds after the crash.
-        started = driver.cluster.postgres_started(self.node)
-        return started is not None and started > since
+        started_at = driver.cluster.postgres_started(self.node)
+        return started_at is not None and started_at > since
 
 
 _SIGNAL_POSTGRES = """\
@@ -208,52 +276,60 @@ pkill -{signal} -P "$pid" || true
 
 
 class HangPostgres(_ServiceAction, frozen=True, tag="hang-postgres"):
-    """Suspend the postmaster and its children with SIGSTOP, as a disk does that no longer answers."""
+    """An action that suspends the postmaster and its children with SIGSTOP, like a disk that no longer answers."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Send SIGSTOP to the postmaster and its children."""
         script = _SIGNAL_POSTGRES.format(data=driver.topology.data_directory, signal="STOP", without=3)
         run_on(driver.nodes, self.node, script)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Send SIGCONT to the postmaster and its children, if they still exist."""
+        self._ensure_running(driver)
         script = _SIGNAL_POSTGRES.format(data=driver.topology.data_directory, signal="CONT", without=0)
         run_on(driver.nodes, self.node, script)
 
 
 RESTART_SECONDS = 1.0
-"""Until a Patroni that systemd starts again runs."""
+"""The time that systemd needs to restart a killed Patroni."""
 RESTARTED_AFTER_SIGKILL = frozenset({"always", "on-failure", "on-abnormal", "on-abort"})
 """The values of ``Restart=`` with which systemd starts a killed service again (systemd.service(5))."""
 
 
 class CrashPatroni(_ServiceAction, frozen=True, tag="crash-patroni"):
-    """Kill only Patroni with SIGKILL. Debian's unit has ``Restart=no`` and ``KillMode=process``, so PostgreSQL
-    continues."""
+    """An action that kills only Patroni with SIGKILL.
+
+    Debian's unit has ``Restart=no`` and ``KillMode=process``, so PostgreSQL continues.
+    """
 
     def fault_on(self, driver: LabDriver) -> Fault:
-        """It lasts only a moment where systemd starts Patroni again."""
-        asked = f"systemctl show --value -p Restart {driver.topology.patroni_unit}"
-        [answer] = driver.nodes.try_run(self.nodes, asked, timeout=SCRIPT_SECONDS)
+        """Return the fault, which lasts only a moment if systemd restarts Patroni on this node."""
+        command = f"systemctl show --value -p Restart {driver.topology.patroni_unit}"
+        [answer] = driver.nodes.try_run(self.nodes, command, timeout=SCRIPT_SECONDS)
         is_restarted = RESTARTED_AFTER_SIGKILL.intersection(answer.stdout.split())
         return replace(self.fault, until=RESTART_SECONDS) if is_restarted else self.fault
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Kill Patroni's main process."""
         run_on(driver.nodes, self.node, f"systemctl kill --kill-whom=main --signal=KILL {driver.topology.patroni_unit}")
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Restart Patroni unless it is active."""
+        self._ensure_running(driver)
         unit = driver.topology.patroni_unit
         run_on(driver.nodes, self.node, f"systemctl is-active -q {unit} || systemctl restart --no-block {unit}")
 
 
 class StopPatroni(_ServiceAction, frozen=True, tag="stop-patroni"):
-    """Suspend only Patroni with SIGSTOP: it loses its lease without noticing."""
+    """An action that suspends only Patroni with SIGSTOP: it loses its lease without noticing."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Send SIGSTOP to Patroni's main process."""
         run_on(driver.nodes, self.node, f"systemctl kill --kill-whom=main --signal=STOP {driver.topology.patroni_unit}")
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Send SIGCONT to Patroni, or restart it if it is no longer active."""
+        self._ensure_running(driver)
         unit = driver.topology.patroni_unit
         run_on(
             driver.nodes,
@@ -284,8 +360,11 @@ done
 echo NEVER_PAUSED >&2
 exit 4
 """
-"""Patroni may resume the replay at any moment. So each round asks for the pause again, and looks once more after the
-signal: if the startup process were stopped anywhere else than in the pause, it could hold a lock."""
+"""Pauses the replay and suspends the startup process.
+
+Patroni may resume the replay at any moment. So each iteration requests the pause again, and checks once more after the
+signal: if the startup process were stopped anywhere else than in the pause, it could hold a lock.
+"""
 _RESUME_REPLAY = """\
 ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
   case $stat in T*) [ "$comm" != postgres ] || kill -CONT "$pid" ;; esac
@@ -294,22 +373,24 @@ sql() { sudo -u postgres psql -p $port -XAtqc "$1" </dev/null; }
 [ "$(sql 'select pg_is_in_recovery()' 2>/dev/null)" = t ] || exit 0
 sql 'select pg_wal_replay_resume()' >/dev/null
 """
-"""If the node is leader by now, or its PostgreSQL is down, nothing is paused."""
+"""Resumes the replay. If the node is leader by now, or its PostgreSQL is down, nothing is paused."""
 
 
 class PauseReplay(_ServiceAction, frozen=True, tag="pause-replay"):
-    """Make a replica receive WAL without replaying it.
+    """An action that makes a replica receive WAL without replaying it.
 
-    A pause alone does not last: Patroni 4 resumes it in its next loop (``handle_parameter_change``, PostgreSQL 14 and
-    later). So the startup process is suspended during the pause, between two records and without a lock.
+    A pause alone does not last: Patroni 4 resumes it in its next HA loop cycle (``handle_parameter_change``, PostgreSQL
+    14 and later). So the startup process is suspended during the pause, between two records and without a lock.
     """
 
     def inject(self, driver: LabDriver, tag: str) -> None:
-        problem = tr("PostgreSQL did not pause its replay within 5 s")
-        _with_port(driver, self.node, _PAUSE_REPLAY.replace("NEVER_PAUSED", shlex.quote(problem)))
+        """Pause the replay, and suspend the startup process."""
+        message = tr("PostgreSQL did not pause its replay within 5 s")
+        _with_port(driver, self.node, _PAUSE_REPLAY.replace("NEVER_PAUSED", shlex.quote(message)))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Continue the startup process, and resume the replay."""
+        self._ensure_running(driver)
         _with_port(driver, self.node, _RESUME_REPLAY)
 
 
@@ -324,8 +405,10 @@ patroni() {{ systemctl kill --kill-whom=main --signal="$1" {unit} || true; }}
 stop() {{ runuser -u postgres -- $bin/pg_ctl stop -s -D "$wal/.." "$@"; }}
 segments() {{ ls "$1" | grep -E '^[0-9A-F]{{24}}$'; }}
 """
-"""What placing and removing the small disk have in common. Patroni is suspended, or it would start PostgreSQL while its
-WAL is being copied."""
+"""The common beginning of the scripts that place and remove the small disk.
+
+They suspend Patroni, which would otherwise start PostgreSQL while its WAL is being copied.
+"""
 _PLACE_SMALL_DISK = """\
 ! small_disk "$wal" || exit 0
 if mountpoint -q "$wal"; then echo {taken} >&2; exit 1; fi
@@ -370,7 +453,7 @@ The file that was being written when the disk was placed is outdated, and must n
 
 
 def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:
-    """The script that places or removes a small disk for the WAL."""
+    """Return the script that places or removes a small disk for the WAL."""
     version, unit = driver.topology.postgres_version, driver.topology.patroni_unit
     return (_SMALL_DISK + steps).format(
         data=driver.topology.data_directory, version=version, unit=unit, name=SMALL_DISK, **values
@@ -378,9 +461,12 @@ def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:
 
 
 class SmallDisk(_ServiceAction, frozen=True, tag="small-disk"):
-    """Give PostgreSQL's WAL a disk of its own, and a small one: a tmpfs on ``pg_wal``.
+    """An action that moves PostgreSQL's WAL to a small disk of its own: a tmpfs on ``pg_wal``.
 
     PostgreSQL is stopped cleanly for it, and Patroni starts it again. A node that loses its power loses this WAL too.
+
+    Attributes:
+        megabytes: The size of the disk.
     """
 
     holds_data: ClassVar[bool] = True
@@ -388,12 +474,14 @@ class SmallDisk(_ServiceAction, frozen=True, tag="small-disk"):
     megabytes: int = SMALL_DISK_MEGABYTES
 
     def inject(self, driver: LabDriver, tag: str) -> None:
-        taken = shlex.quote(tr("pg_wal has a disk of its own already, and that one stays"))
-        script = _small_disk_script(driver, _PLACE_SMALL_DISK, megabytes=self.megabytes, taken=taken)
+        """Mount the tmpfs, and copy the necessary WAL files to it."""
+        refusal = shlex.quote(tr("pg_wal has a disk of its own already, and that one stays"))
+        script = _small_disk_script(driver, _PLACE_SMALL_DISK, megabytes=self.megabytes, taken=refusal)
         driver.nodes.run([self.node], script, timeout=DISK_SECONDS)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Copy the WAL back, and unmount the tmpfs."""
+        self._ensure_running(driver)
         driver.nodes.run([self.node], _small_disk_script(driver, _REMOVE_SMALL_DISK), timeout=DISK_SECONDS)
 
 
@@ -409,42 +497,54 @@ _STOP_WAL_WRITER = f"! systemctl is-active -q {WAL_WRITER} || systemctl stop {WA
 
 
 class WriteWal(_ServiceAction, frozen=True, tag="write-wal"):
-    """Write WAL without end, one file and one checkpoint a second, and no row. It ends by itself with PostgreSQL.
+    """An action that writes WAL continuously: one file and one checkpoint a second, and no row.
 
-    On a full disk a checkpoint fails before PostgreSQL does, so its failure ends nothing.
+    It ends by itself when PostgreSQL stops. On a full disk a checkpoint fails before PostgreSQL does, so a failed
+    checkpoint does not end it.
     """
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Start the writer as a transient systemd unit."""
         _with_port(driver, self.node, _WRITE_WAL)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
-        self._ready(driver)
+        """Stop the writer if it is active."""
+        self._ensure_running(driver)
         run_on(driver.nodes, self.node, _STOP_WAL_WRITER)
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
+        """Return whether the writer has ended."""
         [answer] = driver.nodes.try_run([self.node], f"systemctl is-active {WAL_WRITER}", timeout=3)
         return answer.exited is not None and answer.stdout.strip() in ("inactive", "failed")
 
 
 class SlowLink(_NodeAction, frozen=True, tag="slow-link"):
-    """Slow down the traffic to a node with a token bucket (tc tbf)."""
+    """An action that slows down the traffic to a node with a token bucket (tc tbf).
+
+    Attributes:
+        kilobits_per_second: The remaining bandwidth.
+    """
 
     kilobits_per_second: int = SLOW_KILOBITS_PER_SECOND
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Limit the bandwidth."""
         driver.network.slow(self.node, self.kilobits_per_second)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
+        """Remove the limit."""
         driver.network.unslow(self.node)
 
 
 class Partition(_Action, frozen=True, tag="partition"):
-    """Cut the network between groups of nodes. A node in no group still reaches all others.
+    """An action that partitions the network between groups of nodes. A node in no group still reaches all others.
 
-    ``one_way``: a group's messages do not reach the groups after it, but theirs still arrive.
+        Partition((("pg-1",), ("e1", "e2", "e3")))  # pg-1 without its DCS
+        Partition((("pg-1", "e1"), ("pg-2", "pg-3", "e2", "e3")))
 
-    >>> Partition((("pg-1",), ("e1", "e2", "e3")))  # pg-1 without its DCS
-    >>> Partition((("pg-1", "e1"), ("pg-2", "pg-3", "e2", "e3")))
+    Attributes:
+        groups: The node names on each side.
+        one_way: If true, a group's messages do not reach the groups after it, but theirs still arrive.
     """
 
     groups: tuple[tuple[str, ...], ...] = ()
@@ -452,25 +552,44 @@ class Partition(_Action, frozen=True, tag="partition"):
 
     @property
     def fault(self) -> Fault:
+        """The equivalent fault in the simulation."""
         return Fault("partition", groups=self.groups, one_way=self.one_way)
 
     def inject(self, driver: LabDriver, tag: str) -> None:
+        """Add the nftables rules, with ``tag`` as their comment."""
         driver.network.cut(tag, sorted(self.fault.cuts))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
+        """Remove the nftables rules that have ``tag`` as their comment."""
         driver.network.join(tag)
 
 
 Action: TypeAlias = (
-    Freeze | PowerCut | Shutdown | CrashPostgres | CrashPatroni | StopPatroni | PauseReplay | SmallDisk
-    | HangPostgres | WriteWal | SlowLink | Partition
-)  # fmt: skip
-"""Each has ``inject``, which returns the time of the fault (monotonic seconds) if that is not the end of the act, and
-``undo``."""
+    Freeze
+    | PowerCut
+    | Shutdown
+    | CrashPostgres
+    | CrashPatroni
+    | StopPatroni
+    | PauseReplay
+    | SmallDisk
+    | HangPostgres
+    | WriteWal
+    | SlowLink
+    | Partition
+)
+"""Any action. Its ``inject`` returns the time of the fault (monotonic seconds) if that is not when it returns."""
 
 
 def action_for(fault: Fault) -> Action:
-    """Return the action that causes a fault on a lab: the inverse of the actions' property ``fault``."""
+    """Return the action that causes a fault on a lab: the inverse of the actions' property ``fault``.
+
+    Args:
+        fault: A fault of a kind for which there is an action.
+
+    Returns:
+        The action on the fault's nodes or groups.
+    """
     if fault.kind == "partition":
         return Partition(fault.groups, fault.one_way)
     if fault.kind == "freeze":

@@ -45,16 +45,19 @@ if TYPE_CHECKING:
 
 LOOK_EVERY_SECONDS = 1.0
 RETRY_SECONDS = 5.0
-"""The pause after a failed undo."""
-STILL_ACTING_SECONDS = 3.0
-"""A command of the dead process may still be running. If the incident were undone before that command acts, it would
-stay."""
+"""The pause before a failed step is tried again."""
+ORPHAN_GRACE_SECONDS = 3.0
+"""The age below which an incident is not undone although its owner has ended.
+
+A command of the dead process may still be running. If the incident were undone before that command takes effect, the
+fault would stay.
+"""
 START_SECONDS = 30.0
-"""The longest time from its start until it holds its lock (measured: 0.6 s, and 4 s on a machine that is busy)."""
-DOING = "auto_undo"
+"""The time that the process may take to start and hold its lock (measured: 0.6 s, and 4 s on a busy machine)."""
+LOCK_PURPOSE = "auto_undo"
 """The name of the automatic undo in its lock."""
 SECOND_ONE_SECONDS = 2.0
-"""Checking the lock takes it for a moment: only a longer holder is another automatic undo."""
+"""The time to wait for the lock. A check takes it for a moment: only a longer holder is another automatic undo."""
 SETTLED_SECONDS = 3.0
 """A younger incident never counts as repaired by hand."""
 LOG = "auto_undo.log"
@@ -62,7 +65,15 @@ LOG = "auto_undo.log"
 
 @dataclass(slots=True)
 class AutoUndo:
-    """The automatic undo's work in single steps, so that tests need no process."""
+    """The automatic undo's work in single steps, so that tests need no process.
+
+    Attributes:
+        engine: The engine of the watched lab.
+        lab_exists: Returns whether the lab still exists.
+        lab_is_busy: Returns whether the lab's nodes are being replaced; nothing is done meanwhile.
+        clock: Returns monotonic seconds, for the pause between retries.
+        heal: Heals the lab after its last incident.
+    """
 
     engine: Engine
     lab_exists: Callable[[], bool]
@@ -70,28 +81,31 @@ class AutoUndo:
     clock: Callable[[], float] = time.monotonic
     heal: Callable[[Engine], object] = heal
     _not_before: dict[str, float] = field(default_factory=dict)
-    _undid: bool = False
+    _needs_heal: bool = False
 
     def look(self) -> bool:
-        """Do what is due. False: there is nothing left to watch. Failures are reported and tried again later.
+        """Inspect the lab once, and undo, close, heal or adopt as necessary.
 
-        Undoing comes first, so that no other failure can prevent it.
+        Failures are logged and tried again later. Undoing comes first, so that no other failure can prevent it.
+
+        Returns:
+            False if there is nothing left to watch.
         """
         if not self.lab_exists():
             return False
         if self.lab_is_busy():
             return True
         for entry in self.engine.active():
-            self._attend(entry)
+            self._undo_or_close(entry)
         notebooks = self.engine.journal.notebooks()
-        if self._undid and not self.engine.active():
+        if self._needs_heal and not self.engine.active():
             if notebooks:  # the incident's effects may be part of the lesson
-                self._undid = False
+                self._needs_heal = False
             else:
                 self._try("heal", self._heal)
         if notebooks:
             self._try("adopt", lambda: self._adopt(notebooks[-1]))
-        return bool(notebooks or self._undid or self.engine.active())
+        return bool(notebooks or self._needs_heal or self.engine.active())
 
     def _try(self, key: str, step: Callable[[], object]) -> None:
         """Do one step, unless it has just failed. The process survives any exception in it."""
@@ -99,37 +113,37 @@ class AutoUndo:
             return
         try:
             step()
-        except Exception as problem:
+        except Exception as error:
             self._not_before[key] = self.clock() + RETRY_SECONDS
-            if not isinstance(problem, HealIncompleteError):  # the engine has reported it
-                reason = str(problem) if isinstance(problem, LabError) else f"{type(problem).__name__}: {problem}"
-                again = f"{RETRY_SECONDS:g} s"
-                self.engine.say(tr("The automatic undo tries again in {again}: {reason}", again=again, reason=reason))
+            if not isinstance(error, HealIncompleteError):  # the engine has reported it
+                reason = str(error) if isinstance(error, LabError) else f"{type(error).__name__}: {error}"
+                delay = f"{RETRY_SECONDS:g} s"
+                self.engine.say(tr("The automatic undo tries again in {again}: {reason}", again=delay, reason=reason))
 
     def _heal(self) -> None:
         self.heal(self.engine)
-        self._undid = False
+        self._needs_heal = False
 
     def _adopt(self, notebook: Owner) -> None:
-        held = {node for entry in self.engine.active() for node in entry.nodes}
+        nodes_with_incident = {node for entry in self.engine.active() for node in entry.nodes}
         for node, state in self.engine.driver.containers.states().items():
-            if state == "frozen" and node not in held:
+            if state == "frozen" and node not in nodes_with_incident:
                 self.engine.adopt(node, notebook)
 
-    def _attend(self, entry: Incident) -> None:
-        why = self._due(entry)
-        if why is not None:
-            self._try(f"undo {entry.id}", lambda: self._undo(entry, why))
+    def _undo_or_close(self, entry: Incident) -> None:
+        reason = self._due(entry)
+        if reason is not None:
+            self._try(f"undo {entry.id}", lambda: self._undo(entry, reason))
         elif entry.age_seconds > SETTLED_SECONDS:
             self._try(f"close {entry.id}", lambda: self.engine.close_if_gone(entry))
 
-    def _undo(self, entry: Incident, why: str) -> None:
-        self.engine.undo(entry.id, why)
-        self._undid = True
+    def _undo(self, entry: Incident, reason: str) -> None:
+        self.engine.undo(entry.id, reason)
+        self._needs_heal = True
 
     @staticmethod
     def _due(entry: Incident) -> str | None:
-        if entry.orphaned and entry.age_seconds > STILL_ACTING_SECONDS:
+        if entry.orphaned and entry.age_seconds > ORPHAN_GRACE_SECONDS:
             return tr("its notebook is gone")
         if entry.remaining_seconds <= 0:
             return tr("its time is over")
@@ -137,7 +151,12 @@ class AutoUndo:
 
 
 def ensure(lab: Lab, kernel_pid: int | None = None) -> None:
-    """Start the lab's automatic undo if there is none. With ``kernel_pid``, that kernel's notebook counts as open."""
+    """Start the lab's automatic undo if there is none, without waiting for it.
+
+    Args:
+        lab: The lab to watch.
+        kernel_pid: The process id of a kernel whose notebook counts as open from now on.
+    """
     journal = Journal(lab.paths.journal)
     kernel = Owner.of(kernel_pid) if kernel_pid is not None else None
     if kernel is not None:
@@ -146,30 +165,41 @@ def ensure(lab: Lab, kernel_pid: int | None = None) -> None:
         start(lab.name, lab.paths.log)
 
 
-def ensure_running(lab: Lab, within_seconds: float = START_SECONDS) -> None:
-    """Ensure that the lab's automatic undo is watching. Raises :class:`AutoUndoNotRunningError` after
-    ``within_seconds``."""
+def ensure_running(lab: Lab, timeout: float = START_SECONDS) -> None:
+    """Start the lab's automatic undo if there is none, and wait until it holds its lock.
+
+    Args:
+        lab: The lab to watch.
+        timeout: Seconds to wait.
+
+    Raises:
+        AutoUndoNotRunningError: The process is not running after ``timeout``.
+    """
     ensure(lab)
     try:
-        wait_until(
-            lambda: is_running(lab),
-            what=tr("the automatic undo"),
-            timeout=within_seconds,
-            every=0.1,
-        )
-    except WaitTimeoutError as problem:
-        raise AutoUndoNotRunningError(within_seconds, lab.paths.log / LOG) from problem
+        wait_until(lambda: is_running(lab), what=tr("the automatic undo"), timeout=timeout, every=0.1)
+    except WaitTimeoutError as error:
+        raise AutoUndoNotRunningError(timeout, lab.paths.log / LOG) from error
 
 
 def start(lab: str, log: Path) -> None:
-    """Start an automatic undo in its own session. A second one ends by itself."""
+    """Start an automatic undo in its own session. A second one exits by itself.
+
+    Args:
+        lab: The name of the lab to watch.
+        log: The directory for the process's log file.
+    """
     log.mkdir(parents=True, exist_ok=True)
     with (log / LOG).open("ab") as output:
         process = subprocess.Popen(
             python_argv("labhelpers.incidents", "auto_undo", "--lab", lab),
-            stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-            start_new_session=True, close_fds=True, **as_child(for_python()),
-        )  # fmt: skip
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            close_fds=True,
+            **as_child(for_python()),
+        )
     _children.append(process)
     _children[:] = [child for child in _children if child.poll() is None]
 
@@ -179,11 +209,26 @@ _children: list[subprocess.Popen[bytes]] = []
 
 
 def is_running(lab: Lab) -> bool:
+    """Return whether a lab has an automatic undo.
+
+    Args:
+        lab: The watched lab.
+
+    Returns:
+        True if a process holds the automatic undo's lock.
+    """
     return is_locked(Journal(lab.paths.journal).auto_undo_lock)
 
 
 def pid(lab: Lab) -> int | None:
-    """The process id of the automatic undo; None if there is none or it can't be identified for certain."""
+    """Return the process id of a lab's automatic undo.
+
+    Args:
+        lab: The watched lab.
+
+    Returns:
+        The id; None if there is no such process, or it can't be identified for certain.
+    """
     return _pid(Journal(lab.paths.journal).auto_undo_lock)
 
 
@@ -192,60 +237,73 @@ def _pid(lock: Path) -> int | None:
     return holder.process.pid if holder is not None and holder.process.alive else None
 
 
-def stop(lab: Lab, within_seconds: float = 10) -> None:
-    """End the automatic undo because the lab is being removed. This may be repeated. Raises ``WaitTimeoutError`` after
-    ``within_seconds``.
+def stop(lab: Lab, timeout: float = 10) -> None:
+    """Terminate the automatic undo because the lab is being removed. This may be repeated.
 
-    One that can't be identified for certain is left alone: it ends by itself when the lab is gone.
+    A process that can't be identified for certain is left alone: it exits by itself when the lab is gone.
+
+    Args:
+        lab: The watched lab.
+        timeout: Seconds to wait for the process to exit.
+
+    Raises:
+        WaitTimeoutError: The process still holds its lock after ``timeout``.
     """
     lock = Journal(lab.paths.journal).auto_undo_lock
-    number = _pid(lock)
-    if number is None:
+    process_id = _pid(lock)
+    if process_id is None:
         return
     try:
-        os.kill(number, signal.SIGTERM)
+        os.kill(process_id, signal.SIGTERM)
     except ProcessLookupError:
         return
     except PermissionError:  # another user's process
-        as_root(["kill", "-TERM", str(number)], check=False)
-    ended = tr("the end of the automatic undo")
-    wait_until(lambda: not is_locked(lock), what=ended, timeout=within_seconds)
+        as_root(["kill", "-TERM", str(process_id)], check=False)
+    description = tr("the end of the automatic undo")
+    wait_until(lambda: not is_locked(lock), what=description, timeout=timeout)
 
 
 def watch(auto_undo: AutoUndo, journal: Journal) -> None:
-    """Look at the lab until there is nothing left to watch.
+    """Poll the lab until there is nothing left to watch.
 
-    Release the lock under the journal lock, so that an injector never relies on a process that is about to exit.
+    The automatic undo's lock is released under the journal's lock, so that an injector never relies on a process that
+    is about to exit.
+
+    Args:
+        auto_undo: The work to do at each poll.
+        journal: The lab's journal, whose directory has both locks.
     """
-    with ExitStack() as duty:
+    with ExitStack() as stack:
         lock = _take_lock(journal.auto_undo_lock)
         if lock is None:
             return  # there is another one
-        duty.enter_context(lock)
+        stack.enter_context(lock)
         while True:
-            began = time.monotonic()
+            started_at = time.monotonic()
             if not auto_undo.look():
                 if not auto_undo.lab_exists():
                     return
                 with suppress_and_log(BusyError, OSError), journal.locked("auto_undo"):  # otherwise it continues
                     if not journal.entries() and not journal.notebooks():
-                        duty.close()
+                        stack.close()
                         return
-            time.sleep(max(0.05, LOOK_EVERY_SECONDS - (time.monotonic() - began)))
+            time.sleep(max(0.05, LOOK_EVERY_SECONDS - (time.monotonic() - started_at)))
 
 
 def _take_lock(path: Path) -> IO[bytes] | None:
-    """Take the lock; None if there is another automatic undo. This one then ends at once: if it waited, it would remain
-    after the other was dismissed."""
+    """Take the lock; return None if there is another automatic undo.
 
-    def settled() -> tuple[IO[bytes] | None] | None:
-        lock = take(path, DOING)
+    This process then exits at once: if it waited, it would remain after the other one was stopped.
+    """
+
+    def try_lock() -> tuple[IO[bytes] | None] | None:
+        lock = take(path, LOCK_PURPOSE)
         holder = holder_of(path) if lock is None else None
-        watches = holder is not None and holder.doing == DOING and holder.process.alive
-        return (lock,) if lock is not None or watches else None
+        is_other_running = holder is not None and holder.doing == LOCK_PURPOSE and holder.process.alive
+        return (lock,) if lock is not None or is_other_running else None
 
     try:
-        [lock] = wait_until(settled, what=str(path), timeout=SECOND_ONE_SECONDS, every=0.05)
+        [lock] = wait_until(try_lock, what=str(path), timeout=SECOND_ONE_SECONDS, every=0.05)
     except WaitTimeoutError:
         return None
     return lock
@@ -259,7 +317,11 @@ def _import_all() -> None:
 
 
 def run(name: str) -> None:
-    """Run the lab's automatic undo in this process."""
+    """Run a lab's automatic undo in this process, until there is nothing left to watch.
+
+    Args:
+        name: The name of the lab.
+    """
     _import_all()
     from labhelpers.incidents.lab_driver import driver_of
     from labhelpers.lab.lab import open_lab

@@ -31,14 +31,23 @@ _WATCH = {
 
 @dataclass(frozen=True, slots=True)
 class IncidentSpec:
-    """One incident of the catalogue. In its messages, ``{nodes}`` stands for the target."""
+    """One incident of the catalogue. In its texts, ``{nodes}`` stands for the target.
+
+    Attributes:
+        id: The name by which users inject it, such as ``primary-frozen``.
+        title: The title of its card.
+        explanation: One sentence that says what it does.
+        button: The label of the button that injects it.
+        undo_button: The label of the button that undoes it.
+        watch: The things worth watching, as keys of ``_WATCH``.
+    """
 
     id: str
     title: LazyText
     explanation: LazyText
     button: LazyText
     undo_button: LazyText
-    watch: tuple[str, ...]  # what to look at, keys of _WATCH
+    watch: tuple[str, ...]
 
     @property
     def target(self) -> TargetKind:
@@ -47,26 +56,37 @@ class IncidentSpec:
 
     @property
     def freezes(self) -> bool:
-        """Whether the incident only freezes whole nodes, and can be described as frozen and thawed."""
+        """True if the incident only freezes whole nodes, and can be described as frozen and thawed."""
         return NAMED_INCIDENTS[self.id].kind == "freeze"
 
     @property
     def to_watch(self) -> str:
-        """What to look at, in words."""
+        """The things worth watching, as text in the user's language."""
         return ", ".join(str(_WATCH[key]) for key in self.watch)
 
-    def act(self, topology: Topology, *groups: Group) -> Action:
+    def action(self, topology: Topology, *groups: Group) -> Action:
         """Return the action that injects the incident.
 
         Args:
             topology: The lab's nodes.
             *groups: The target nodes as one group, or the sides of a partition.
+
+        Returns:
+            The action, not yet injected.
         """
         return action_for(NAMED_INCIDENTS[self.id].fault(topology.postgres, topology.etcd, *groups))
 
     def question(self, before: LabState, *groups: Group) -> SimQuery | None:
-        """What does it do if it strikes these nodes in that situation?"""
-        return before.as_predicted_from().ask(self.act(before.topology, *groups).fault)
+        """Return the simulation query that predicts the effect of the incident.
+
+        Args:
+            before: The lab's state before the incident.
+            *groups: The target nodes as one group, or the sides of a partition.
+
+        Returns:
+            The query, or None if that state cannot be simulated.
+        """
+        return before.as_predicted_from().ask(self.action(before.topology, *groups).fault)
 
 
 _FREEZE = LazyText("Freeze {nodes}")
@@ -233,29 +253,60 @@ BY_HAND = "frozen-by-hand"
 
 
 def kind_of(name: str) -> IncidentSpec:
-    """The incident of that id. Raises :class:`UsageError` with the list."""
+    """Look an incident up in the catalogue.
+
+    Args:
+        name: The incident's id, such as ``primary-frozen``.
+
+    Returns:
+        The catalogue's entry.
+
+    Raises:
+        UsageError: There is no such incident. The message lists the existing ones.
+    """
     try:
         return CATALOGUE[name]
     except KeyError:
-        listed = ", ".join(CATALOGUE)
+        ids = ", ".join(CATALOGUE)
         raise UsageError(
-            tr("There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=listed)
+            tr("There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=ids)
             + did_you_mean(name, CATALOGUE)
         ) from None
 
 
-def freezing(aim: TargetKind) -> IncidentSpec:
-    """The incident that only freezes nodes with that aim. There is one for every aim except ``postgres``."""
-    return next(kind for kind in CATALOGUE.values() if kind.target == aim and kind.freezes)
+def freezing(target: TargetKind) -> IncidentSpec:
+    """Return the incident that only freezes a kind of target.
+
+    Args:
+        target: Any kind of target except ``postgres`` and ``groups``.
+
+    Returns:
+        The first such entry of the catalogue.
+    """
+    return next(kind for kind in CATALOGUE.values() if kind.target == target and kind.freezes)
 
 
 def title_of(kind: str) -> str:
-    """An incident's title in the trainee's language, also for those made by hand."""
+    """Return an incident's title in the user's language.
+
+    Args:
+        kind: An id of the catalogue, or ``BY_HAND``.
+
+    Returns:
+        The title.
+    """
     if kind in CATALOGUE:
         return str(CATALOGUE[kind].title)
     return tr("frozen by hand")
 
 
 def label_of(incident: Incident) -> str:
-    """The incident's title, and its nodes in brackets."""
+    """Return the label of a running incident for messages.
+
+    Args:
+        incident: An entry of the journal.
+
+    Returns:
+        Its title, and its nodes in brackets.
+    """
     return f"{title_of(incident.kind)} ({incident.where})"

@@ -16,7 +16,11 @@ NAMESPACES = Path("/run/netns")
 
 
 class ClientNetwork:
-    """The client network of one lab. ``namespace`` is its name in ``ip netns``."""
+    """The network namespace of one lab's client.
+
+    Attributes:
+        namespace: Its name in ``ip netns``.
+    """
 
     def __init__(self, topology: Topology) -> None:
         self.namespace = f"{topology.group}-client"
@@ -25,10 +29,18 @@ class ClientNetwork:
 
     @property
     def exists(self) -> bool:
+        """True if the namespace exists."""
         return (NAMESPACES / self.namespace).exists()
 
     def ensure(self) -> str:
-        """Create the namespace if necessary, and return its name. Raises what :func:`as_root` raises."""
+        """Create the namespace if necessary.
+
+        Returns:
+            The name of the namespace.
+
+        Raises:
+            RootCommandFailedError: An ``ip`` command failed. The incomplete namespace is removed.
+        """
         name, link, topology = self.namespace, self._link, self._topology
         if self.exists and (NETWORK_DEVICES / link).exists():
             return name
@@ -53,7 +65,7 @@ class ClientNetwork:
         return name
 
     def is_left_behind(self) -> bool:
-        """Whether the namespace exists but contains no process."""
+        """Return whether the namespace exists but contains no process."""
         return self.exists and not as_root(["ip", "netns", "pids", self.namespace], check=False).stdout.strip()
 
     def remove(self) -> None:

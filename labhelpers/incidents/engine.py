@@ -1,7 +1,7 @@
-"""Injects incidents, undoes them, and gives them more time.
+"""Injects incidents and undoes them, keeping the journal in step.
 
 The order guarantees that every incident can be undone: first the inverse is written to the disk, then the process that
-undoes it is started, then comes the act. After a crash in between, any process can undo the journal.
+undoes it is started, then the action runs. After a crash in between, any process can undo the journal.
 """
 
 from __future__ import annotations
@@ -35,36 +35,65 @@ LONGEST_MINUTES = 120.0
 
 @dataclass(frozen=True, slots=True)
 class Engine:
-    """The incidents of one lab. ``ensure_auto_undo`` is called after an incident is written to the disk and before its
-    act."""
+    """The injector of one lab's incidents, which also undoes them.
+
+    Attributes:
+        driver: The access to the lab.
+        ensure_auto_undo: Called after an incident is written to the disk and before its action runs.
+    """
 
     driver: LabDriver
     ensure_auto_undo: Callable[[], None]
 
     @property
     def journal(self) -> Journal:
+        """The lab's journal of running incidents."""
         return Journal(self.driver.journal)
 
     def active(self) -> list[Incident]:
+        """Return the running incidents, oldest first."""
         return self.journal.entries()
 
     def lab_state(self) -> LabState:
+        """Return the lab's present state, freshly queried."""
         return LabState.of(self.driver, self.active())
 
-    def possible(self, kind: str, nodes: Sequence[str] = (), situation: LabState | None = None) -> str | None:
-        """The reason why the incident can't be injected now; None if it can.
+    def possible(self, kind: str, nodes: Sequence[str] = (), lab_state: LabState | None = None) -> str | None:
+        """Return the reason why an incident can't be injected now.
 
-        Raises :class:`UsageError` for an unknown incident, or nodes that it never strikes.
+        Args:
+            kind: The incident's id in the catalogue.
+            nodes: The requested targets; empty for suitable ones.
+            lab_state: The lab's state, if the caller has it; otherwise the lab is queried.
+
+        Returns:
+            The cause and the remedy, or None if the incident can be injected.
+
+        Raises:
+            UsageError: The incident is unknown, or never applies to these nodes.
         """
         try:
-            self.targets(kind_of(kind), nodes, situation or self.lab_state())
-        except IncidentNotPossibleError as problem:
-            return problem.reason
+            self.targets(kind_of(kind), nodes, lab_state or self.lab_state())
+        except IncidentNotPossibleError as error:
+            return error.reason
         return None
 
-    def targets(self, kind: IncidentSpec, nodes: Sequence[str | Group], situation: LabState) -> tuple[Group, ...]:
-        """The nodes that it would strike now. Raises what :func:`labhelpers.incidents.targets.choose` raises."""
-        return choose(kind.id, kind.target, situation, groups_of(situation.topology, nodes))
+    def targets(self, kind: IncidentSpec, nodes: Sequence[str | Group], lab_state: LabState) -> tuple[Group, ...]:
+        """Return the nodes that an incident would affect now.
+
+        Args:
+            kind: The catalogue's entry.
+            nodes: The requested targets or groups; empty for suitable ones.
+            lab_state: The lab's present state.
+
+        Returns:
+            One group, or the sides of a partition.
+
+        Raises:
+            UsageError: The nodes are never right for this incident.
+            IncidentNotPossibleError: The incident is not possible now.
+        """
+        return choose(kind.id, kind.target, lab_state, groups_of(lab_state.topology, nodes))
 
     def inject(
         self,
@@ -74,68 +103,100 @@ class Engine:
         minutes: float = DEFAULT_MINUTES,
         owner: Owner | None = None,
     ) -> Incident:
-        """Inject an incident for at most ``minutes``: journal, automatic undo, act. Raises
-        :mod:`labhelpers.incidents.errors`."""
+        """Write an incident to the journal, start the automatic undo, and run the action.
+
+        After a failure or an interrupt, the part that took effect is undone.
+
+        Args:
+            name: The incident's id in the catalogue.
+            nodes: The requested targets or groups; empty for suitable ones.
+            minutes: The time after which the incident is undone automatically.
+            owner: The process whose end also undoes the incident, if any.
+
+        Returns:
+            The running incident.
+
+        Raises:
+            UsageError: The incident is unknown, or never applies to these nodes.
+            IncidentNotPossibleError: The incident is not possible now.
+            BusyError: Another incident is being injected.
+            JournalUnwritableError: The incident could not be written to the disk.
+            AutoUndoNotRunningError: The automatic undo did not start.
+            LabError: The action failed.
+        """
         kind = kind_of(name)
-        asked = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
+        requested = groups_of(self.driver.topology, nodes)  # an unknown node is refused before anything else
         with self.journal.injecting(tr("injecting {name}", name=name)):
             before = self.lab_state()
-            targets = choose(kind.id, kind.target, before, asked)
-            act = kind.act(self.driver.topology, *targets)
-            fault = act.fault_on(self.driver)
+            targets = choose(kind.id, kind.target, before, requested)
+            action = kind.action(self.driver.topology, *targets)
+            fault = action.fault_on(self.driver)
             watchdogs = self.driver.cluster.watchdogs(before.free(before.topology.postgres))
             entry = replace(
-                new_incident(name, targets, act, minutes=minutes, owner=owner), fault=fault, before=before.cluster,
+                new_incident(name, targets, action, minutes=minutes, owner=owner),
+                fault=fault,
+                before=before.cluster,
                 question=replace(before.as_predicted_from(), watchdogs=watchdogs).ask(fault),
                 instance=(before.topology.instance, before.topology.port),
-            )  # fmt: skip
+            )
             try:
                 self.journal.write(entry)
                 self.ensure_auto_undo()
                 with signals_blocked():
-                    entry = self._act(entry)
-            except BaseException as problem:  # also after an interrupt: a half-done incident is undone
-                undone = self._try_undo(entry)
-                says_it_all = undone and isinstance(problem, JournalUnwritableError | AutoUndoNotRunningError)
-                if isinstance(problem, Exception) and not says_it_all:
+                    entry = self._run_action(entry)
+            except BaseException as error:  # also after an interrupt: a half-done incident is undone
+                is_undone = self._try_undo(entry)
+                is_self_explanatory = is_undone and isinstance(error, JournalUnwritableError | AutoUndoNotRunningError)
+                if isinstance(error, Exception) and not is_self_explanatory:
                     heal = command_hint("heal", self.driver.topology.lab)
-                    rest = (
+                    remedy = (
                         tr("The part that took effect has been undone.")
-                        if undone
+                        if is_undone
                         else tr("Undo the part that took effect: {heal}", heal=heal)
                     )
                     raise LabError(
                         tr(
                             "The incident {kind} could not be injected: {reason}. {rest}",
                             kind=name,
-                            reason=str(problem),
-                            rest=rest,
+                            reason=str(error),
+                            rest=remedy,
                         )
-                    ) from problem
+                    ) from error
                 raise
         self.say(tr("{title}: {where}", title=kind.title, where=entry.where))
         return entry
 
-    def _act(self, entry: Incident) -> Incident:
-        """Carry the act out. The entry then also has the times of its beginning and of the fault, in the journal
-        too."""
+    def _run_action(self, entry: Incident) -> Incident:
+        """Run the action, and add the times of its beginning and of the fault to the entry in the journal."""
         started = time.monotonic()
-        moment = entry.act.inject(self.driver, entry.id) or time.monotonic()
-        done = replace(
-            entry, since_monotonic=started, acted_monotonic=moment,
-            until_monotonic=entry.until_monotonic + started - entry.since_monotonic,  # its time begins with the act
-        )  # fmt: skip
-        self.journal.write(done)
-        return done
+        fault_at = entry.act.inject(self.driver, entry.id) or time.monotonic()
+        timed_entry = replace(
+            entry,
+            since_monotonic=started,
+            acted_monotonic=fault_at,
+            until_monotonic=entry.until_monotonic + started - entry.since_monotonic,  # its time begins with the action
+        )
+        self.journal.write(timed_entry)
+        return timed_entry
 
     def adopt(self, node: str, owner: Owner, *, minutes: float = DEFAULT_MINUTES) -> Incident | None:
-        """Make an incident of a node that a cell froze by hand, to be undone after ``minutes``.
+        """Record a node that a cell froze by hand as an incident, so that it is thawed automatically.
 
-        None: it already is one, or the node is running. Raises :class:`BusyError` and :class:`JournalUnwritableError`.
+        Args:
+            node: The frozen node.
+            owner: The kernel whose end undoes the incident.
+            minutes: The time after which the incident is undone.
+
+        Returns:
+            The new incident; None if the node already has one, or is not frozen.
+
+        Raises:
+            BusyError: The journal stays locked.
+            JournalUnwritableError: The incident could not be written to the disk.
         """
         with self.journal.locked("adopt"):
-            taken = any(node in entry.nodes for entry in self.active())
-            if taken or self.driver.containers.states().get(node) != "frozen":
+            has_incident = any(node in entry.nodes for entry in self.active())
+            if has_incident or self.driver.containers.states().get(node) != "frozen":
                 return None
             entry = new_incident(BY_HAND, [(node,)], Freeze((node,)), minutes=minutes, owner=owner)
             self.journal.write(entry)
@@ -143,8 +204,18 @@ class Engine:
         return entry
 
     def undo(self, incident_id: str, why: str = "") -> Incident | None:
-        """Undo one incident; None if it is already over. Raises :class:`HealIncompleteError`; it then stays in the
-        journal."""
+        """Undo one incident.
+
+        Args:
+            incident_id: The id of the journal's entry.
+            why: The reason to add to the log line.
+
+        Returns:
+            The incident that was undone; None if it was already over.
+
+        Raises:
+            HealIncompleteError: Undoing failed, and the incident stays in the journal.
+        """
         with self.journal.locked(tr("undoing {incident_id}", incident_id=incident_id)):
             entry = self.journal.find(incident_id)
             if entry is None:
@@ -153,17 +224,25 @@ class Engine:
         return entry
 
     def undo_locked(self, entry: Incident, why: str = "") -> None:
-        """The same, for a caller who holds the journal's lock. Raises :class:`HealIncompleteError`."""
+        """Undo one incident, for a caller that holds the journal's lock.
+
+        Args:
+            entry: The journal's entry.
+            why: The reason to add to the log line.
+
+        Raises:
+            HealIncompleteError: Undoing failed, and the incident stays in the journal.
+        """
         title, nodes = title_of(entry.kind), entry.where
         try:
             with signals_blocked():
                 entry.act.undo(self.driver.of_instance(entry.instance), entry.id)
                 self.journal.remove(entry.id)
-        except Exception as problem:
-            self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=problem))
-            raise HealIncompleteError(label_of(entry), str(problem), self.driver.topology.lab) from problem
-        because = f" ({why})" if why else ""
-        self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=because))
+        except Exception as error:
+            self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=error))
+            raise HealIncompleteError(label_of(entry), str(error), self.driver.topology.lab) from error
+        reason_suffix = f" ({why})" if why else ""
+        self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=reason_suffix))
 
     def _try_undo(self, entry: Incident) -> bool:
         """Undo an incident whose injection failed, unless it is not in the journal: then it had not begun."""
@@ -176,7 +255,14 @@ class Engine:
         return True
 
     def close_if_gone(self, entry: Incident) -> bool:
-        """Close an incident that was repaired by hand (a plain ``lxc-unfreeze``) or has ended by itself (a crash)."""
+        """Close an incident that was repaired by hand (a plain ``lxc-unfreeze``) or has ended by itself (a crash).
+
+        Args:
+            entry: The journal's entry to check.
+
+        Returns:
+            Whether the entry was removed from the journal.
+        """
         driver = self.driver.of_instance(entry.instance)
         if not entry.act.gone(driver, entry.since):
             return False
@@ -192,8 +278,12 @@ class Engine:
     def forget(self, *, keep_data: bool) -> None:
         """Remove the network rules and the journal before the lab's nodes are stopped, replaced or destroyed.
 
-        The nodes are not touched, except to ``keep_data``: what holds data in memory is undone first. Raises
-        :class:`HealIncompleteError` if that fails.
+        Args:
+            keep_data: If true, incidents that hold data in memory are undone first. Otherwise the nodes are not
+                touched.
+
+        Raises:
+            HealIncompleteError: Such an incident could not be undone.
         """
         with self.journal.locked("forget"):
             states = self.driver.containers.states() if keep_data else {}
@@ -208,11 +298,26 @@ class Engine:
                 self.journal.remove(entry.id)
 
     def say(self, sentence: str) -> None:
+        """Append a line to the lab's incident log.
+
+        Args:
+            sentence: The message, without a time.
+        """
         say(self.driver.log, sentence)
 
 
 def checked_minutes(minutes: float) -> float:
-    """Return the ``minutes`` if an incident may last so long. Raises :class:`UsageError`."""
+    """Validate the duration of an incident.
+
+    Args:
+        minutes: The requested duration.
+
+    Returns:
+        ``minutes``, unchanged.
+
+    Raises:
+        UsageError: It is not positive, or exceeds ``LONGEST_MINUTES``.
+    """
     if not 0 < minutes <= LONGEST_MINUTES:
         raise UsageError(
             tr(

@@ -1,4 +1,4 @@
-"""The errors of incidents. Each is one sentence that says what to do."""
+"""The errors raised when an incident cannot be injected or undone. Each message says what to do."""
 
 from __future__ import annotations
 
@@ -8,7 +8,13 @@ from labhelpers.common.i18n import tr
 
 
 class IncidentNotPossibleError(LabError):
-    """The incident is impossible now. ``why`` is the cause; ``reason`` adds what to do."""
+    """The incident cannot be injected in the lab's present state.
+
+    Attributes:
+        kind: The incident's id in the catalogue.
+        why: The cause.
+        reason: The cause, followed by the remedy.
+    """
 
     def __init__(self, kind: str, why: str, remedy: str) -> None:
         self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
@@ -17,6 +23,13 @@ class IncidentNotPossibleError(LabError):
 
 
 class JournalUnwritableError(LabError):
+    """The journal cannot be written, so nothing was injected.
+
+    Attributes:
+        path: The file or directory that could not be written.
+        reason: The operating system's message.
+    """
+
     def __init__(self, path: object, reason: str) -> None:
         self.path, self.reason = path, reason
         super().__init__(
@@ -30,7 +43,12 @@ class JournalUnwritableError(LabError):
 
 
 class AutoUndoNotRunningError(LabError):
-    """The process that undoes incidents did not start within ``seconds``; without it nothing is injected."""
+    """The process that undoes incidents did not start in time, so nothing was injected.
+
+    Attributes:
+        seconds: The timeout that expired.
+        log: The path of that process's log file.
+    """
 
     def __init__(self, seconds: float, log: object) -> None:
         self.seconds, self.log = seconds, log
@@ -45,6 +63,13 @@ class AutoUndoNotRunningError(LabError):
 
 
 class HealIncompleteError(LabError):
+    """An incident could not be undone, and stays in the journal.
+
+    Attributes:
+        what: The incident's title and nodes.
+        reason: The message of the failure.
+    """
+
     def __init__(self, what: str, reason: str, lab: str | None = None) -> None:
         self.what, self.reason = what, reason
         heal = command_hint("heal", lab)

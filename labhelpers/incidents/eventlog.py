@@ -8,11 +8,18 @@ from pathlib import Path
 from labhelpers.common.logs import suppress_and_log
 
 FILE = "incidents.log"
-_ENOUGH_BYTES = 64 * 1024
+_TAIL_BYTES = 64 * 1024
 
 
 def say(log_directory: Path, sentence: str) -> None:
-    """Append one line in a single write, so that lines never mix. With a full disk, only this line is lost."""
+    """Append a line to the incident log, with the time.
+
+    It is a single write, so that lines never mix. With a full disk, only this line is lost.
+
+    Args:
+        log_directory: The lab's log directory, created if necessary.
+        sentence: The message; line breaks become spaces.
+    """
     with suppress_and_log(OSError):
         log_directory.mkdir(parents=True, exist_ok=True)
         line = f"{datetime.now(UTC).isoformat(timespec='seconds')} {' '.join(sentence.split())}\n"
@@ -21,11 +28,19 @@ def say(log_directory: Path, sentence: str) -> None:
 
 
 def tail(log_directory: Path, lines: int = 6) -> list[str]:
-    """The last lines, with local times."""
+    """Return the end of the incident log.
+
+    Args:
+        log_directory: The lab's log directory.
+        lines: The largest number of lines to return.
+
+    Returns:
+        The last lines, with local times; empty if the log can't be read.
+    """
     try:
         with (log_directory / FILE).open("rb") as file:
             file.seek(0, 2)
-            file.seek(max(0, file.tell() - _ENOUGH_BYTES))
+            file.seek(max(0, file.tell() - _TAIL_BYTES))
             text = file.read().decode("utf-8", errors="replace")
     except OSError:
         return []

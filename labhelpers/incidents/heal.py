@@ -1,6 +1,6 @@
-"""Heals the lab: undoes the journal, then repairs everything that is not in it.
+"""Heals the lab: undoes the incidents in the journal, then repairs everything that is not in it.
 
-**Invariant.** Healing looks for residues (:func:`find_leftovers`) and repairs exactly what it finds, so the check for a
+**Invariant.** Healing looks for leftovers (``find_leftovers``) and repairs exactly what it finds, so the check for a
 clean lab and the healing can't differ. Repeating it changes nothing.
 """
 
@@ -36,29 +36,34 @@ from labhelpers.incidents.wait_healthy import wait_for_health
 from labhelpers.lab.clients.access import yaml_document
 from labhelpers.lab.diagnosis import listed
 
-HEALTHY_WITHIN_SECONDS = 120.0
-"""Enough for the expiry of a lease, the rebuilding of a diverged member, and a loop of Patroni."""
+HEALTHY_TIMEOUT_SECONDS = 120.0
+"""Enough for the expiry of a lease, the rebuilding of a diverged member, and one HA loop cycle."""
 PROBE_SECONDS = 10.0
 INIT = 1
-"""The node's init, which can't be resumed by a signal from inside."""
+"""The process id of a node's init, which can't be resumed by a signal from inside the node."""
 SETTLE_SECONDS = 15.0
 REPAIRING_SECONDS = 90.0
-"""No further round of repairs begins after this time."""
-ROUNDS = 3
-UNDOINGS = 2
-"""How often undoing the journal is tried if something fails."""
+"""No further pass of repairs begins after this time."""
+REPAIR_PASSES = 3
+UNDO_ATTEMPTS = 2
+"""The number of attempts to undo the journal if something fails."""
 
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """One difference from a healed lab."""
+    """One difference from a healed lab.
+
+    Attributes:
+        kind: A key of ``KINDS``.
+        node: The affected node; None if it concerns the whole lab.
+        detail: Text shown in brackets, such as the name of a systemd unit.
+        pid: The id of a suspended process on its node.
+    """
 
     kind: str
-    """A key of :data:`KINDS`."""
     node: str | None
     detail: str = ""
     pid: int | None = None
-    """The id of a suspended process on its node."""
 
     @property
     def place(self) -> str:
@@ -67,26 +72,33 @@ class Leftover:
         return self.node
 
     def __str__(self) -> str:
-        what = str(KINDS[self.kind].words)
-        return " ".join(part for part in (self.node, what, f"({self.detail})" if self.detail else "") if part)
+        description = str(KINDS[self.kind].words)
+        return " ".join(part for part in (self.node, description, f"({self.detail})" if self.detail else "") if part)
 
 
 @dataclass(frozen=True, slots=True)
 class LeftoverKind:
-    """One kind of residue. ``look``: a shell's test that succeeds on a node that has it, if one is enough.
-    ``cure`` None: it goes when its node is brought back, or by itself."""
+    """One kind of leftover, with its detection and its repair.
+
+    Attributes:
+        words: The description shown to the user.
+        cure: The repair. None: the leftover disappears when its node is brought back, or by itself.
+        look: A shell test that succeeds on an affected node, if such a test is enough to detect it.
+    """
 
     words: LazyText
     cure: Callable[[LabDriver, Leftover], None] | None = None
     look: str = ""
 
 
-def _undoing(act: Callable[[str], Action]) -> Callable[[LabDriver, Leftover], None]:
-    return lambda driver, one: act(one.place).undo(driver, "")
+def _undoing(make_action: Callable[[str], Action]) -> Callable[[LabDriver, Leftover], None]:
+    return lambda driver, leftover: make_action(leftover.place).undo(driver, "")
 
 
 def _running(script: str) -> Callable[[LabDriver, Leftover], None]:
-    return lambda driver, one: run_on(driver.nodes, one.place, script.format(pid=one.pid, unit=one.detail))
+    return lambda driver, leftover: run_on(
+        driver.nodes, leftover.place, script.format(pid=leftover.pid, unit=leftover.detail)
+    )
 
 
 _IS_PAUSED = (
@@ -115,7 +127,8 @@ KINDS: Mapping[str, LeftoverKind] = {
     ),
     "replay-paused": LeftoverKind(LazyText("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
     "etcd-removed": LeftoverKind(
-        LazyText("etcd outside the cluster of the others"), lambda driver, one: driver.cluster.rejoin_etcd(one.place)
+        LazyText("etcd outside the cluster of the others"),
+        lambda driver, leftover: driver.cluster.rejoin_etcd(leftover.place),
     ),
     "etcd-full": LeftoverKind(
         LazyText("etcd without room, so that nothing can be written"),
@@ -126,9 +139,16 @@ KINDS: Mapping[str, LeftoverKind] = {
 
 @dataclass(slots=True, repr=False)
 class HealReport:
-    """The result of healing. ``healthy`` None: there is no cluster.
+    """The result of healing.
 
-    ``notes``: remarks about things that healing does not change.
+    Attributes:
+        undone: The incidents that were undone, as text.
+        repaired: The leftovers that were repaired and the members that were rebuilt, as text.
+        unresolved: The incidents, leftovers and problems that remain, as text.
+        notes: Remarks about things that healing does not change.
+        healthy: Whether the cluster is healthy. None: there is no cluster, it was not awaited, or an incident began.
+        cluster: The cluster's state as text, or the reason why it is unknown.
+        seconds: The duration of the healing.
     """
 
     undone: list[str] = field(default_factory=list)
@@ -141,28 +161,32 @@ class HealReport:
 
     @property
     def ok(self) -> bool:
+        """True if nothing is unresolved and the cluster was not found unhealthy."""
         return not self.unresolved and self.healthy is not False
 
     @property
     def sentences(self) -> list[str]:
-        lines = [tr("Undone: {what}", what=what) for what in self.undone]
-        lines += [tr("Repaired: {what}", what=what) for what in self.repaired]
-        lines += [tr("Still there: {what}", what=what) for what in self.unresolved]
-        lines += [tr("Note: {what}", what=what) for what in self.notes]
+        """The report as lines of text in the user's language."""
+        lines = [tr("Undone: {what}", what=text) for text in self.undone]
+        lines += [tr("Repaired: {what}", what=text) for text in self.repaired]
+        lines += [tr("Still there: {what}", what=text) for text in self.unresolved]
+        lines += [tr("Note: {what}", what=text) for text in self.notes]
         if not self.undone and not self.repaired and not self.unresolved:
             lines.append(tr("Nothing to undo."))
         if self.healthy is not None:
             state = tr("healthy") if self.healthy else tr("NOT healthy")
-            took = in_seconds(self.seconds)
-            lines.append(tr("Cluster {state} after {took}: {cluster}", state=state, took=took, cluster=self.cluster))
+            duration = in_seconds(self.seconds)
+            lines.append(
+                tr("Cluster {state} after {took}: {cluster}", state=state, took=duration, cluster=self.cluster)
+            )
         return lines
 
     def __repr__(self) -> str:
         return "\n".join(self.sentences)
 
 
-# What a node says of itself, one fact a line. `enabled` services only: what a chapter has not set up yet, or has
-# disabled on purpose, is as it should be.
+# Prints a node's state, one fact per line. It checks `enabled` services only: a service that a chapter has not set up
+# yet, or has disabled on purpose, is not a leftover.
 _PROBE = """\
 echo answers
 others=$(cd /etc/patroni 2>/dev/null && basename -s .yml -a [0-9]*.yml | sed 's/^/patroni@/' | grep -Fv -e '*' -e {own})
@@ -184,85 +208,114 @@ exit 0
 """
 _CONFIG = "config: "
 _NEEDS_CLUSTER = ("service-down", "service-starting")
-_ASLEEP = ("frozen", "stopped", "link-down")
-_AT_ONCE = (*_ASLEEP, "etcd-full")
-"""Residues whose repair succeeds at once or not at all."""
+_OFFLINE = ("frozen", "stopped", "link-down")
+_REPAIRED_AT_ONCE = (*_OFFLINE, "etcd-full")
+"""The kinds of leftover whose repair succeeds at once or not at all."""
 
 
 @dataclass(frozen=True, slots=True)
 class Survey:
-    """The result of one look at the lab: all residues, and the nodes on which Patroni is set up."""
+    """The result of one inspection of the lab.
+
+    Attributes:
+        leftovers: All differences from a healed lab.
+        members: The nodes on which Patroni is set up.
+    """
 
     leftovers: tuple[Leftover, ...]
     members: tuple[str, ...]
 
 
 def survey(driver: LabDriver, entries: Sequence[str] = ()) -> Survey:
-    """Find everything that incidents, or manual changes, have left behind. ``entries``: the present entries of the
-    journal."""
-    found = [Leftover("journal", None, entry) for entry in entries]
+    """Find everything that incidents, or manual changes, have left behind.
+
+    Args:
+        driver: The driver of the lab to inspect.
+        entries: The ids of the incidents in the journal; each counts as a leftover.
+
+    Returns:
+        The leftovers, and the members of the cluster.
+    """
+    leftovers = [Leftover("journal", None, entry) for entry in entries]
     if driver.network.table_exists():
-        found.append(Leftover("rules", None, driver.network.table))
+        leftovers.append(Leftover("rules", None, driver.network.table))
     if driver.client_network.is_left_behind():
-        found.append(Leftover("namespace", None))
+        leftovers.append(Leftover("namespace", None))
     states = driver.containers.states()
     for node, state in states.items():
         if state in ("frozen", "stopped"):
-            found.append(Leftover("frozen" if state == "frozen" else "stopped", node))
-    found += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
-    found += [Leftover("slow-link", node) for node in driver.network.slow_nodes()]
-    inside = _inside(driver, [node for node, state in states.items() if state == "running"])
-    if not inside.members:
-        return Survey((*found, *inside.leftovers), ())
-    arbiters = _etcd_members(driver)
-    removed = {one.node for one in arbiters}
-    rest = [one for one in inside.leftovers if one.node not in removed or one.kind not in _NEEDS_CLUSTER]
-    return Survey((*found, *rest, *arbiters), inside.members)
+            leftovers.append(Leftover("frozen" if state == "frozen" else "stopped", node))
+    leftovers += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
+    leftovers += [Leftover("slow-link", node) for node in driver.network.slow_nodes()]
+    on_nodes = _probe_nodes(driver, [node for node, state in states.items() if state == "running"])
+    if not on_nodes.members:
+        return Survey((*leftovers, *on_nodes.leftovers), ())
+    of_etcd = _etcd_leftovers(driver)
+    removed = {leftover.node for leftover in of_etcd}
+    rest = [
+        leftover
+        for leftover in on_nodes.leftovers
+        if leftover.node not in removed or leftover.kind not in _NEEDS_CLUSTER
+    ]
+    return Survey((*leftovers, *rest, *of_etcd), on_nodes.members)
 
 
-def _etcd_members(driver: LabDriver) -> list[Leftover]:
-    """The problems of etcd that can be repaired without data loss."""
-    troubles = driver.cluster.etcd_problems()
+def _etcd_leftovers(driver: LabDriver) -> list[Leftover]:
+    """Return the problems of etcd that can be repaired without data loss."""
+    etcd_problems = driver.cluster.etcd_problems()
     return [
-        *(Leftover("etcd-removed", each.node, each.line) for each in troubles if each.kind == "etcd-removed"),
-        *(Leftover("etcd-full", None) for each in troubles if each.kind == "etcd-full"),
+        *(
+            Leftover("etcd-removed", etcd_problem.node, etcd_problem.line)
+            for etcd_problem in etcd_problems
+            if etcd_problem.kind == "etcd-removed"
+        ),
+        *(Leftover("etcd-full", None) for etcd_problem in etcd_problems if etcd_problem.kind == "etcd-full"),
     ]
 
 
 def find_leftovers(driver: LabDriver, entries: Sequence[str] = ()) -> list[Leftover]:
-    """Everything that differs from a healed lab."""
+    """Return everything that differs from a healed lab.
+
+    Args:
+        driver: The driver of the lab to inspect.
+        entries: The ids of the incidents in the journal; each counts as a leftover.
+
+    Returns:
+        The leftovers; empty for a healed lab.
+    """
     return list(survey(driver, entries).leftovers)
 
 
-def _inside(driver: LabDriver, running: Sequence[str]) -> Survey:
-    found: list[Leftover] = []
+def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
+    """Find the leftovers inside the running nodes."""
+    leftovers: list[Leftover] = []
     members: list[str] = []
     patroni = driver.topology.patroni_unit
-    looks = "\n".join(f"{kind.look} && echo {name}" for name, kind in KINDS.items() if kind.look)
-    probe = _PROBE.format(own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, looks=looks)
+    tests = "\n".join(f"{kind.look} && echo {name}" for name, kind in KINDS.items() if kind.look)
+    probe = _PROBE.format(own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, looks=tests)
     for answer in driver.nodes.try_run(running, probe, timeout=PROBE_SECONDS):
         words = [line.split() for line in answer.stdout.splitlines() if line.strip()]
         if ["answers"] not in words:
-            found.append(Leftover("unreachable", answer.node, answer.error or answer.stderr.strip()[-300:]))
+            leftovers.append(Leftover("unreachable", answer.node, answer.error or answer.stderr.strip()[-300:]))
             continue
         for word, *rest in words:
             if word == "has" and rest == [patroni]:
                 if _scope(answer.stdout) in (None, driver.topology.scope):  # a chapter may run another cluster there
                     members.append(answer.node)
             elif word in ("down", "starting"):
-                found.append(Leftover(f"service-{word}", answer.node, rest[0]))
+                leftovers.append(Leftover(f"service-{word}", answer.node, rest[0]))
             elif word == "suspended":
-                found.append(Leftover("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
+                leftovers.append(Leftover("suspended", answer.node, " ".join(rest), pid=int(rest[0])))
             elif word in KINDS:
-                found.append(Leftover(word, answer.node))
+                leftovers.append(Leftover(word, answer.node))
     if not members:  # while the course still builds the cluster, a service that is down is a step of a chapter
-        found = [one for one in found if one.kind not in _NEEDS_CLUSTER]
-    return Survey(tuple(found), tuple(members))
+        leftovers = [leftover for leftover in leftovers if leftover.kind not in _NEEDS_CLUSTER]
+    return Survey(tuple(leftovers), tuple(members))
 
 
-def _scope(probed: str) -> str | None:
-    """The scope in the node's Patroni configuration; None if it can't be read."""
-    lines = (line.removeprefix(_CONFIG) for line in probed.splitlines() if line.startswith(_CONFIG))
+def _scope(probe_output: str) -> str | None:
+    """Return the scope in the node's Patroni configuration; None if it can't be read."""
+    lines = (line.removeprefix(_CONFIG) for line in probe_output.splitlines() if line.startswith(_CONFIG))
     document = yaml_document("\n".join(lines))
     return str(document["scope"]) if "scope" in document else None
 
@@ -270,30 +323,42 @@ def _scope(probed: str) -> str | None:
 def heal(
     engine: Engine,
     *,
-    within_seconds: float = HEALTHY_WITHIN_SECONDS,
+    timeout: float = HEALTHY_TIMEOUT_SECONDS,
     wait: bool = True,
     progress: Callable[[str], None] = lambda _: None,
 ) -> HealReport:
-    """Undo everything, repair the rest, and wait at most ``within_seconds`` until the lab is healthy.
+    """Undo all incidents, repair all leftovers, and wait until the lab is healthy.
 
-    Failures on single nodes, and a lab that is not healthy in time, are in the report. Raises :class:`BusyError`.
+    Args:
+        engine: The engine of the lab to heal.
+        timeout: Seconds to wait for a healthy cluster.
+        wait: False to return without waiting for a healthy cluster.
+        progress: Called with a line of text at each step.
+
+    Returns:
+        The report. It includes failures on single nodes, and a lab that is not healthy in time.
+
+    Raises:
+        BusyError: Another process holds the journal's lock for too long.
     """
     started = time.monotonic()
     report = HealReport()
-    for _ in range(UNDOINGS):
+    for _ in range(UNDO_ATTEMPTS):
         stuck = _undo_all(engine, report, progress)
-        members, left = _repair_all(engine, report, progress, stuck, started + REPAIRING_SECONDS * timeout_factor())
+        members, remaining = _repair_all(
+            engine, report, progress, stuck, started + REPAIRING_SECONDS * timeout_factor()
+        )
         if not stuck:
             break  # otherwise the obstacle may be repaired by now
-    report.unresolved = [*stuck.values(), *left]
+    report.unresolved = [*stuck.values(), *remaining]
     if wait and members:
-        _wait_until_healthy(engine, report, members, set(stuck), within_seconds, progress)
-    again = command_hint("heal", engine.driver.topology.lab)
+        _wait_until_healthy(engine, report, members, set(stuck), timeout, progress)
+    heal_hint = command_hint("heal", engine.driver.topology.lab)
     report.notes += [
         tr(
             "{what} began during the healing, and was left alone. To undo it: {again}",
             what=label_of(entry),
-            again=again,
+            again=heal_hint,
         )
         for entry in engine.active()
         if entry.id not in stuck
@@ -310,90 +375,91 @@ def _undo_all(engine: Engine, report: HealReport, progress: Callable[[str], None
     with engine.journal.locked(tr("healing")):  # waits for an incident that is being injected
         entries = engine.active()
     for entry in entries:
-        what = label_of(entry)
-        progress(tr("undoing: {what}", what=what))
+        label = label_of(entry)
+        progress(tr("undoing: {what}", what=label))
         try:
             if engine.undo(entry.id, tr("healed")):
-                report.undone.append(what)
-        except HealIncompleteError as problem:
-            stuck[entry.id] = str(problem)
+                report.undone.append(label)
+        except HealIncompleteError as error:
+            stuck[entry.id] = str(error)
     return stuck
 
 
 def _repair_all(
     engine: Engine, report: HealReport, progress: Callable[[str], None], stuck: Container[str], deadline: float
 ) -> tuple[tuple[str, ...], list[str]]:
-    """Repair the nodes from outside first (power, freezer, links), then inside, because a thawed node may contain
-    suspended processes.
+    """Repair the leftovers, and return the members of the cluster and the leftovers that remain, as text.
 
-    The journal is locked only during a round of repairs. An incident that began meanwhile (it is not in ``stuck``) is
-    not repaired, and no round begins after ``deadline`` (monotonic seconds). Returns the members of the cluster, and
-    what could not be repaired.
+    Nodes are repaired from outside first (power, freezer, links), then inside, because a thawed node may contain
+    suspended processes. The journal is locked only during a pass of repairs. An incident that began meanwhile (it is
+    not in ``stuck``) is not repaired, and no pass begins after ``deadline`` (monotonic seconds).
     """
     driver = engine.driver
     repaired: dict[Leftover, None] = {}
     unrepaired: dict[Leftover, str] = {}
-    seen = survey(driver)
-    for _ in range(ROUNDS):
-        if not seen.leftovers or time.monotonic() > deadline:
+    latest = survey(driver)
+    for _ in range(REPAIR_PASSES):
+        if not latest.leftovers or time.monotonic() > deadline:
             break
         with engine.journal.locked(tr("healing")):
             if any(entry.id not in stuck for entry in engine.active()):
                 break
-            seen = survey(driver)  # another healing may have repaired it meanwhile
-            for residue in seen.leftovers:
-                progress(tr("repairing: {residue}", residue=residue))
-            for residue in _repair_round(driver, seen.leftovers, unrepaired):
-                repaired[residue] = None
-        seen = _settled(driver)
-    report.repaired += [str(one) for one in repaired if one not in seen.leftovers]
-    return seen.members, [unrepaired.get(one, str(one)) for one in seen.leftovers]
+            latest = survey(driver)  # another healing may have repaired it meanwhile
+            for leftover in latest.leftovers:
+                progress(tr("repairing: {residue}", residue=leftover))
+            for leftover in _repair_once(driver, latest.leftovers, unrepaired):
+                repaired[leftover] = None
+        latest = _survey_when_settled(driver)
+    report.repaired += [str(leftover) for leftover in repaired if leftover not in latest.leftovers]
+    return latest.members, [unrepaired.get(leftover, str(leftover)) for leftover in latest.leftovers]
 
 
-def _repair_round(
-    driver: LabDriver, residues: Sequence[Leftover], unrepaired: dict[Leftover, str]
+def _repair_once(
+    driver: LabDriver, leftovers: Sequence[Leftover], unrepaired: dict[Leftover, str]
 ) -> Iterator[Leftover]:
-    """Repair the residues once, and return the repaired ones. Waiting for nodes is done in parallel."""
-    asleep = [one for one in residues if one.kind in _ASLEEP]
-    silent = [one for one in residues if _is_silent(one)]
-    for group, bring_back in ((asleep, start_or_thaw), (silent, _start)):
+    """Repair the leftovers once, and yield the repaired ones. Nodes are awaited in parallel."""
+    offline = [leftover for leftover in leftovers if leftover.kind in _OFFLINE]
+    unresponsive = [leftover for leftover in leftovers if _is_unresponsive(leftover)]
+    for group, bring_back in ((offline, start_or_thaw), (unresponsive, _start)):
         if group:
-            _tried(unrepaired, group[0], partial(_bring_back, driver, _nodes_of(group), bring_back))
-    for residue in residues:
-        cure = KINDS[residue.kind].cure
-        if residue in (*asleep, *silent) or (cure and _tried(unrepaired, residue, partial(cure, driver, residue))):
-            yield residue
+            _try_repair(unrepaired, group[0], partial(_bring_back, driver, _nodes_of(group), bring_back))
+    for leftover in leftovers:
+        cure = KINDS[leftover.kind].cure
+        if leftover in (*offline, *unresponsive) or (
+            cure and _try_repair(unrepaired, leftover, partial(cure, driver, leftover))
+        ):
+            yield leftover
 
 
-def _is_silent(residue: Leftover) -> bool:
-    """Whether the node runs but accepts no commands, because an interrupted goto has suspended its init."""
-    return residue.kind == "unreachable" or (residue.kind == "suspended" and residue.pid == INIT)
+def _is_unresponsive(leftover: Leftover) -> bool:
+    """Return whether the node runs but accepts no commands, because an interrupted goto has suspended its init."""
+    return leftover.kind == "unreachable" or (leftover.kind == "suspended" and leftover.pid == INIT)
 
 
-def _nodes_of(residues: Sequence[Leftover]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(one.node for one in residues if one.node))
+def _nodes_of(leftovers: Sequence[Leftover]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(leftover.node for leftover in leftovers if leftover.node))
 
 
-def _settled(driver: LabDriver) -> Survey:
-    """Wait until the services have settled. Residues that are repaired at once need no wait."""
-    seen = Survey((), ())
+def _survey_when_settled(driver: LabDriver) -> Survey:
+    """Wait until the services have settled. Leftovers that are repaired at once need no wait."""
+    latest = Survey((), ())
 
     def clean() -> bool:
-        nonlocal seen
-        seen = survey(driver)
-        return not seen.leftovers or any(one.kind in _AT_ONCE for one in seen.leftovers)
+        nonlocal latest
+        latest = survey(driver)
+        return not latest.leftovers or any(leftover.kind in _REPAIRED_AT_ONCE for leftover in latest.leftovers)
 
     with suppress_and_log(WaitTimeoutError):
         wait_until(clean, what="residues", timeout=SETTLE_SECONDS, every=0.5)
-    return seen
+    return latest
 
 
-def _tried(unrepaired: dict[Leftover, str], residue: Leftover, repair: Callable[[], None]) -> bool:
+def _try_repair(unrepaired: dict[Leftover, str], leftover: Leftover, repair: Callable[[], None]) -> bool:
     """Try a repair; if it fails, ``unrepaired`` gets the reason."""
     try:
         repair()
-    except Exception as problem:
-        unrepaired[residue] = f"{residue}: {problem}"
+    except Exception as error:
+        unrepaired[leftover] = f"{leftover}: {error}"
         return False
     return True
 
@@ -402,8 +468,8 @@ def _start(driver: LabDriver, nodes: Sequence[str]) -> None:
     driver.containers.start(*nodes)
 
 
-def _bring_back(driver: LabDriver, nodes: Sequence[str], how: Callable[[LabDriver, Sequence[str]], None]) -> None:
-    how(driver, nodes)
+def _bring_back(driver: LabDriver, nodes: Sequence[str], start: Callable[[LabDriver, Sequence[str]], None]) -> None:
+    start(driver, nodes)
     wait_until_reachable(driver.nodes, *nodes)
 
 
@@ -411,22 +477,22 @@ def _wait_until_healthy(
     engine: Engine,
     report: HealReport,
     expected: Sequence[str],
-    known: Set[str],
-    within_seconds: float,
+    stuck: Set[str],
+    timeout: float,
     progress: Callable[[str], None],
 ) -> None:
     """Wait for one leader, with the others streaming on its timeline; otherwise report what prevents it.
 
-    ``known``: the incidents that this healing could not undo.
+    ``stuck`` has the ids of the incidents that this healing could not undo.
     """
 
     def broken_again() -> bool:
-        return any(entry.id not in known for entry in engine.active())
+        return any(entry.id not in stuck for entry in engine.active())
 
-    outcome = wait_for_health(engine.driver, expected, broken_again, within_seconds, progress)
+    outcome = wait_for_health(engine.driver, expected, broken_again, timeout, progress)
     report.healthy = outcome.healthy
-    for member, trouble in sorted(outcome.remade.items()):
-        proof = f" ({trouble.line or trouble.text})"
+    for member, diagnosis in sorted(outcome.rebuilt.items()):
+        proof = f" ({diagnosis.line or diagnosis.text})"
         if report.healthy:
             report.repaired.append(
                 tr("{member} had diverged: rebuilt from the leader{proof}", member=member, proof=proof)
@@ -435,14 +501,14 @@ def _wait_until_healthy(
             report.unresolved.append(
                 tr("{member} has diverged: it is being rebuilt from the leader{proof}", member=member, proof=proof)
             )
-    told = listed(
-        trouble
-        for trouble in outcome.problems
-        if trouble.node not in outcome.remade and not (report.unresolved and trouble.kind in KINDS)
+    descriptions = listed(
+        diagnosis
+        for diagnosis in outcome.problems
+        if diagnosis.node not in outcome.rebuilt and not (report.unresolved and diagnosis.kind in KINDS)
     )
     if report.healthy is False:
-        report.unresolved += told
+        report.unresolved += descriptions
     else:
-        report.notes += told
-    silent = tr("Patroni does not answer")
-    report.cluster = str(outcome.seen) if outcome.seen else outcome.refused or silent
+        report.notes += descriptions
+    no_answer = tr("Patroni does not answer")
+    report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or no_answer

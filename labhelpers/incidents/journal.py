@@ -1,9 +1,9 @@
-"""The journal of incidents: entries are on the disk from before the act until it is undone.
+"""The journal of incidents: each is on the disk from before its action runs until it is undone.
 
 **Invariant.** Before an incident changes anything, its inverse is on the disk. So ``heal`` works from any terminal,
 also after ``kill -9`` or a reboot.
 
-Each incident is a file, which is complete or absent. A process that wants to inject while the journal is locked gets an
+Each incident is a file, which is complete or absent. A process that wants to inject while another one injects gets an
 error at once; one that wants to undo waits.
 """
 
@@ -35,24 +35,44 @@ from labhelpers.lab.cluster_state import Cluster
 from labhelpers.simulation import Fault
 
 LOCK_WAIT_SECONDS = POWEROFF_SECONDS + REACH_SECONDS + 30.0
-"""How long others wait for the journal. The longest undo is that of a shutdown: the node has to stop and start
-again."""
+"""The time to wait for the journal's lock. The longest undo is that of a shutdown: the node stops and starts again."""
 
 Group: TypeAlias = tuple[str, ...]
-"""Nodes that an incident strikes together, or one side of a partition."""
+"""Nodes that an incident affects together, or one side of a partition."""
 
 
 def named(*groups: Group) -> str:
-    """``pg-1 e1 | pg-2 e2``: the nodes as text, with the sides of a partition separated."""
+    """Format groups of nodes for a message.
+
+    Args:
+        *groups: One group, or the sides of a partition.
+
+    Returns:
+        A text such as ``pg-1 e1 | pg-2 e2``.
+    """
     return " | ".join(" ".join(group) for group in groups)
 
 
 @dataclass(frozen=True, slots=True)
 class Incident:
-    """A running incident, as stored on the disk. Times ``*_monotonic`` are seconds of this boot's CLOCK_MONOTONIC.
+    """A running incident, as stored on the disk. Times ``*_monotonic`` are seconds of CLOCK_MONOTONIC.
 
-    ``since`` is the time of the entry, before the automatic undo started and before the act. ``acted_monotonic`` is the
-    time of the fault; None: not done yet, or done by hand.
+    Attributes:
+        id: The kind with a random suffix, such as ``primary-frozen-1a2b3c``.
+        kind: The incident's id in the catalogue.
+        nodes: The affected nodes; for a partition, those of all sides.
+        act: The action, which also knows its inverse.
+        since: The time of the entry, before the automatic undo started and before the action.
+        since_monotonic: The beginning of the action; until then, the time of the entry.
+        until_monotonic: The time at which the incident is undone automatically.
+        boot: The id of the boot to which the monotonic times belong.
+        owner: The process whose end undoes the incident, if any.
+        acted_monotonic: The time of the fault; None if the action has not run yet, or was done by hand.
+        sides: The sides of a partition; empty for other incidents.
+        fault: The action's effect on this lab, for the simulation; None if it was not determined.
+        before: The cluster just before the incident.
+        question: The simulation query that predicts the outcome; None if there is none.
+        instance: The name and the port of the affected instance, because any process may have to undo the incident.
     """
 
     id: str
@@ -66,24 +86,22 @@ class Incident:
     owner: Owner | None = None
     acted_monotonic: float | None = None
     sides: tuple[Group, ...] = ()
-    """The sides of a partition; ``nodes`` has the nodes of all sides."""
     fault: Fault | None = None
-    """What the act means on this lab; None: nobody looked."""
     before: Cluster | None = None
-    """The cluster just before it."""
     question: SimQuery | None = None
     instance: tuple[str, int] | None = None
-    """The name and the port of the instance that it strikes; any process may have to undo it."""
 
     @property
     def prediction(self) -> Prediction:
-        """The outcome, predicted from the state just before it. The act does not wait for it, but this may, for a
-        second or two."""
+        """The outcome, predicted from the state just before the incident.
+
+        The action does not wait for the prediction, so reading this may take a second or two.
+        """
         return predict(self.question)
 
     @property
     def where(self) -> str:
-        """The nodes, for a sentence."""
+        """The affected nodes, as text for a message."""
         return named(*(self.sides or (self.nodes,)))
 
     @property
@@ -93,30 +111,48 @@ class Incident:
 
     @property
     def orphaned(self) -> bool:
+        """True if the process that owns the incident has ended."""
         return self.owner is not None and not self.owner.alive
 
     @property
     def age_seconds(self) -> float:
+        """The time since the incident began; by the wall clock after a reboot."""
         if self.boot == boot_id():
             return time.monotonic() - self.since_monotonic
         return (datetime.now(UTC) - self.since).total_seconds()
 
     def to_json(self) -> json_output.IncidentJson:
-        """The incident as a part of the lab's status."""
+        """Return the incident as a part of the lab's status."""
         return {
-            "id": self.id, "kind": self.kind, "nodes": list(self.nodes),
-            "since": self.since.isoformat(timespec="seconds"), "remaining_seconds": round(self.remaining_seconds),
-        }  # fmt: skip
+            "id": self.id,
+            "kind": self.kind,
+            "nodes": list(self.nodes),
+            "since": self.since.isoformat(timespec="seconds"),
+            "remaining_seconds": round(self.remaining_seconds),
+        }
 
 
-def new_incident(kind: str, groups: Sequence[Group], act: Action, *, minutes: float, owner: Owner | None) -> Incident:
-    """A new incident that begins now and ends after ``minutes``; nothing is written yet."""
+def new_incident(
+    kind: str, groups: Sequence[Group], action: Action, *, minutes: float, owner: Owner | None
+) -> Incident:
+    """Return an incident that begins now. Nothing is written or injected yet.
+
+    Args:
+        kind: The incident's id in the catalogue.
+        groups: The target nodes as one group, or the sides of a partition.
+        action: The action that injects and undoes it.
+        minutes: The time after which it is undone automatically.
+        owner: The process whose end also undoes it, if any.
+
+    Returns:
+        The entry for the journal, with a new id.
+    """
     now = time.monotonic()
     return Incident(
         id=f"{kind}-{secrets.token_hex(3)}",
         kind=kind,
         nodes=tuple(node for group in groups for node in group),
-        act=act,
+        act=action,
         since=datetime.now(UTC),
         since_monotonic=now,
         until_monotonic=now + 60 * minutes,
@@ -127,29 +163,60 @@ def new_incident(kind: str, groups: Sequence[Group], act: Action, *, minutes: fl
 
 
 class Journal:
-    """The entries of one lab, in ``directory``."""
+    """The running incidents of one lab, on the disk.
+
+    Attributes:
+        directory: The directory with one file per incident, and the locks.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
 
     @property
     def auto_undo_lock(self) -> Path:
+        """The lock file that the automatic undo holds while it runs."""
         return self.directory / "auto_undo.lock"
 
     def entries(self) -> list[Incident]:
-        """The entries, oldest first. A damaged one is set aside: ``heal`` finds its incident's effects without it."""
-        found = [try_read(path, Incident) for path in self._glob("*.json")]
-        return sorted(filter(None, found), key=lambda entry: entry.since)
+        """Return the entries, oldest first. A damaged one is set aside: ``heal`` finds its effects without it."""
+        incidents = [try_read(path, Incident) for path in self._glob("*.json")]
+        return sorted(filter(None, incidents), key=lambda entry: entry.since)
 
     def find(self, incident_id: str) -> Incident | None:
+        """Look a running incident up.
+
+        Args:
+            incident_id: The id of the entry.
+
+        Returns:
+            The entry, or None if the incident is over.
+        """
         return next((entry for entry in self.entries() if entry.id == incident_id), None)
 
     def write(self, entry: Incident) -> None:
-        """Write ``entry`` safely to the disk, or raise :class:`JournalUnwritableError` and leave nothing."""
+        """Write an entry to the disk, completely or not at all.
+
+        Args:
+            entry: The incident; it replaces an entry with the same id.
+
+        Raises:
+            JournalUnwritableError: The file could not be written.
+        """
         self._write(self._path(entry.id), entry)
 
     def extend(self, incident_id: str, minutes: float) -> Incident:
-        """Give a running incident ``minutes`` more. Raises :class:`LabError` if it is already undone."""
+        """Postpone the automatic undo of a running incident.
+
+        Args:
+            incident_id: The id of the entry.
+            minutes: The time to add to its end, or to now if that is later.
+
+        Returns:
+            The updated entry.
+
+        Raises:
+            LabError: The incident is already undone.
+        """
         with self.locked("extend"):
             entry = self.find(incident_id)
             if entry is None:
@@ -162,49 +229,69 @@ class Journal:
                     )
                 )
             start = max(entry.until_monotonic, time.monotonic())
-            longer = replace(entry, until_monotonic=start + 60 * minutes)
-            self.write(longer)
-        return longer
+            extended = replace(entry, until_monotonic=start + 60 * minutes)
+            self.write(extended)
+        return extended
 
     def remove(self, incident_id: str) -> None:
+        """Remove an entry from the disk, if it exists. This undoes nothing.
+
+        Args:
+            incident_id: The id of the entry.
+        """
         self._path(incident_id).unlink(missing_ok=True)
         sync(self.directory)
 
     @contextmanager
     def injecting(self, holder: str) -> Iterator[None]:
-        """Lock the journal for injecting. If it is already locked, :class:`BusyError` is raised at once."""
+        """Lock the journal for injecting an incident, for the duration of a ``with`` block.
+
+        Args:
+            holder: A description of the caller's work, shown to other processes.
+
+        Raises:
+            BusyError: Another incident is being injected (raised at once), or the journal stays locked.
+            JournalUnwritableError: The lock file could not be created.
+        """
         with ExitStack() as held_locks:
             try:
                 held_locks.enter_context(held(self.directory / "inject.lock", holder))
-            except LockHeldError as problem:
-                who, status = f" ({problem.holder})" if problem.holder else "", command_hint("status")
+            except LockHeldError as error:
+                holder_suffix, status = f" ({error.holder})" if error.holder else "", command_hint("status")
                 raise BusyError(
                     tr(
                         "Another incident is being injected at this very moment{who}. See what runs: {status}",
-                        who=who,
+                        who=holder_suffix,
                         status=status,
                     )
                 ) from None
-            except OSError as problem:
-                raise JournalUnwritableError(self.directory, problem.strerror or str(problem)) from problem
+            except OSError as error:
+                raise JournalUnwritableError(self.directory, error.strerror or str(error)) from error
             held_locks.enter_context(self.locked(holder))
             yield
 
     @contextmanager
-    def locked(self, holder: str, within_seconds: float = LOCK_WAIT_SECONDS) -> Iterator[None]:
-        """Lock the journal, so that nobody else injects or undoes. Raises :class:`BusyError` after
-        ``within_seconds``."""
+    def locked(self, holder: str, timeout: float = LOCK_WAIT_SECONDS) -> Iterator[None]:
+        """Lock the journal for the duration of a ``with`` block, so that nobody else injects or undoes.
+
+        Args:
+            holder: A description of the caller's work, shown to other processes.
+            timeout: Seconds to wait for the lock.
+
+        Raises:
+            BusyError: Another process still holds the lock after ``timeout``.
+        """
         with ExitStack() as held_lock:
             try:
-                held_lock.enter_context(held(self.directory / "journal.lock", holder, timeout=within_seconds))
-            except LockHeldError as problem:
-                who = f" ({problem.holder})" if problem.holder else ""
+                held_lock.enter_context(held(self.directory / "journal.lock", holder, timeout=timeout))
+            except LockHeldError as error:
+                holder_suffix = f" ({error.holder})" if error.holder else ""
                 heal = command_hint("heal")
                 raise BusyError(
                     tr(
                         "Another process{who} has held the incident journal for {seconds:g} s. Try again: {heal}",
-                        who=who,
-                        seconds=within_seconds,
+                        who=holder_suffix,
+                        seconds=timeout,
                         heal=heal,
                     )
                 ) from None
@@ -213,16 +300,21 @@ class Journal:
     # Notebooks that have the lab open. While there is one, the automatic undo stays and adopts nodes frozen by hand.
 
     def open_notebook(self, kernel: Owner) -> None:
+        """Record that a notebook has the lab open.
+
+        Args:
+            kernel: The notebook's kernel process.
+        """
         self._write(self.directory / f"{kernel.pid}.notebook", kernel)
 
     def notebooks(self) -> list[Owner]:
-        """The running kernels, the latest last; the notes of ended ones are removed."""
+        """Return the running kernels that have the lab open, the latest last; remove the files of ended ones."""
         alive: list[tuple[float, Owner]] = []
         for path in self._glob("*.notebook"):
             owner = try_read(path, Owner)
             if owner is None:
                 continue
-            with suppress_and_log(OSError):  # the note of an ended kernel does no harm
+            with suppress_and_log(OSError):  # the file of an ended kernel does no harm
                 if owner.alive:
                     alive.append((path.stat().st_mtime, owner))
                 else:
@@ -238,5 +330,5 @@ class Journal:
     def _write(self, path: Path, value: Incident | Owner) -> None:
         try:
             write(path, value)
-        except OSError as problem:
-            raise JournalUnwritableError(path, problem.strerror or str(problem)) from problem
+        except OSError as error:
+            raise JournalUnwritableError(path, error.strerror or str(error)) from error

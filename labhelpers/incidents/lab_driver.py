@@ -1,4 +1,4 @@
-"""The parts of a lab that incidents use. :func:`driver_of` gives those of a real lab; unit tests give scripted ones."""
+"""Bundles the parts of a lab that incidents use, so that unit tests can replace them with scripted ones."""
 
 from __future__ import annotations
 
@@ -16,7 +16,18 @@ from labhelpers.lab.nodes.topology import Topology
 
 @dataclass(slots=True)
 class LabDriver:
-    """The parts of one lab; ``journal`` and ``log`` are directories."""
+    """The parts of one lab that actions and healing use.
+
+    Attributes:
+        topology: The nodes, and the Patroni instance on them.
+        containers: Starts, stops, freezes and thaws nodes.
+        nodes: Runs commands on nodes.
+        network: Partitions the network and slows links.
+        client_network: The client's network namespace.
+        cluster: Reads the state of Patroni and etcd, and repairs them.
+        journal: The directory of the incident journal.
+        log: The directory of the incident log.
+    """
 
     topology: Topology
     containers: Containers
@@ -29,7 +40,14 @@ class LabDriver:
     _others: dict[tuple[str, int], LabDriver] = field(default_factory=dict)
 
     def of_instance(self, instance: tuple[str, int] | None) -> LabDriver:
-        """The driver for the instance with that name and port, on the same nodes."""
+        """Return the driver for another Patroni instance on the same nodes.
+
+        Args:
+            instance: The instance's name and port; None for this driver's own.
+
+        Returns:
+            A cached driver, or this one for its own instance.
+        """
         if instance is None or instance == (self.topology.instance, self.topology.port):
             return self
         if instance not in self._others:
@@ -39,10 +57,22 @@ class LabDriver:
 
 
 def driver_of(lab: Lab) -> LabDriver:
-    """The driver of a real lab. It has its own connections, so that healing never waits for a long command of a
-    cell."""
+    """Return the driver of a real lab.
+
+    Args:
+        lab: The lab to drive.
+
+    Returns:
+        A driver with its own connections, so that healing never waits for a long command of a cell.
+    """
     nodes, topology = Nodes(lab.topology, lab.containers), lab.topology
     return LabDriver(
-        topology, lab.containers, nodes, HostNetwork(topology), ClientNetwork(topology), LiveCluster(lab, nodes),
-        journal=lab.paths.journal, log=lab.paths.log,
-    )  # fmt: skip
+        topology,
+        lab.containers,
+        nodes,
+        HostNetwork(topology),
+        ClientNetwork(topology),
+        LiveCluster(lab, nodes),
+        journal=lab.paths.journal,
+        log=lab.paths.log,
+    )

@@ -17,6 +17,18 @@ from labhelpers.simulation import Fault
 
 @dataclass(frozen=True, slots=True)
 class LabState:
+    """The state of a lab at one moment.
+
+    Attributes:
+        topology: The lab's nodes.
+        states: The state of each node's container, such as ``running`` or ``frozen``.
+        cluster: The members according to Patroni; None if no Patroni reports them.
+        etcd_leader: The node that leads etcd; None if there is none.
+        active: The running incidents, oldest first.
+        settings: The dynamic configuration.
+        exact_to_seconds: The step to which predictions round up the age of the running incidents.
+    """
+
     topology: Topology
     states: Mapping[str, str]
     cluster: Cluster | None
@@ -24,51 +36,86 @@ class LabState:
     active: tuple[Incident, ...]
     settings: Settings = field(default_factory=Settings)
     exact_to_seconds: int = 1
-    """How exactly predictions take the age of the active incidents."""
 
     @classmethod
     def of(cls, driver: LabDriver, active: Sequence[Incident]) -> LabState:
-        """Look at the lab now. Nodes that do not run are not asked."""
+        """Query the lab's present state. Nodes that do not run are not asked.
+
+        Args:
+            driver: The driver of the lab to query.
+            active: The running incidents, oldest first.
+
+        Returns:
+            The state.
+        """
         states = dict(driver.containers.states())
         running = {name for name, state in states.items() if state == "running"}
-        ask_cluster = running & set(driver.topology.postgres)
-        ask_etcd = running & set(driver.topology.etcd)
+        running_postgres = running & set(driver.topology.postgres)
+        running_etcd = running & set(driver.topology.etcd)
         return cls(
             topology=driver.topology,
             states=states,
-            cluster=driver.cluster.look() if ask_cluster else None,
-            etcd_leader=driver.cluster.etcd_leader() if ask_etcd else None,
+            cluster=driver.cluster.look() if running_postgres else None,
+            etcd_leader=driver.cluster.etcd_leader() if running_etcd else None,
             active=tuple(active),
-            settings=driver.cluster.settings() if ask_cluster else Settings(),
+            settings=driver.cluster.settings() if running_postgres else Settings(),
         )
 
     @property
     def leader(self) -> str | None:
+        """The leader's node, or None if no leader is known."""
         leader = self.cluster.leader if self.cluster else None
         return leader.node if leader else None
 
     def entry_on(self, node: str) -> Incident | None:
+        """Return the running incident that affects a node.
+
+        Args:
+            node: The name of the node.
+
+        Returns:
+            The oldest such incident, or None.
+        """
         return next((entry for entry in self.active if node in entry.nodes), None)
 
     def running(self, nodes: Sequence[str]) -> list[str]:
+        """Return the nodes that are running.
+
+        Args:
+            nodes: The names of the candidates.
+
+        Returns:
+            The running ones, in the same order.
+        """
         return [node for node in nodes if self.states.get(node) == "running"]
 
     def free(self, nodes: Sequence[str]) -> list[str]:
-        """The nodes that run and have no incident."""
+        """Return the nodes that are running and have no incident.
+
+        Args:
+            nodes: The names of the candidates.
+
+        Returns:
+            The free ones, in the same order.
+        """
         return [node for node in self.running(nodes) if self.entry_on(node) is None]
 
     def as_predicted_from(self) -> PredictionInput:
-        """The state from which a further fault is simulated."""
-        seen = [entry.before for entry in self.active if entry.before and entry.before.leader]
-        # Without the DCS nobody can tell the roles, and the key stays where it was.
-        cluster = self.cluster or (seen[-1] if seen else Cluster(self.topology.scope))
+        """Return the state from which a further fault is simulated."""
+        earlier = [entry.before for entry in self.active if entry.before and entry.before.leader]
+        # Without the DCS nobody can tell the roles, and the leader key stays where it was.
+        cluster = self.cluster or (earlier[-1] if earlier else Cluster(self.topology.scope))
         return PredictionInput(
-            cluster, replace(self.settings, paused=self.settings.paused or cluster.paused), self.topology.etcd,
-            self.etcd_leader, tuple(self._present_faults(cluster)), seen[0] if seen else None,
-        )  # fmt: skip
+            cluster,
+            replace(self.settings, paused=self.settings.paused or cluster.paused),
+            self.topology.etcd,
+            self.etcd_leader,
+            tuple(self._present_faults(cluster)),
+            earlier[0] if earlier else None,
+        )
 
     def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:
-        """Nodes that were frozen or stopped by hand, then the incidents."""
+        """Yield the faults of nodes that were frozen or stopped by hand, then those of the incidents."""
         for node in (*self.topology.etcd, *self.topology.postgres):
             if self.states.get(node) != "running" and self.entry_on(node) is None:
                 age = 1.0 if cluster.on(node) else LONG_AGO_SECONDS  # a member is listed until its lease ends
@@ -83,4 +130,5 @@ class LabState:
 
     @property
     def has_quorum(self) -> bool:
+        """True if a majority of the etcd nodes is running."""
         return len(self.running(self.topology.etcd)) > len(self.topology.etcd) // 2

@@ -1,7 +1,7 @@
-"""The present state of a lab's cluster according to Patroni and etcd, and repairs without data loss.
+"""Reads the present state of a lab's cluster from Patroni and etcd, and makes the repairs that healing needs.
 
-Each silent node costs a timeout. So the node that answered last is asked first, and nodes that can't answer are not
-asked.
+Each unreachable node costs a timeout. So the node that answered last is asked first, and nodes that can't answer are
+not asked.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 SETTINGS_EVERY_SECONDS = 2.0
-"""How long settings are cached: a panel asks every second, and a member applies a change only in its next loop."""
+"""The time for which settings are cached: a panel asks every second, and a member applies changes once per cycle."""
 REJOIN_SECONDS = 40.0
 """Enough for an empty etcd to start and to copy the others' data."""
 SWITCH_SECONDS = 10.0
@@ -33,62 +33,84 @@ READ_SECONDS = 2.0
 
 
 class LiveCluster:
-    """The cluster of one lab; ``nodes`` are the connections for reading on the nodes themselves."""
+    """The running cluster of one lab.
+
+    Args:
+        lab: The lab whose Patroni and etcd are asked.
+        nodes: The connections for running commands on the nodes themselves.
+    """
 
     def __init__(self, lab: Lab, nodes: Nodes) -> None:
         self._lab, self._nodes = lab, nodes
         self._settings, self._settings_at = Settings(), float("-inf")
-        self._etcd_led: str | None = None
+        self._last_etcd_leader: str | None = None
         self._refused = ""
 
     def look(self) -> Cluster | None:
-        """Ask for the cluster's state. Only running nodes are asked, and none while etcd has no majority: they would
-        answer late or never."""
+        """Ask Patroni for the cluster's state.
+
+        Only running nodes are asked, and none while etcd has no majority: they would answer late or never.
+
+        Returns:
+            The state, or None if no Patroni reports it.
+        """
         states = self._lab.containers.states()
-        arbiters = self._lab.topology.etcd
-        if 2 * len(_running(arbiters, states)) <= len(arbiters):
+        etcd_members = self._lab.topology.etcd
+        if 2 * len(_running(etcd_members, states)) <= len(etcd_members):
             return None
         running = _running(self._lab.topology.postgres, states)
         if not running:
             return None
         try:
-            seen = self._lab.patroni.cluster(*running)
+            cluster = self._lab.patroni.cluster(*running)
         except LabError as error:
             if isinstance(error, PatroniRefusedError):
                 self._refused = str(error)
             return None
         self._refused = ""
-        return seen
+        return cluster
 
     def is_healthy(self, expected: Sequence[str]) -> bool:
-        """Whether the cluster is healthy according to the DCS and to its members."""
-        seen = self.look()
-        return seen is not None and self._lab.patroni.is_healthy(seen, expected)
+        """Return whether the cluster is healthy according to the DCS and to its members.
+
+        Args:
+            expected: The nodes that should be members.
+
+        Returns:
+            False also if the cluster's state can't be read.
+        """
+        cluster = self.look()
+        return cluster is not None and self._lab.patroni.is_healthy(cluster, expected)
 
     def postgres_started(self, node: str) -> datetime | None:
-        """When the node's PostgreSQL was started, according to its Patroni. None: it does not run, or this is unknown.
+        """Return the time at which a node's PostgreSQL was started, according to its Patroni.
 
-        The node's clock is this machine's.
+        Args:
+            node: The node to ask. Its clock is this machine's.
+
+        Returns:
+            The time; None if PostgreSQL does not run, or this is unknown.
         """
-        own = self._lab.patroni.node_status(node) or {}
-        started = own.get("postmaster_start_time") if own.get("state") == "running" else None
+        status = self._lab.patroni.node_status(node) or {}
+        start_time = status.get("postmaster_start_time") if status.get("state") == "running" else None
         try:
-            return datetime.fromisoformat(started) if started else None
+            return datetime.fromisoformat(start_time) if start_time else None
         except ValueError:
             return None
 
     def etcd_leader(self) -> str | None:
+        """Return the node that leads etcd, or None if no running member claims to."""
         states = self._lab.containers.states()
-        for node in _last_first(self._lab.topology.etcd, self._etcd_led):
+        for node in _last_first(self._lab.topology.etcd, self._last_etcd_leader):
             if states.get(node) == "running":
                 with suppress_and_log(LabError):
                     if self._lab.etcd.status(node).is_leader:
-                        self._etcd_led = node
+                        self._last_etcd_leader = node
                         return node
         return None
 
     def settings(self) -> Settings:
-        """The cluster's settings, read every few seconds; the last known ones if it does not answer."""
+        """Return the cluster's settings, read every few seconds; the last known ones if it does not answer."""
         now = time.monotonic()
         if now - self._settings_at > SETTINGS_EVERY_SECONDS:
             running = _running(self._lab.topology.postgres, self._lab.containers.states())
@@ -97,23 +119,37 @@ class LiveCluster:
         return self._settings
 
     def watchdogs(self, nodes: Sequence[str]) -> dict[str, Mapping[str, object]]:
-        """That section of Patroni's file on those of the nodes that answer. The REST API does not tell it."""
+        """Read the ``watchdog`` section of Patroni's configuration file, which the REST API does not report.
+
+        Args:
+            nodes: The nodes whose file is read.
+
+        Returns:
+            The section by node; empty for a node that does not answer.
+        """
         files = self._nodes.try_run(nodes, f"cat {self._lab.topology.patroni_config}", timeout=READ_SECONDS)
         return {file.node: section(yaml_document(file.stdout), "watchdog") for file in files}
 
     def problems(self) -> list[Problem]:
-        """The present problems of the cluster."""
+        """Return the present problems of the cluster."""
         lab = self._lab
         return diagnose(self.look(), lab.patroni, lab.etcd, self._nodes, lab.containers.states(), lab.topology)
 
     def etcd_problems(self) -> list[Problem]:
-        """The present problems of etcd."""
+        """Return the present problems of etcd."""
         return why_etcd_fails(self._lab.etcd, self._nodes, self._lab.containers.states(), self._lab.topology)
 
     def rejoin_etcd(self, node: str) -> None:
-        """Make the node's etcd a member of the others' cluster again. Raises :class:`LabError`.
+        """Make a node's etcd a member of the others' cluster again.
 
-        This is done only if the cluster has Patroni's keys: otherwise this node may have the last copy.
+        This is done only if that cluster has Patroni's keys: otherwise this node may have the last copy.
+
+        Args:
+            node: The etcd node that is outside the cluster.
+
+        Raises:
+            EtcdUnreachableError: No other member has Patroni's keys.
+            CommandFailedError: The commands on the node failed.
         """
         others = [other for other in self._lab.topology.etcd if other != node and self._holds_patroni(other)]
         if not others:
@@ -123,25 +159,44 @@ class LiveCluster:
         script = rejoin(node, self._lab.etcd.members(via=others[0]), others, self._lab.topology)
         self._nodes.run([node], script, timeout=REJOIN_SECONDS)
 
-    def _holds_patroni(self, arbiter: str) -> bool:
+    def _holds_patroni(self, etcd_member: str) -> bool:
         with suppress_and_log(EtcdUnreachableError):
-            return self._lab.etcd.get(self._lab.etcd.patroni_key("initialize"), via=arbiter) is not None
+            return self._lab.etcd.get(self._lab.etcd.patroni_key("initialize"), via=etcd_member) is not None
         return False
 
     def make_room_in_etcd(self) -> None:
-        """Raises :class:`EtcdUnreachableError`, and :class:`LabError` if it still accepts no writes."""
+        """Free space in a full etcd, so that it accepts writes again.
+
+        Raises:
+            EtcdUnreachableError: etcd does not answer.
+            LabError: etcd still accepts no writes.
+        """
         self._lab.etcd.make_room()
 
     def begin_wal_file(self, leader: str) -> None:
-        """Let the leader go on in a new WAL file. Raises :class:`CommandFailedError`."""
+        """Switch the leader to a new WAL file.
+
+        Args:
+            leader: The node on which ``pg_switch_wal()`` is called.
+
+        Raises:
+            CommandFailedError: The call failed.
+        """
         self._nodes.run([leader], "runuser -u postgres -- psql -qXAtc 'select pg_switch_wal()'", timeout=SWITCH_SECONDS)
 
     def refused(self) -> str:
-        """The reason why Patroni refuses requests, "" if it accepts them or does not answer."""
+        """Return the reason why Patroni refuses requests; empty if it accepts them or does not answer."""
         return self._refused
 
     def reinitialize(self, node: str) -> None:
-        """Raises :class:`PatroniUnreachableError`, also where the member refuses."""
+        """Ask Patroni to delete a member's data and copy it again.
+
+        Args:
+            node: The replica to rebuild.
+
+        Raises:
+            PatroniUnreachableError: The member does not answer, or refuses.
+        """
         self._lab.patroni.reinitialize(node)
 
 

@@ -1,4 +1,4 @@
-"""Cuts the network between nodes and slows links, with rules on this machine and never on a node.
+"""Partitions the network between nodes and slows links, with rules on this machine and never on a node.
 
 **Invariant.** One table of our own in nftables, with the incident's id as each rule's comment; no other table is
 touched, and the table is removed with its last rule. Frames between two nodes cross the bridge's forward hook; packets
@@ -25,11 +25,11 @@ from labhelpers.lab.nodes.topology import Topology
 
 CHAIN = "cuts"
 CLIENT = "client"
-"""The name, beside the nodes', of the client with its own network namespace."""
+"""The name that stands for the client, in its own network namespace, wherever a node name is expected."""
 Way: TypeAlias = tuple[str, str]
-"""The sender and the receiver."""
+"""One direction of traffic: the sender and the receiver."""
 FAMILY = "WORKSHOP_NFT_FAMILY"
-"""The variable that chooses the rules' family, ``bridge`` or ``ip``, in place of the kernel: for the tests."""
+"""The environment variable with which tests force the rules' family, ``bridge`` or ``ip``."""
 SHOW_BRIDGED_TO_IP = (
     "[ -e /proc/sys/net/bridge ] || modprobe br_netfilter; sysctl -qw net.bridge.bridge-nf-call-iptables=1"
 )
@@ -37,14 +37,21 @@ _UP = 0x1  # IFF_UP, the lowest flag of /sys/class/net/NAME/flags (netdevice(7))
 
 
 def client_link(topology: Topology) -> str:
-    """This machine's end of the client's link."""
+    """Return the name of this machine's end of the client's veth pair.
+
+    Args:
+        topology: The lab's topology, whose prefix begins the name.
+
+    Returns:
+        The interface name.
+    """
     return f"{topology.prefix}-{CLIENT}"
 
 
 @cache
 def _kernel_has_family_bridge() -> bool:
-    trial = "table bridge workshop { chain cuts { type filter hook forward priority 0; }; }"
-    return as_root(["nft", "--check", trial], check=False).returncode == 0
+    ruleset = "table bridge workshop { chain cuts { type filter hook forward priority 0; }; }"
+    return as_root(["nft", "--check", ruleset], check=False).returncode == 0
 
 
 class HostNetwork:
@@ -59,8 +66,10 @@ class HostNetwork:
 
     @cached_property
     def table(self) -> str:
-        """Family and name of our table, as ``nft`` takes them. The lab's own rules have its name in the family
-        ``ip``."""
+        """The family and name of our table, as ``nft`` takes them.
+
+        In the family ``ip`` the name has a suffix, because the lab's own rules use the plain name there.
+        """
         family = os.environ.get(FAMILY) or ("bridge" if _kernel_has_family_bridge() else "ip")
         return f"bridge {self._name}" if family == "bridge" else f"ip {self._name}_cuts"
 
@@ -69,11 +78,15 @@ class HostNetwork:
         return self.table.startswith("bridge ")
 
     def cut(self, tag: str, ways: Iterable[Way]) -> None:
-        """Block these ways in one transaction. Repeating this changes nothing.
+        """Block traffic between nodes, in one transaction. Repeating this changes nothing.
 
-        If the opposite way stays open, ARP still passes, because otherwise that way would fail too.
+        If the opposite direction stays open, ARP still passes, because otherwise that direction would fail too.
+
+        Args:
+            tag: The incident's id, which becomes the rules' comment.
+            ways: The directions to block, each as (sender, receiver).
         """
-        closed = set(ways)
+        blocked = set(ways)
         if not self._is_of_bridge:
             as_root(["sh", "-c", SHOW_BRIDGED_TO_IP])
         lines = [
@@ -82,33 +95,38 @@ class HostNetwork:
         ]
         lines += [self._delete(handle) for handle, comment in self._rules() if comment == tag]
         lines += [
-            f'add rule {self.table} {CHAIN} {self._match(way, both=way[::-1] in closed)} counter drop comment "{tag}"'
-            for way in sorted(closed)
+            f'add rule {self.table} {CHAIN} {self._match(way, both=way[::-1] in blocked)} counter drop comment "{tag}"'
+            for way in sorted(blocked)
         ]
         self._load(lines)
 
     def _match(self, way: Way, *, both: bool) -> str:
-        """What a rule says of the packets on this way; ``both``: the opposite way is closed too."""
+        """Return the match expression for one direction; ``both``: the opposite direction is blocked too."""
         sender, receiver = way
-        if not self._is_of_bridge:  # which never sees ARP
+        if not self._is_of_bridge:  # the family ip never sees ARP
             return f"ip saddr {self._addresses[sender]} ip daddr {self._addresses[receiver]}"
         links = f'iifname "{self._links[sender]}" oifname "{self._links[receiver]}"'
         return links if both else f"{links} ether type != arp"
 
     def join(self, tag: str) -> None:
-        """Remove the cuts of ``tag``, and the table after its last rule."""
+        """Remove the rules of one partition, and the table after its last rule.
+
+        Args:
+            tag: The incident's id, as given to ``cut``.
+        """
         rules = self._rules()
-        ours = [handle for handle, comment in rules if comment == tag]
-        if rules and len(ours) == len(rules):
+        handles = [handle for handle, comment in rules if comment == tag]
+        if rules and len(handles) == len(rules):
             self.drop_table()
-        elif ours:
-            self._load([self._delete(handle) for handle in ours])
+        elif handles:
+            self._load([self._delete(handle) for handle in handles])
 
     def drop_table(self) -> None:
-        """Remove all cuts. Naming the table first makes this repeatable."""
+        """Remove all partitions. Declaring the table before deleting it makes this repeatable."""
         self._load([f"table {self.table}", f"delete table {self.table}"])
 
     def table_exists(self) -> bool:
+        """Return whether our nftables table exists."""
         return self._listing() is not None
 
     def _delete(self, handle: int) -> str:
@@ -118,24 +136,31 @@ class HostNetwork:
         as_root(["nft", "-f", "-"], input="\n".join([*lines, ""]))
 
     def _rules(self) -> list[tuple[int, str]]:
-        """Handle and comment of each rule in our table."""
+        """Return the handle and the comment of each rule in our table."""
         listing = self._listing()
         if listing is None:
             return []
-        found = [item["rule"] for item in listing["nftables"] if "rule" in item]
-        return [(int(rule["handle"]), str(rule.get("comment", ""))) for rule in found]
+        rules = [item["rule"] for item in listing["nftables"] if "rule" in item]
+        return [(int(rule["handle"]), str(rule.get("comment", ""))) for rule in rules]
 
     def _listing(self) -> dict[str, Any] | None:
-        done = as_root(["nft", "-j", "list", "table", *self.table.split()], check=False)
-        if done.returncode != 0:
+        result = as_root(["nft", "-j", "list", "table", *self.table.split()], check=False)
+        if result.returncode != 0:
             return None
-        listing: dict[str, Any] = json.loads(done.stdout)
+        listing: dict[str, Any] = json.loads(result.stdout)
         return listing
 
     # Links. An interface that is not there (its node is stopped) has no state to change.
 
     def is_up(self, node: str) -> bool | None:
-        """None: the link is not there."""
+        """Return whether a node's link is up.
+
+        Args:
+            node: The name of the node.
+
+        Returns:
+            None if the link does not exist, as for a stopped node.
+        """
         try:
             flags = int((self._device(node) / "flags").read_text(), 16)
         except OSError:
@@ -143,25 +168,56 @@ class HostNetwork:
         return bool(flags & _UP)
 
     def set_link(self, node: str, *, up: bool) -> None:
+        """Bring a node's link up or down, if the link exists.
+
+        Args:
+            node: The name of the node.
+            up: True for up, False for down.
+        """
         if self.is_up(node) == (not up):
             as_root(["ip", "link", "set", "dev", self._links[node], "up" if up else "down"])
 
     def slow(self, node: str, kilobits_per_second: int) -> None:
-        """Slow down the traffic *to* the node with a token bucket."""
+        """Slow down the traffic *to* a node with a token bucket.
+
+        Args:
+            node: The receiving node.
+            kilobits_per_second: The remaining bandwidth.
+        """
         as_root(
-            ["tc", "qdisc", "replace", "dev", self._links[node], "root", "tbf", "rate", f"{kilobits_per_second}kbit",
-             "burst", "16kb", "latency", "400ms"]
-        )  # fmt: skip
+            [
+                "tc",
+                "qdisc",
+                "replace",
+                "dev",
+                self._links[node],
+                "root",
+                "tbf",
+                "rate",
+                f"{kilobits_per_second}kbit",
+                "burst",
+                "16kb",
+                "latency",
+                "400ms",
+            ]
+        )
 
     def unslow(self, node: str) -> None:
+        """Remove the bandwidth limit of a node, if it has one.
+
+        Args:
+            node: The receiving node.
+        """
         if node in self.slow_nodes():
             as_root(["tc", "qdisc", "del", "dev", self._links[node], "root"])
 
     def slow_nodes(self) -> list[str]:
-        """The nodes whose traffic is slowed down, found with one command."""
+        """Return the nodes whose traffic is slowed down, found with one command."""
         listing = as_root(["tc", "qdisc", "show"], check=False).stdout
-        slow = {line.split(" dev ")[1].split()[0] for line in listing.splitlines() if line.startswith("qdisc tbf")}
-        return [node for node, link in self._links.items() if link in slow]
+        slow_links = {
+            line.split(" dev ")[1].split()[0] for line in listing.splitlines() if line.startswith("qdisc tbf")
+        }
+        return [node for node, link in self._links.items() if link in slow_links]
 
     def _device(self, node: str) -> Path:
         return NETWORK_DEVICES / self._links[node]

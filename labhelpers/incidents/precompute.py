@@ -1,7 +1,7 @@
-"""The predictions that the course needs most: each incident on a healthy cluster, with the chapters' settings.
+"""Precomputes the predictions that the course needs most: each incident on a healthy cluster.
 
-``python -m labhelpers.incidents.precompute`` simulates them, which takes some minutes, and writes the table from which
-they are answered at once. A test says when it has to be made again.
+``python -m labhelpers.incidents.precompute`` simulates them with the chapters' settings, which takes some minutes, and
+writes the table from which they are answered at once. A test fails when the table is outdated.
 """
 
 from __future__ import annotations
@@ -26,42 +26,56 @@ from labhelpers.simulation.model import RUNS
 
 TIMINGS = ({"ttl": 30, "loop_wait": 10, "retry_timeout": 10}, {"ttl": 20, "loop_wait": 6, "retry_timeout": 6})
 MODES: tuple[dict[str, Any], ...] = (
-    {}, {"failsafe_mode": True}, {"synchronous_mode": "on"}, {"synchronous_mode": "quorum"},
+    {},
+    {"failsafe_mode": True},
+    {"synchronous_mode": "on"},
+    {"synchronous_mode": "quorum"},
     {"synchronous_mode": "on", "synchronous_mode_strict": True},
-)  # fmt: skip
+)
 SETTINGS = tuple({**timing, **mode} for timing, mode in product(TIMINGS, MODES))
-"""What the chapters change in Debian's settings."""
+"""The changes that the chapters make to Debian's settings."""
 
 
 def in_health(topology: Topology, changes: dict[str, Any]) -> LabState:
-    """A lab without an incident, with these changes of Debian's settings."""
+    """Return the state of a lab without an incident.
+
+    Args:
+        topology: The lab's nodes.
+        changes: The dynamic configuration that differs from Debian's template.
+
+    Returns:
+        The state, with all nodes running and the first of each kind as leader.
+    """
     state = healthy(topology.postgres, topology.etcd, Settings.from_config({**DEBIANS.written, **changes}))
     running = dict.fromkeys(topology.names, "running")
     return LabState(topology, running, state.cluster, state.etcd_leader, (), state.settings)
 
 
 def questions() -> dict[str, SimQuery]:
-    """All that the table answers, by their keys."""
-    return {question.key: question for question in _asked(load_topology("main")) if question}
+    """Return all queries of the table, by their keys."""
+    return {query.key: query for query in _all_queries(load_topology("main")) if query}
 
 
-def _asked(topology: Topology) -> Iterator[SimQuery | None]:
+def _all_queries(topology: Topology) -> Iterator[SimQuery | None]:
     for changes, etcd_leader, kind in product(SETTINGS, topology.etcd, CATALOGUE.values()):
-        situation = replace(in_health(topology, changes), etcd_leader=etcd_leader)
-        named = [[(node,)] for node in topology.postgres[1:]] if kind.target == "replica" else [[]]
-        for nodes in named:
-            yield kind.question(situation, *choose(kind.id, kind.target, situation, nodes))
+        lab_state = replace(in_health(topology, changes), etcd_leader=etcd_leader)
+        requests = [[(node,)] for node in topology.postgres[1:]] if kind.target == "replica" else [[]]
+        for nodes in requests:
+            yield kind.question(lab_state, *choose(kind.id, kind.target, lab_state, nodes))
 
 
 def write_table() -> None:
+    """Simulate all queries in parallel, and write ``table.json`` for the installed version of Patroni."""
     from patroni.version import __version__
 
     from labhelpers.incidents.prediction.worker import answer
 
-    asked = questions()
+    queries = questions()
     with Pool() as pool:
-        answers = pool.starmap(answer, [(question.text, RUNS) for question in asked.values()], chunksize=1)
-    rows = (f'"{key}": {msgspec.json.encode(each).decode()}' for key, each in zip(asked, answers, strict=True))
+        answers = pool.starmap(answer, [(query.text, RUNS) for query in queries.values()], chunksize=1)
+    rows = (
+        f'"{key}": {msgspec.json.encode(prediction).decode()}' for key, prediction in zip(queries, answers, strict=True)
+    )
     TABLE.write_text(f"{{{json.dumps(__version__)}: {{\n" + ",\n".join(rows) + "\n}}\n", encoding="utf-8")
 
 

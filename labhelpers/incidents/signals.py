@@ -1,10 +1,10 @@
-"""Blocks signals during acts and their inverses, so that Ctrl-C, a closed terminal or SIGTERM never interrupts them.
+"""Blocks signals, so that Ctrl-C, a closed terminal or SIGTERM never interrupts an action or its inverse.
 
-Blocked signals are inherited, so the commands of an act are not interrupted either: an interrupted ``lxc-freeze``
-leaves a node that is neither frozen nor running (seen in the trials).
+Blocked signals are inherited, so the commands of an action are not interrupted either: an interrupted ``lxc-freeze``
+leaves a node that is neither frozen nor running (observed in tests).
 
 A mask belongs to one thread. In a notebook, the kernel's other threads still receive the signals, and Python runs their
-handlers in the main thread. There, other handlers therefore take their place until the block ends.
+handlers in the main thread. So in the main thread the handlers are also replaced until the block ends.
 """
 
 from __future__ import annotations
@@ -14,30 +14,34 @@ import threading
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 
-_HELD_BACK = (signal.SIGINT, signal.SIGHUP, signal.SIGTERM)
+_BLOCKED_SIGNALS = (signal.SIGINT, signal.SIGHUP, signal.SIGTERM)
 
 
 @contextmanager
 def signals_blocked() -> Iterator[None]:
-    """Hold back SIGINT, SIGHUP and SIGTERM from this thread and its children until the block ends. Every act has a time
-    limit."""
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, _HELD_BACK)
-    with ExitStack() as afterwards:  # it does the rest even if a signal arrives in between
-        afterwards.callback(signal.pthread_sigmask, signal.SIG_SETMASK, before)
+    """Block SIGINT, SIGHUP and SIGTERM in this thread and its children until the ``with`` block ends.
+
+    The delay is bounded, because every action has a timeout.
+    """
+    old_mask = signal.pthread_sigmask(signal.SIG_BLOCK, _BLOCKED_SIGNALS)
+    with ExitStack() as cleanup:  # it does the rest even if a signal arrives in between
+        cleanup.callback(signal.pthread_sigmask, signal.SIG_SETMASK, old_mask)
         if threading.current_thread() is threading.main_thread():
-            _postpone_handlers(afterwards)
+            _postpone_handlers(cleanup)
         yield
 
 
-def _postpone_handlers(afterwards: ExitStack) -> None:
-    """Note the signals that other threads receive. ``afterwards`` restores the handlers, then sends the signals to this
-    thread, which still blocks them."""
+def _postpone_handlers(cleanup: ExitStack) -> None:
+    """Record the signals that other threads receive.
+
+    ``cleanup`` restores the handlers, then sends the signals to this thread, which still blocks them.
+    """
     received: set[int] = set()
-    afterwards.callback(_raise_all, received)
-    for number in _HELD_BACK:
+    cleanup.callback(_raise_all, received)
+    for number in _BLOCKED_SIGNALS:
         handler = signal.getsignal(number)
         if handler is not None:  # None: not installed by Python, which could not restore it
-            afterwards.callback(signal.signal, number, handler)
+            cleanup.callback(signal.signal, number, handler)
             signal.signal(number, lambda number, _: received.add(number))
 
 

@@ -1,7 +1,7 @@
-"""Waits for a healthy cluster after everything is undone: gives time to what repairs itself, and reports the rest.
+"""Waits for a healthy cluster after all incidents are undone, rebuilds diverged members, and reports other problems.
 
-**Invariant.** Data is deleted for only one reason: PostgreSQL, Patroni or the positions say that the member has
-diverged (``Problem.diverged``), and they still say so after the time in which Patroni could have repaired it. Any other
+**Invariant.** Data is deleted for only one reason: PostgreSQL, Patroni or the WAL positions show that the member has
+diverged (``Problem.diverged``), and they still do after the time in which Patroni could have repaired it. Any other
 problem is reported with its log line, and the member is left as it is.
 """
 
@@ -20,28 +20,36 @@ from labhelpers.lab.cluster_state import Cluster, Member, health
 from labhelpers.lab.diagnosis import Problem
 
 DIVERGED_AFTER_SECONDS = 12.0
-"""How long a running, diverged member may take for its rewind."""
+"""The time that a running, diverged member may take for its rewind."""
 STOPPED_AFTER_SECONDS = 35.0
-"""The same for one whose PostgreSQL is down: it may be in the middle of its rewind, or waiting for Patroni's loop."""
+"""The time for a diverged member whose PostgreSQL is down: it may be rewinding, or waiting for the HA loop."""
 STARTS_OF_A_REPAIR = 2
 """PostgreSQL starts, Patroni finds that it has diverged and stops it for the rewind, and it starts again."""
 GIVEN_UP_AFTER_SECONDS = 40.0
-"""After this time, longer than a lease and a loop, problems that waiting does not repair end the wait."""
+"""After this time, longer than a lease and an HA loop cycle, problems that waiting does not repair end the wait."""
 MOMENT_SECONDS = 10.0
-"""One loop of Patroni, during which a lasting problem may look different."""
+"""One HA loop cycle, during which a lasting problem may look different."""
 BEHIND_SECONDS = 15.0
-"""How long a running replica may take to follow the leader onto its timeline."""
+"""The time that a running replica may take to follow the leader onto its timeline."""
 LOOK_SECONDS = 2.0
 """The pause between two readings of the nodes' logs."""
 
 
 @dataclass(slots=True)
 class Recovery:
-    """``healthy`` None: an incident began meanwhile. ``troubles``: the remaining problems."""
+    """The result of waiting for a healthy cluster.
+
+    Attributes:
+        healthy: Whether the cluster became healthy; None if an incident began meanwhile.
+        cluster: The last observed state; None if no Patroni reported one.
+        rebuilt: The members that were reinitialized, each with the problem that showed its divergence.
+        problems: The remaining problems.
+        refused: The reason why Patroni refuses requests; empty if it does not.
+    """
 
     healthy: bool | None = False
-    seen: Cluster | None = None
-    remade: dict[str, Problem] = field(default_factory=dict)
+    cluster: Cluster | None = None
+    rebuilt: dict[str, Problem] = field(default_factory=dict)
     problems: list[Problem] = field(default_factory=list)
     refused: str = ""
 
@@ -50,26 +58,36 @@ def wait_for_health(
     driver: LabDriver,
     expected: Sequence[str],
     broken_again: Callable[[], bool],
-    within_seconds: float,
+    timeout: float,
     progress: Callable[[str], None],
 ) -> Recovery:
     """Wait for one leader, with the others streaming on its timeline and able to take over.
 
     A diverged member is rebuilt from the leader, once.
+
+    Args:
+        driver: The driver of the lab.
+        expected: The nodes that should be members.
+        broken_again: Returns whether a new incident has begun, which ends the wait.
+        timeout: Seconds to wait.
+        progress: Called with a line of text when a member is rebuilt.
+
+    Returns:
+        The result, also after a timeout.
     """
     wait = _Wait(driver, expected, broken_again, progress)
     try:
-        wait_until(wait.is_over, what="cluster", timeout=within_seconds, every=0.5)
+        wait_until(wait.is_over, what="cluster", timeout=timeout, every=0.5)
     except LabError:
         wait.outcome.healthy = False
     outcome = wait.outcome
     if outcome.healthy is not None:
-        outcome.problems = _looked(driver)
-    outcome.refused = driver.cluster.refused() if outcome.seen is None else ""
+        outcome.problems = _problems_of(driver)
+    outcome.refused = driver.cluster.refused() if outcome.cluster is None else ""
     return outcome
 
 
-def _looked(driver: LabDriver) -> list[Problem]:
+def _problems_of(driver: LabDriver) -> list[Problem]:
     try:
         return driver.cluster.problems()
     except LabError:
@@ -78,10 +96,10 @@ def _looked(driver: LabDriver) -> list[Problem]:
 
 @dataclass(frozen=True, slots=True)
 class _Clock:
-    """Measures for how long a member has been sick while its PostgreSQL ran, or did not.
+    """The time since which a member has been unhealthy with its PostgreSQL running, or not running.
 
-    It begins anew at each start and stop, because each step of Patroni's repair needs its time. After the starts of one
-    repair it does so no more: a member that keeps starting and stopping is not being repaired.
+    It is reset at each start and stop, because each step of Patroni's repair needs its time. After the starts of one
+    repair it is no longer reset: a member that keeps starting and stopping is not being repaired.
     """
 
     runs: bool
@@ -89,6 +107,7 @@ class _Clock:
     starts: int = 0
 
     def continued(self, runs: bool, now: float) -> _Clock:
+        """Return the clock after an observation of whether PostgreSQL ``runs`` at the monotonic time ``now``."""
         if runs == self.runs:
             return self
         if self.starts == STARTS_OF_A_REPAIR:
@@ -111,43 +130,44 @@ class _Wait:
         self._behind_since: float | None = None
         self._lasting_since: float | None = None
         self._lasting_at = 0.0
-        self._looked_at = 0.0
+        self._diagnosed_at = 0.0
         self._problems: list[Problem] = []
 
     def is_over(self) -> bool:
+        """Return whether the wait has ended, after polling the cluster once and repairing what is due."""
         outcome = self.outcome
         if self._broken_again():
             outcome.healthy = None  # there is no healthy state to wait for
             return True
-        outcome.seen = seen = self._driver.cluster.look()
-        if seen is not None and health(seen, self._expected).ok:
+        outcome.cluster = cluster = self._driver.cluster.look()
+        if cluster is not None and health(cluster, self._expected).ok:
             healthy = self._driver.cluster.is_healthy(self._expected)
-            self._problems = _looked(self._driver) if healthy else []
-            if not any(trouble.diverged for trouble in self._problems):
+            self._problems = _problems_of(self._driver) if healthy else []
+            if not any(problem.diverged for problem in self._problems):
                 self._clocks.clear()
-                dangers = [trouble for trouble in self._problems if trouble.endangers]
+                dangers = [problem for problem in self._problems if problem.endangers]
                 outcome.healthy = healthy and not dangers
-                return healthy and all(trouble.lasts for trouble in dangers)
+                return healthy and all(problem.lasts for problem in dangers)
         now = time.monotonic()
-        if seen is not None:
-            self._help_onto_the_timeline(seen, now)
-        sick = _sick(seen, self._expected, self._problems) if seen else []
+        if cluster is not None:
+            self._help_onto_the_timeline(cluster, now)
+        unhealthy = _unhealthy_replicas(cluster, self._expected, self._problems) if cluster else []
         self._clocks = {
             member.node: self._clocks.get(member.node, _Clock(member.runs, now)).continued(member.runs, now)
-            for member in sick
+            for member in unhealthy
         }
-        if now - self._looked_at >= LOOK_SECONDS:
-            self._look()
-            self._looked_at = time.monotonic()
+        if now - self._diagnosed_at >= LOOK_SECONDS:
+            self._diagnose_and_rebuild()
+            self._diagnosed_at = time.monotonic()
         return self._is_hopeless(now)
 
-    def _help_onto_the_timeline(self, seen: Cluster, now: float) -> None:
+    def _help_onto_the_timeline(self, cluster: Cluster, now: float) -> None:
         """Let the leader begin its next WAL file if a replica waits for it; an idle leader never does so by itself.
 
         The replica's last record broke off at the end of a file, as happens on a full disk.
         """
-        leader = seen.leader
-        if leader is None or not any(member.runs and member.timeline != leader.timeline for member in seen.replicas):
+        leader = cluster.leader
+        if leader is None or not any(member.runs and member.timeline != leader.timeline for member in cluster.replicas):
             self._behind_since = None
         elif self._behind_since is None:
             self._behind_since = now
@@ -156,47 +176,53 @@ class _Wait:
                 self._driver.cluster.begin_wal_file(leader.node)
             self._behind_since = now
 
-    def _look(self) -> None:
+    def _diagnose_and_rebuild(self) -> None:
         refused = self._driver.cluster.refused()
-        self._problems = _looked(self._driver) or ([Problem("refused", None, refused, lasts=True)] if refused else [])
-        for trouble in self._problems:
-            member = trouble.node or ""
-            if not trouble.diverged or member in self.outcome.remade or not self._has_had_its_time(member):
+        self._problems = _problems_of(self._driver) or (
+            [Problem("refused", None, refused, lasts=True)] if refused else []
+        )
+        for problem in self._problems:
+            member = problem.node or ""
+            if not problem.diverged or member in self.outcome.rebuilt or not self._is_repair_overdue(member):
                 continue
             try:
                 self._driver.cluster.reinitialize(member)
             except LabError:
                 continue  # it is tried again at the next look
-            self.outcome.remade[member] = trouble
+            self.outcome.rebuilt[member] = problem
             self._progress(tr("{member} has diverged: it is being rebuilt from the leader", member=member))
 
-    def _has_had_its_time(self, member: str) -> bool:
+    def _is_repair_overdue(self, member: str) -> bool:
         clock = self._clocks.get(member)
         if clock is None:
             return False
-        enough = DIVERGED_AFTER_SECONDS if clock.runs else STOPPED_AFTER_SECONDS
-        return time.monotonic() - clock.since > enough * timeout_factor()
+        limit_seconds = DIVERGED_AFTER_SECONDS if clock.runs else STOPPED_AFTER_SECONDS
+        return time.monotonic() - clock.since > limit_seconds * timeout_factor()
 
     def _is_hopeless(self, now: float) -> bool:
-        """Whether only lasting problems remain, or one that keeps Patroni from all repairs, and have done so for long.
+        """Return whether only lasting problems, or one that keeps Patroni from all repairs, have remained for long.
+
         Between two of Patroni's attempts they may look different for a moment. If no Patroni lists the cluster, there
-        is no lease to wait for."""
-        lasting = [trouble for trouble in self._problems if trouble.lasts]
-        if lasting and (len(lasting) == len(self._problems) or any(trouble.halts_patroni for trouble in lasting)):
+        is no lease to wait for.
+        """
+        lasting = [problem for problem in self._problems if problem.lasts]
+        if lasting and (len(lasting) == len(self._problems) or any(problem.halts_patroni for problem in lasting)):
             self._lasting_at = now
             self._lasting_since = now if self._lasting_since is None else self._lasting_since
-            enough = GIVEN_UP_AFTER_SECONDS if self.outcome.seen else MOMENT_SECONDS
-            return now - self._lasting_since > enough * timeout_factor()
+            limit_seconds = GIVEN_UP_AFTER_SECONDS if self.outcome.cluster else MOMENT_SECONDS
+            return now - self._lasting_since > limit_seconds * timeout_factor()
         if now - self._lasting_at > MOMENT_SECONDS * timeout_factor():
             self._lasting_since = None
         return False
 
 
-def _sick(seen: Cluster, expected: Sequence[str], troubles: Sequence[Problem]) -> list[Member]:
-    """Replicas that do not stream although a leader is there, or that have diverged and may stream nevertheless."""
-    if seen.leader is None or seen.paused:
+def _unhealthy_replicas(cluster: Cluster, expected: Sequence[str], problems: Sequence[Problem]) -> list[Member]:
+    """Return the replicas that do not stream although there is a leader, or have diverged even if they stream."""
+    if cluster.leader is None or cluster.paused:
         return []
-    diverged = {trouble.node for trouble in troubles if trouble.diverged}
+    diverged = {problem.node for problem in problems if problem.diverged}
     return [
-        member for member in seen.replicas if member.node in expected and (not member.works or member.node in diverged)
+        member
+        for member in cluster.replicas
+        if member.node in expected and (not member.works or member.node in diverged)
     ]

@@ -1,1 +1,1 @@
-"""What the course adds to Jupyter: magics, widgets, the server extension and the settings of JupyterLab."""
+"""The course's additions to Jupyter: magics, widgets, the server extension and the settings of JupyterLab."""

@@ -41,7 +41,7 @@ DISABLED = ("@jupyterlab/cell-toolbar-extension:plugin",)
 
 
 def ensure_settings() -> None:
-    """The environment's defaults for JupyterLab; without write permission they stay as they are."""
+    """Write the environment's defaults for JupyterLab; without write permission they stay as they are."""
     settings = Path(sys.prefix) / "share" / "jupyter" / "lab" / "settings" / "overrides.d" / "patroni-workshop.json"
     plugins = Path(sys.prefix) / "etc" / "jupyter" / "labconfig" / "page_config.d" / "patroni-workshop.json"
     try:
@@ -52,28 +52,57 @@ def ensure_settings() -> None:
 
 
 def workspace_name(language: Language) -> str:
+    """Return the name of the course's JupyterLab workspace.
+
+    Args:
+        language: The workspace's language.
+
+    Returns:
+        A name such as ``workshop-en``.
+    """
     return f"workshop-{language}"
 
 
 def first_page(language: Language, first: ChapterFile) -> str:
-    """The address of the first chapter in that language, with the layout of the course."""
+    """Return the address that opens the first chapter in the course's workspace.
+
+    Args:
+        language: The language of the workspace and the chapter.
+        first: The first chapter.
+
+    Returns:
+        A URL path, relative to the server's base URL.
+    """
     return f"/lab/workspaces/{workspace_name(language)}/tree/{language}/{first.name}.ipynb"
 
 
 def ensure_workspaces(directory: Path, first: ChapterFile) -> None:
-    """Write the layouts of both languages; an existing one belongs to the trainee and stays."""
+    """Create the workspace of each language; an existing one belongs to the trainee and is not changed.
+
+    Args:
+        directory: JupyterLab's directory of workspaces.
+        first: The chapter that is open in a new workspace.
+    """
     from jupyterlab_server.workspaces_handler import WorkspacesManager
 
     manager = WorkspacesManager(str(directory))
-    there = {workspace["metadata"]["id"].lstrip("/") for workspace in manager.list_workspaces()}
+    existing_names = {workspace["metadata"]["id"].lstrip("/") for workspace in manager.list_workspaces()}
     for language in LANGUAGES:
         name = workspace_name(language)
-        if name not in there:
+        if name not in existing_names:
             manager.save(name, json.dumps({"data": layout(language, first), "metadata": {"id": name}}))
 
 
 def layout(language: Language, first: ChapterFile) -> dict[str, Any]:
-    """JupyterLab's layout data: the notebook above, a terminal below, the chapters at the left."""
+    """Return a workspace's layout: the notebook above, a terminal below, the chapters at the left.
+
+    Args:
+        language: The language whose chapters are listed.
+        first: The chapter that is open.
+
+    Returns:
+        The ``data`` of a JupyterLab workspace.
+    """
     path = f"{language}/{first.name}.ipynb"
     notebook, terminal = f"notebook:{path}", "terminal:1"
     return {
@@ -127,18 +156,25 @@ https://man.openbsd.org/ssh."""
 
 
 def terminal_files(paths: LabPaths, directory: Path) -> Path:
-    """Writes the start files for JupyterLab's terminals, and returns the one for bash.
+    """Write the start-up files for JupyterLab's terminals.
 
-    They provide ``workshop``, and make ``ssh pg-1`` and ``scp`` work for the lab as well as for the user's own
-    hosts."""
-    config, start = directory / "ssh_config", directory / "bashrc"
+    They provide ``workshop``, and make ``ssh pg-1`` and ``scp`` work for the lab as well as for the user's own hosts.
+
+    Args:
+        paths: The paths of the lab that the terminals use.
+        directory: The directory for ``bashrc`` and ``ssh_config``.
+
+    Returns:
+        The path of ``bashrc``.
+    """
+    config, bashrc = directory / "ssh_config", directory / "bashrc"
     ensure_text(config, f'Include "{paths.ssh_config}"\nInclude ~/.ssh/config\n')
     binaries = shlex.quote(str(Path(sys.prefix) / "bin"))
     nodes = "|".join(node.name for node in load_topology(paths.lab).nodes)
-    words = {"NODES": nodes, "LAB": shlex.quote(str(paths.ssh_config)), "BOTH": shlex.quote(str(config))}
-    ssh = re.sub("|".join(words), lambda found: words[found[0]], SSH_FUNCTIONS)
+    replacements = {"NODES": nodes, "LAB": shlex.quote(str(paths.ssh_config)), "BOTH": shlex.quote(str(config))}
+    ssh = re.sub("|".join(replacements), lambda match: replacements[match[0]], SSH_FUNCTIONS)
     ensure_text(
-        start,
+        bashrc,
         "[ -r /etc/bash.bashrc ] && . /etc/bash.bashrc\n"
         "[ -r ~/.bashrc ] && . ~/.bashrc\n"
         # An alias of that name would already replace the function's name here.
@@ -148,4 +184,4 @@ def terminal_files(paths: LabPaths, directory: Path) -> Path:
         f"{ssh}"
         'eval "$(_WORKSHOP_COMPLETE=bash_source workshop 2>/dev/null)"\n',
     )
-    return start
+    return bashrc

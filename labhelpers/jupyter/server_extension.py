@@ -25,42 +25,49 @@ from labhelpers.jupyter.jupyterlab_settings import first_page
 
 PATH = "/workshop"
 CHOSEN = "WORKSHOP_START_LANGUAGE"
-"""The variable with the language of ``workshop start --language``, if given."""
+"""The environment variable with the language of ``workshop start --language``, if given."""
 LISTEN = "WORKSHOP_LISTEN"
 """The variable with the address that JupyterLab listens on, by default ``localhost``. In the container image it is
 ``0.0.0.0``, because a published port leads to the container's own address."""
 
 
 def preferred_language(accept_language: str | None) -> Language:
-    """The course's language that ``Accept-Language`` puts first; the locale's when it names neither.
+    """Return the course language that the browser prefers.
 
     https://www.rfc-editor.org/rfc/rfc9110#field.accept-language
+
+    Args:
+        accept_language: The request's ``Accept-Language`` header, if it has one.
+
+    Returns:
+        English or French, whichever the header ranks higher; the locale's language if it names neither.
     """
-    weighted: list[tuple[float, int, Language]] = []
+    candidates: list[tuple[float, int, Language]] = []
     for position, item in enumerate((accept_language or "").split(",")):
         match = re.fullmatch(r"\s*([A-Za-z]+)[A-Za-z0-9-]*\s*(?:;\s*q\s*=\s*([0-9.]+)\s*)?", item)
         if match and match[1].lower() in ("en", "fr"):
-            spoken: Language = "fr" if match[1].lower() == "fr" else "en"
+            candidate: Language = "fr" if match[1].lower() == "fr" else "en"
             try:
                 weight = float(match[2]) if match[2] else 1.0
             except ValueError:
                 continue
-            weighted.append((-weight, position, spoken))
-    return min(weighted)[2] if weighted else language()
+            candidates.append((-weight, position, candidate))
+    return min(candidates)[2] if candidates else language()
 
 
 class FirstPageHandler(JupyterHandler):
-    """Sends the browser to the first chapter; Jupyter's own login (the token) comes before."""
+    """The handler that redirects to the first chapter, after Jupyter's own login (the token)."""
 
     @web.authenticated
     def get(self) -> None:
-        chosen = os.environ.get(CHOSEN)
-        spoken: Language
-        if chosen in ("en", "fr"):
-            spoken = "fr" if chosen == "fr" else "en"
+        """Redirect to the first chapter, in the language of ``workshop start`` or else of the browser."""
+        start_language = os.environ.get(CHOSEN)
+        page_language: Language
+        if start_language in ("en", "fr"):
+            page_language = "fr" if start_language == "fr" else "en"
         else:
-            spoken = preferred_language(self.request.headers.get("Accept-Language"))
-        self.redirect(url_path_join(self.base_url, first_page(spoken, chapter_files()[0])))
+            page_language = preferred_language(self.request.headers.get("Accept-Language"))
+        self.redirect(url_path_join(self.base_url, first_page(page_language, chapter_files()[0])))
 
 
 def _jupyter_server_extension_points() -> list[dict[str, str]]:
@@ -71,10 +78,10 @@ def _load_jupyter_server_extension(server: Any) -> None:
     server.web_app.add_handlers(".*$", [(url_path_join(server.base_url, PATH), FirstPageHandler)])
     # Jupyter prints the address three times, as an error; ours is one line.
     server.log.addFilter(lambda record: "To access the server" not in record.getMessage())
-    server.io_loop.add_callback(_tell, server)
+    server.io_loop.add_callback(_print_address, server)
 
 
-def _tell(server: Any) -> None:
+def _print_address(server: Any) -> None:
     """Print the address once the server listens, because Jupyter's own log is off."""
     start, down = command_hint("start"), command_hint("down")
     end = (
@@ -90,14 +97,28 @@ def _tell(server: Any) -> None:
 
 
 def address(server: Mapping[str, Any]) -> str:
-    """The course's address on a server, from Jupyter's description (``jupyter server list --json``)."""
+    """Return the course's address on a Jupyter server.
+
+    Args:
+        server: Jupyter's description of the server, as in ``jupyter server list --json``.
+
+    Returns:
+        The URL, including the token.
+    """
     # A container's own name and address mean nothing outside.
     url = f"http://localhost:{server['port']}{server['base_url']}" if LISTEN in os.environ else server["url"]
     return f"{url_path_join(url, PATH)}?token={server['token']}"
 
 
 def address_message(server: Mapping[str, Any]) -> str:
-    """The message with the address, and how to reach it from a laptop."""
+    """Return the message that announces the course's address.
+
+    Args:
+        server: Jupyter's description of the server, as in ``jupyter server list --json``.
+
+    Returns:
+        The address and, outside the container image, the SSH tunnel that reaches it from a laptop.
+    """
     if LISTEN in os.environ:
         return tr("The course is open at  {address}", address=address(server))
     tunnel = f"ssh {ssh_destination(os.environ)} -L {server['port']}:localhost:{server['port']}"
@@ -107,10 +128,16 @@ def address_message(server: Mapping[str, Any]) -> str:
 
 
 def ssh_destination(environ: Mapping[str, str]) -> str:
-    """The ``ssh`` destination of this machine: as in the present session, else by the machine's name.
+    """Return the ``ssh`` destination of this machine: as in the present SSH session, else by its host name.
 
-    >>> ssh_destination({"USER": "ada", "SSH_CONNECTION": "192.0.2.7 50122 192.0.2.1 2207"})
+    >>> ssh_destination({"SUDO_USER": "ada", "SSH_CONNECTION": "192.0.2.7 50122 192.0.2.1 2207"})
     'ada@192.0.2.1 -p 2207'
+
+    Args:
+        environ: The environment, from which ``SUDO_USER`` and ``SSH_CONNECTION`` are read.
+
+    Returns:
+        ``user@host``, followed by ``-p PORT`` unless the port is 22.
     """
     user = environ.get("SUDO_USER") or getpass.getuser()
     *_, host, port = environ.get("SSH_CONNECTION", f"{socket.gethostname()} 22").split()

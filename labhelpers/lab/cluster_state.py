@@ -1,8 +1,9 @@
-"""A Patroni cluster at one moment: its members, its leader, and its health.
+"""Describes a Patroni cluster at one moment: its members, its leader, and its health.
 
 **Invariant.** Health is not a property of the lab: it depends on which nodes are expected to take part. A chapter that
 runs another cluster on ``pg-3`` expects two nodes in the first one.
 
+>>> cluster = Cluster("17-main", (Member("pg-1", "leader", "running", timeline=1),))
 >>> health(cluster, ["pg-1", "pg-2"]).ailing
 ('pg-2',)
 """
@@ -23,10 +24,17 @@ LEADER_ROLES = (*WRITABLE_ROLES, "standby_leader")
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A member as the DCS lists it. ``role`` and ``state`` are Patroni's words.
+    """A member as the DCS lists it.
 
-    ``name`` is its name in Patroni, which may differ from that of its ``node``. ``timeline`` and ``lag_bytes`` are None
-    if they are unknown, the lag also for a leader.
+    Attributes:
+        name: Its name in Patroni, which may differ from ``node``.
+        role: Its role in Patroni's words, such as ``leader`` or ``sync_standby``.
+        state: Its state in Patroni's words, such as ``running`` or ``streaming``.
+        timeline: Its timeline, or None if unknown.
+        lag_bytes: Its replication lag; None if unknown, and for a leader.
+        node: The node that it runs on; the member's own name if its address does not belong to a node of the lab.
+        pending_restart: Whether a changed parameter waits for a restart of PostgreSQL.
+        tags: Its Patroni tags, such as ``nofailover``.
     """
 
     name: str
@@ -35,7 +43,6 @@ class Member:
     timeline: int | None = None
     lag_bytes: int | None = None
     node: str = ""
-    """The node that it runs on; the member's own name if its address does not belong to a node of the lab."""
     pending_restart: bool = False
     tags: Mapping[str, Any] = field(default_factory=dict)
 
@@ -45,11 +52,12 @@ class Member:
 
     @property
     def is_leader(self) -> bool:
+        """Whether this member is the leader, of a primary or a standby cluster."""
         return self.role in LEADER_ROLES
 
     @property
     def is_synchronous(self) -> bool:
-        """Whether commits wait for it."""
+        """Whether this member is a synchronous or quorum standby, for which commits wait."""
         return self.role in ("sync_standby", "quorum_standby")
 
     @property
@@ -75,7 +83,13 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The cluster ``scope`` as the DCS lists it."""
+    """A cluster as the DCS lists it.
+
+    Attributes:
+        scope: The cluster's name.
+        members: Its members, including the leader.
+        paused: Whether it is in maintenance mode.
+    """
 
     scope: str
     members: tuple[Member, ...] = ()
@@ -83,10 +97,12 @@ class Cluster:
 
     @property
     def leader(self) -> Member | None:
+        """The leader, or None if there is none."""
         return next((member for member in self.members if member.is_leader), None)
 
     @property
     def replicas(self) -> tuple[Member, ...]:
+        """All members except the leader."""
         return tuple(member for member in self.members if not member.is_leader)
 
     @property
@@ -95,24 +111,34 @@ class Cluster:
         return self.leader is not None and self.leader.role not in WRITABLE_ROLES
 
     def on(self, node: str) -> Member | None:
-        """The member that runs on the node."""
+        """Find the member that runs on a node.
+
+        Args:
+            node: The node's name.
+
+        Returns:
+            The member, or None if the cluster has none there.
+        """
         return next((member for member in self.members if member.node == node), None)
 
     def __str__(self) -> str:
-        """One line, for messages: ``pg-1 leader running TL 3, pg-2 replica streaming TL 3``."""
-        listed = ", ".join(
-            f"{m.name} {m.role} {m.state} TL {m.timeline if m.timeline is not None else '?'}" for m in self.members
+        """Return one line for messages: ``pg-1 leader running TL 3, pg-2 replica streaming TL 3``."""
+        summary = ", ".join(
+            f"{member.name} {member.role} {member.state} TL {member.timeline if member.timeline is not None else '?'}"
+            for member in self.members
         ) or tr("no member")
         resume = f"patronictl resume {self.scope}"
-        return listed + (tr(" (paused; end it: {resume})", resume=resume) if self.paused else "")
+        return summary + (tr(" (paused; end it: {resume})", resume=resume) if self.paused else "")
 
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """The health of a cluster, compared with what was expected.
+    """The health of a cluster, compared with the nodes that are expected in it.
 
-    ``streaming``: the replicas on the leader's timeline, expected or not. ``ailing``: the expected nodes without a
-    member that is leader or streams.
+    Attributes:
+        leader: The leader, if it works and its timeline is known; otherwise None.
+        streaming: The replicas that stream on the leader's timeline, expected or not.
+        ailing: The expected nodes that have neither the leader nor such a replica.
     """
 
     leader: Member | None
@@ -121,20 +147,27 @@ class Health:
 
     @property
     def ok(self) -> bool:
+        """Whether there is a working leader and no expected node is ailing."""
         return self.leader is not None and not self.ailing
 
 
 def health(cluster: Cluster, expected: Collection[str]) -> Health:
-    """Whether there is a leader, and every node in ``expected`` is the leader or streams on its timeline.
+    """Evaluate whether there is a leader, and whether every other expected node streams on its timeline.
 
-    This relies on the DCS, which keeps a dead member's last state for a while
-    (:meth:`labhelpers.lab.clients.patroni.Patroni.is_confirmed`).
+    This relies on the DCS, which keeps a dead member's last state for a while; see ``Patroni.is_confirmed``.
+
+    Args:
+        cluster: The cluster as the DCS lists it.
+        expected: The names of the nodes that should take part.
+
+    Returns:
+        The working members, and the expected nodes that do not work.
     """
     leader = cluster.leader
     timeline = leader.timeline if leader else None
     streaming = tuple(
         member for member in cluster.replicas if member.works and member.timeline == timeline and timeline is not None
     )
-    leads = leader if leader and leader.works and timeline is not None else None
-    working = {member.node for member in (leads, *streaming) if member}
-    return Health(leads, streaming, tuple(node for node in expected if node not in working))
+    working_leader = leader if leader and leader.works and timeline is not None else None
+    working = {member.node for member in (working_leader, *streaming) if member}
+    return Health(working_leader, streaming, tuple(node for node in expected if node not in working))

@@ -1,6 +1,6 @@
-"""Whether a shift runs on a lab, for the commands that would do an exam for the trainee.
+"""Tracks whether an on-call shift runs on a lab, and refuses commands that would solve an exam for the trainee.
 
-It keeps an honest person from a slip. It is no guard against the lab's user, who can be root.
+This prevents mistakes, not cheating: the lab's user can become root.
 """
 
 from __future__ import annotations
@@ -18,17 +18,35 @@ LOCK, EXAM = "shift.lock", "exam"
 
 
 def serving(paths: LabPaths, *, exam: bool) -> AbstractContextManager[None]:
-    """This process runs the lab's shift during the block. Raises :class:`LockHeldError`."""
+    """Mark this process as running the lab's shift, for the duration of a ``with`` block.
+
+    Args:
+        paths: The lab's paths.
+        exam: Whether the shift is an exam.
+
+    Returns:
+        A context manager that holds the shift's lock.
+
+    Raises:
+        LockHeldError: On entering the block, if another shift holds the lock.
+    """
     return held(paths.root / LOCK, EXAM if exam else "shift", timeout=1)
 
 
 def holder(paths: LabPaths) -> Holder | None:
-    """The process that runs the shift; None: there is none."""
+    """Find the process that runs the lab's shift.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        The holder of the shift's lock, or None if no shift runs.
+    """
     return holder_of(paths.root / LOCK)
 
 
 def reminder() -> str:
-    """For a person who looks at the lab during a shift."""
+    """Return the message that says that a shift runs, and how to return to it or give it up."""
     return tr(
         "A shift is under way. Return to it: {on}. Give it up: {end}",
         on=command_hint("shift"),
@@ -37,7 +55,14 @@ def reminder() -> str:
 
 
 def refuse_in_exam(paths: LabPaths) -> None:
-    """Raises :class:`LabError` during an exam, except in the shift's own process."""
-    found = holder(paths)
-    if found and found.doing == EXAM and found.process.pid != os.getpid():
+    """Refuse to continue during an exam, except in the shift's own process.
+
+    Args:
+        paths: The lab's paths.
+
+    Raises:
+        LabError: Another process runs an exam on this lab.
+    """
+    shift = holder(paths)
+    if shift and shift.doing == EXAM and shift.process.pid != os.getpid():
         raise LabError(tr("This is not allowed in an exam. To give it up: {end}", end=command_hint("shift --give-up")))

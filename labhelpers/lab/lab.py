@@ -1,8 +1,9 @@
-"""One lab: the object that gives access to its nodes and services.
+"""Defines ``Lab``, which gives access to one lab's nodes and services, and the functions that open it.
 
->>> lab = open_lab()
->>> lab.nodes["pg-1"].run("hostname").stdout
-'pg-1\\n'
+Example::
+
+    lab = open_lab()
+    print(lab.nodes["pg-1"].run("hostname").stdout)
 """
 
 from __future__ import annotations
@@ -28,7 +29,19 @@ from labhelpers.lab.nodes.topology import Topology, load_topology, scratch_lab_n
 
 
 class Lab:
-    """A lab on this machine; get it from :func:`open_lab`."""
+    """A lab on this machine; get it from ``open_lab``.
+
+    Attributes:
+        topology: Its nodes and network.
+        name: Its name.
+        paths: Its files on this machine.
+        containers: Starts, stops and freezes its nodes.
+        nodes: Runs commands on its nodes.
+        etcd: The client for its etcd.
+        patroni: The client for the REST API of the course's cluster.
+        postgres: Connects to its PostgreSQL nodes.
+        pgbackrest: Reads its backup repository.
+    """
 
     def __init__(self, topology: Topology) -> None:
         self.topology = topology
@@ -42,25 +55,49 @@ class Lab:
         self.pgbackrest = PgBackRest(topology, self.nodes)
 
     def cluster(self, scope: str | None = None) -> PatroniCluster:
-        """The Patroni cluster of that scope, by default the course's. It need not exist."""
+        """Return the clients for one of the lab's Patroni clusters.
+
+        Args:
+            scope: The cluster's name; by default that of the course's cluster.
+
+        Returns:
+            The cluster, which need not exist.
+        """
         return PatroniCluster(self.topology, scope or self.topology.scope)
 
     def for_instance(self, instance: str, port: int) -> Lab:
-        """This lab as another instance on its nodes sees it. Recordings, incidents, the panel and healing take it as
-        they take the lab. The instance need not exist yet.
+        """Return a view of this lab for another PostgreSQL instance on its nodes.
 
-        >>> shop = lab.for_instance("17-shop", 5433)
+        Recordings, incidents, the panel and healing accept the result like any lab::
 
-        Raises :class:`UsageError` for a name that is not one of Debian's.
+            shop = lab.for_instance("17-shop", 5433)
+
+        Args:
+            instance: Debian's name of the instance, ``VERSION-NAME``. The instance need not exist yet.
+            port: The port of its PostgreSQL.
+
+        Returns:
+            A lab with the same nodes, whose clients address that instance.
+
+        Raises:
+            UsageError: ``instance`` does not have that form.
         """
         if not re.fullmatch(r"[0-9]+-[a-z0-9_]+", instance):
             raise UsageError(tr("{name!r} is not the name of an instance, such as 17-shop.", name=instance))
         return Lab(self.topology.for_instance(instance, port))
 
     def secret(self, name: str) -> str:
-        """The lab's secret of that name: created at its first use, in a file that only its owner can read.
+        """Return one of the lab's secrets, creating it on first use in a file that only its owner can read.
 
-        Raises :class:`UsageError` where the name can't be a file's, and :class:`LabError` where the file is damaged.
+        Args:
+            name: The secret's name, such as ``app``: at most 64 letters, digits and hyphens.
+
+        Returns:
+            The secret, as ASCII text.
+
+        Raises:
+            UsageError: The name is not valid.
+            LabError: The secret's file is damaged.
         """
         if not SECRET_NAME.fullmatch(name):
             raise UsageError(
@@ -68,7 +105,7 @@ class Lab:
             )
         path = self.paths.keys / f"{name}.secret"
         if not path.exists():
-            _draw(path)
+            _create_secret(path)
         try:
             return path.read_text(encoding="ascii")
         except UnicodeDecodeError:
@@ -81,10 +118,11 @@ class Lab:
             ) from None
 
     def close(self) -> None:
+        """Close the SSH connections to the nodes. They are opened again when needed."""
         self.nodes.close()
 
 
-def _draw(path: Path) -> None:
+def _create_secret(path: Path) -> None:
     """Create the secret. Of several processes that do so at once, one wins and all read the same secret."""
     with NamedTemporaryFile("w", dir=path.parent, prefix=f".{path.name}.", encoding="ascii") as new:
         new.write(secrets.token_urlsafe(18))
@@ -94,9 +132,17 @@ def _draw(path: Path) -> None:
 
 
 def open_lab(lab: str | None = None) -> Lab:
-    """The lab of that name (``WORKSHOP_LAB``, else the trainee's, where none is given).
+    """Open an existing lab.
 
-    Raises :class:`LabNotFoundError` where it is not there and :class:`UsageError`.
+    Args:
+        lab: The lab's name; by default the running command's, else ``WORKSHOP_LAB``, else the trainee's lab.
+
+    Returns:
+        The lab, whose nodes need not be running.
+
+    Raises:
+        LabNotFoundError: The lab does not exist.
+        UsageError: The name or the inventory is not valid.
     """
     topology = load_topology(lab)
     if not LabPaths(topology.lab).exists:
@@ -113,7 +159,7 @@ _current: Lab | None = None
 
 
 def current_lab() -> Lab:
-    """The lab that this process works on: opened at the first call, or by ``%chapter``."""
+    """Return the lab that this process works on, which is opened at the first call or by ``%chapter``."""
     global _current
     if _current is None or not _current.paths.exists:
         _current = open_lab()

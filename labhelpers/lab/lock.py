@@ -1,4 +1,4 @@
-"""The lock that a command holds while it builds, restores, stops or destroys a lab: one command a lab at a time."""
+"""Locks a lab, so that only one command at a time builds, restores, stops or destroys it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.host import as_root
 
-LOOK_AGAIN_SECONDS = 0.05
+RETRY_SECONDS = 0.05
 
 OWN_LOCK = """
 [ "$(stat -c %u:%a "$1" 2>/dev/null)" = 0:755 ] || { rm -rf --one-file-system "$1"; install -d -m 755 "$1"; }
@@ -27,21 +27,31 @@ because they may hold its locks."""
 
 @contextmanager
 def locked(lab: str, waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Hold the lab exclusively. If another command holds it, ``waiting`` is called, and this one waits for it to
-    finish."""
+    """Hold a lab's lock for the duration of a ``with`` block, waiting for it if necessary.
+
+    Args:
+        lab: The lab's name.
+        waiting: Called once, before the wait, if another command holds the lock.
+
+    Yields:
+        Nothing, once the lock is held.
+    """
     lock = _take(lab)
     if lock is None:
         waiting()
     while lock is None:
-        time.sleep(LOOK_AGAIN_SECONDS)
+        time.sleep(RETRY_SECONDS)
         lock = _take(lab)
     with lock:
         yield
 
 
 def _take(lab: str) -> IO[bytes] | None:
-    """Take the lab's lock, after taking over its file from another user if necessary: any user who can become root may
-    take over a lab. The present holder keeps the lock."""
+    """Return the lab's lock, newly taken, or None if another process holds it.
+
+    The lock file is first taken over from another user if necessary, because any user who can become root may take over
+    a lab. The present holder keeps the lock.
+    """
     path = LabPaths(lab).lock
     while True:
         if locks.is_closed(path.parent):
@@ -51,7 +61,14 @@ def _take(lab: str) -> IO[bytes] | None:
 
 
 def is_held(lab: str) -> bool:
-    """Whether a command is working on the lab. True also if the lock is another user's and can't be checked."""
+    """Check whether a command is working on a lab.
+
+    Args:
+        lab: The lab's name.
+
+    Returns:
+        True if the lock is held, or if it is another user's and can't be checked.
+    """
     try:
         return locks.is_locked(LabPaths(lab).lock)
     except PermissionError:
@@ -59,5 +76,5 @@ def is_held(lab: str) -> bool:
 
 
 def say_waiting() -> None:
-    """Tell on stderr that another command holds the lab."""
+    """Print on stderr that this command waits for another one that holds the lab."""
     print(tr("Another command is using this lab: waiting for it to finish."), file=sys.stderr, flush=True)

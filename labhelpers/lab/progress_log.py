@@ -4,14 +4,16 @@ It holds answers to questions of the course, checks, hints, solutions, challenge
 what is typed: no command, no cell, no key. It is for the trainee (``workshop progress``) and the trainer. It survives
 ``goto`` and ``stop``, and is removed by ``down``.
 
-Only what a person does is recorded. So nothing is written until :func:`begin` is called, by a notebook in JupyterLab or
+Only what a person does is recorded. So nothing is written until ``begin`` is called, by a notebook in JupyterLab or
 by a command in a terminal. Batches (``workshop run``, papermill, nbval), tests and scripts have their own reports.
 
-Each line has ``kind`` (a class below, in small letters), ``at`` (UTC) and ``chapter``. Several processes may write at
-once. Unreadable lines are skipped.
+Each line has ``kind`` (the name of a class below, in lower case and without ``Entry``), ``at`` (UTC) and ``chapter``.
+Several processes may write at once. Unreadable lines are skipped.
 
->>> begin("05")
->>> write(lab.paths, CheckEntry("05.leader", passed=True))
+Example::
+
+    begin("05")
+    write(lab.paths, CheckEntry("05.leader", passed=True))
 """
 
 from __future__ import annotations
@@ -31,9 +33,9 @@ from labhelpers.common.i18n import plural, tr
 from labhelpers.common.paths import LabPaths
 
 LARGEST_BYTES = 1 << 20
-"""The limit of the file, some 7,000 lines. It is then renamed and replaces the previous older file."""
+"""The size, some 7,000 lines, above which the log is rotated. Only one older file is kept."""
 LONGEST_TEXT = 200
-"""Characters of an answer, a measured value, or a name."""
+"""The most characters that are kept of an answer, a measured value, or a name."""
 
 _APPEND = os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK
 
@@ -43,21 +45,32 @@ def _now() -> datetime.datetime:
 
 
 def _kind_of(class_name: str) -> str:
-    """The ``kind`` of an entry in the file: ``check`` for :class:`CheckEntry`."""
+    """Return the ``kind`` of an entry in the file: ``check`` for ``CheckEntry``."""
     return class_name.removesuffix("Entry").lower()
 
 
 class Entry(msgspec.Struct, frozen=True, kw_only=True, tag_field="kind", tag=_kind_of):
-    """The fields of every line. ``chapter`` None: the chapter that is open in the notebook, if any."""
+    """The fields that every line of the log has.
+
+    Attributes:
+        at: The time of the entry, in UTC.
+        chapter: The chapter's number. If None, ``write`` fills in the chapter that is open in the notebook, if any.
+    """
 
     at: datetime.datetime = msgspec.field(default_factory=_now)
     chapter: str | None = None
 
 
 class AnswerEntry(Entry, frozen=True):
-    """A prediction that somebody made, once its outcome was known.
+    """A trainee's prediction, recorded once its outcome was known.
 
-    ``off``: how far the measured value was from the answer, in ``unit``; None if the answer is not a number.
+    Attributes:
+        name: The question's key.
+        said: The trainee's answer.
+        measured: The measured outcome, as text.
+        right: Whether the answer was right.
+        off: The distance between the measured value and the answer, in ``unit``; None if the answer is not a number.
+        unit: The unit of the measured value.
     """
 
     name: str
@@ -69,7 +82,13 @@ class AnswerEntry(Entry, frozen=True):
 
 
 class CheckEntry(Entry, frozen=True):
-    """A check that was asked for. ``wrong``: the kinds of mistake that it found."""
+    """A check that the trainee ran.
+
+    Attributes:
+        name: The check's name.
+        passed: Whether it passed.
+        wrong: The kinds of mistake that it found.
+    """
 
     name: str
     passed: bool
@@ -77,21 +96,36 @@ class CheckEntry(Entry, frozen=True):
 
 
 class HintEntry(Entry, frozen=True):
-    """A hint on a check that failed: 1, where to look; 2, what to do; 3, the command."""
+    """A hint that was shown for a failed check.
+
+    Attributes:
+        name: The check's name.
+        level: 1 for where to look, 2 for what to do, 3 for the command.
+    """
 
     name: str
     level: int
 
 
 class SolutionEntry(Entry, frozen=True):
-    """The solution of an exercise was run."""
+    """An exercise whose solution was run.
+
+    Attributes:
+        name: The exercise's name.
+    """
 
     name: str
 
 
 class OutageEntry(Entry, frozen=True):
-    """A fault in a recording with a client. ``seconds``: how long clients waited; None: they were still waiting at its
-    end."""
+    """An outage that was measured in a recording with a client.
+
+    Attributes:
+        name: The recording's name.
+        fault: The description of its cause.
+        seconds: The time that clients waited; None if they were still waiting when the recording ended.
+        lost: The number of lost commits, or None if not measured.
+    """
 
     name: str
     fault: str
@@ -100,7 +134,16 @@ class OutageEntry(Entry, frozen=True):
 
 
 class ChallengeEntry(Entry, frozen=True):
-    """A challenge that ended. ``outage_seconds`` and ``lost``: what the trainee's actions cost; None: not measured."""
+    """A challenge that ended.
+
+    Attributes:
+        name: The challenge's name.
+        solved: Whether the trainee solved it.
+        seconds: Its duration, or None if not measured.
+        hints: The number of hints used.
+        outage_seconds: The outage that the trainee's actions caused, or None if not measured.
+        lost: The number of commits that those actions lost, or None if not measured.
+    """
 
     name: str
     solved: bool
@@ -111,7 +154,16 @@ class ChallengeEntry(Entry, frozen=True):
 
 
 class ShiftEntry(Entry, frozen=True):
-    """A shift on call that ended, with ``points`` of ``most``."""
+    """An on-call shift that ended.
+
+    Attributes:
+        seed: The shift's random seed.
+        exam: Whether it was an exam.
+        points: The points that the trainee scored.
+        most: The highest possible score.
+        outage_seconds: The duration of its outages.
+        name: A name such as all other entries have; ``shift`` by default.
+    """
 
     seed: int
     exam: bool
@@ -128,7 +180,11 @@ _chapter: str | None = None
 
 
 def begin(chapter: str | None = None) -> None:
-    """Start recording: a person uses this process, in that chapter."""
+    """Start recording, because a person uses this process.
+
+    Args:
+        chapter: The number of the open chapter, for entries that name none.
+    """
     global _person_is_here, _chapter
     _person_is_here, _chapter = True, chapter
 
@@ -140,19 +196,26 @@ def end() -> None:
 
 
 def is_kept() -> bool:
-    """Whether this process records to the ledger."""
+    """Return whether this process writes to the progress log."""
     return _person_is_here
 
 
 def write(paths: LabPaths, line: Line) -> None:
-    """Record the entry if a person uses this process. Never raises: a cell must not fail because of the ledger."""
+    """Append an entry to the log, if a person uses this process.
+
+    This never raises, because a cell must not fail on account of the log. Write errors are reported once on stderr.
+
+    Args:
+        paths: The lab's paths.
+        line: The entry. Its texts are shortened to ``LONGEST_TEXT`` characters.
+    """
     if not _person_is_here or not paths.exists:
         return
     if line.chapter is None and _chapter is not None:
         line = msgspec.structs.replace(line, chapter=_chapter)
     try:
         _append(paths.ledger, msgspec.json.encode(_short(line)) + b"\n")
-    except FileNotFoundError:  # the lab is being removed, with its ledger
+    except FileNotFoundError:  # the lab is being removed, with its progress log
         return
     except (OSError, LabError) as problem:
         progress = command_hint("progress", paths.lab)
@@ -169,7 +232,7 @@ def write(paths: LabPaths, line: Line) -> None:
 
 
 def _short(line: Line) -> Line:
-    """The entry with its texts shortened and valid for JSON, because a node may answer with any bytes."""
+    """Return the entry with its texts shortened and valid for JSON, because a node may answer with any bytes."""
     texts = {
         name: value[:LONGEST_TEXT].encode(errors="replace").decode()
         for name in line.__struct_fields__
@@ -179,25 +242,27 @@ def _short(line: Line) -> Line:
 
 
 def _append(path: Path, line: bytes) -> None:
-    """One call writes the whole line, so that those of several processes never mix."""
+    """Append the line with one system call, so that the lines of several processes never mix."""
     handle = os.open(path, _APPEND, 0o600)
     try:
-        seen = os.fstat(handle)
-        if not stat.S_ISREG(seen.st_mode) or seen.st_nlink > 1:  # root must not write through a link
+        file_stat = os.fstat(handle)
+        if not stat.S_ISREG(file_stat.st_mode) or file_stat.st_nlink > 1:  # root must not write through a link
             raise LabError(tr("not a regular file"))
         if os.geteuid() == 0:  # the lab's user must be able to write it too
-            home = path.parent.stat()
-            os.fchown(handle, home.st_uid, home.st_gid)
-        if seen.st_size and os.pread(handle, 1, seen.st_size - 1) != b"\n":  # a full disk has truncated the last line
+            directory_stat = path.parent.stat()
+            os.fchown(handle, directory_stat.st_uid, directory_stat.st_gid)
+        if (
+            file_stat.st_size and os.pread(handle, 1, file_stat.st_size - 1) != b"\n"
+        ):  # a full disk has truncated the last line
             line = b"\n" + line
         os.write(handle, line)
     finally:
         os.close(handle)
-    if seen.st_size + len(line) > LARGEST_BYTES:
-        _turn_over(path)
+    if file_stat.st_size + len(line) > LARGEST_BYTES:
+        _rotate(path)
 
 
-def _turn_over(path: Path) -> None:
+def _rotate(path: Path) -> None:
     lock = locks.take(path.with_suffix(".lock"), "ledger")
     if lock is None:  # another process is doing it
         return
@@ -211,24 +276,29 @@ def _older(path: Path) -> Path:
 
 
 def read(paths: LabPaths) -> list[Line]:
-    """All entries in order; unreadable lines are skipped, and their number is reported on stderr.
+    """Read a lab's progress log.
 
-    Raises ``PermissionError`` where the lab is another user's.
+    Unreadable lines are skipped, and their number is reported on stderr.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        All entries, the oldest first.
+
+    Raises:
+        PermissionError: The lab is another user's.
     """
     lines: list[Line] = []
     unreadable = 0
     for path in (_older(paths.ledger), paths.ledger):
-        for each in _content(path).splitlines():
+        for raw_line in _content(path).splitlines():
             try:
-                lines.append(state_files.decode(each, cast(type[Any], Line)))
+                lines.append(state_files.decode(raw_line, cast(type[Any], Line)))
             except ValueError:
-                unreadable += bool(each.strip())
+                unreadable += bool(raw_line.strip())
     if unreadable:
-        passed_over = plural(
-            "{count} unreadable line is skipped",
-            "{count} unreadable lines are skipped",
-            unreadable,
-        )
+        passed_over = plural("{count} unreadable line is skipped", "{count} unreadable lines are skipped", unreadable)
         state_files.report_once(LabError(tr("{ledger}: {passed_over}.", ledger=paths.ledger, passed_over=passed_over)))
     return lines
 

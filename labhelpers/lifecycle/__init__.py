@@ -1,7 +1,4 @@
-"""Operations on a whole lab, which involve its nodes, incidents, recordings and saves.
+"""Builds, stops, snapshots and destroys a whole lab, together with its incidents and recordings.
 
-up      build it, or bring it back with its data
-stop    shut its nodes down cleanly
-down    destroy it
-status  report its present state
+Start with ``up.ensure_up``, ``stop.stop`` and ``down.destroy``; snapshots are in the subpackage ``snapshots``.
 """

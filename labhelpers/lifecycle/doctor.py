@@ -1,4 +1,4 @@
-"""Checks this machine for the lab, and names the command that repairs each problem.
+"""Checks whether this machine can run the lab, and names the command that repairs each problem.
 
 This module needs only Python's standard library: ``./workshop doctor`` answers before anything is installed, and the
 set-up asks it first whether this user can become root.
@@ -35,7 +35,13 @@ COMMANDS = {
 
 @dataclass(frozen=True, slots=True)
 class MachineFact:
-    """The result of one check. ``remedy`` is the command that repairs the problem, ``None`` if there is none."""
+    """The result of one check of this machine.
+
+    Attributes:
+        subject: The thing that was checked, such as the disk.
+        found: The result, in words.
+        remedy: The command that repairs the problem, or None if there is no problem.
+    """
 
     subject: str
     found: str
@@ -50,7 +56,17 @@ def _memory_mb() -> int:
 
 
 def room(*, disk_mb: int, disk_mb_needed: int, memory_mb: int, lab_is_up: bool) -> Iterator[MachineFact]:
-    """Check disk and memory. A running lab already has its memory, so free memory is not checked then."""
+    """Check the free disk space and memory.
+
+    Args:
+        disk_mb: The free disk space in megabytes.
+        disk_mb_needed: The disk space that the lab needs, in megabytes.
+        memory_mb: The available memory in megabytes.
+        lab_is_up: Whether the lab runs. It then has its memory already, so any free amount is enough.
+
+    Yields:
+        The result for the disk, then that for the memory.
+    """
     yield MachineFact(
         tr("disk"),
         tr("{disk_mb} MB free", disk_mb=disk_mb),
@@ -73,42 +89,71 @@ def _root() -> MachineFact:
 
 
 def firewall(lab: str, listing: str, devices: Path = preflight.NETWORK_DEVICES) -> MachineFact:
-    """Check whether the firewall lets traffic between the nodes through. ``listing``: nftables' rules, as JSON.
+    """Check whether the firewall lets traffic between the nodes through.
 
     A firewall that was reloaded while the lab is up has lost the lab's rules.
+
+    Args:
+        lab: The lab's name.
+        listing: The nftables ruleset, as JSON.
+        devices: The directory that lists this machine's network devices.
+
+    Returns:
+        The result. It has a remedy if the lab's bridge exists and a chain drops its packets.
     """
     subject = tr("firewall")
-    shut = preflight.dropping_chains(preflight.rules_in(listing), lab)
-    if not shut:
+    chains = preflight.dropping_chains(preflight.rules_in(listing), lab)
+    if not chains:
         return MachineFact(subject, tr("lets the nodes through"))
-    where = ", ".join(" ".join(place) for place in shut)
+    chain_list = ", ".join(" ".join(place) for place in chains)
     aliases = (device / "ifalias" for device in devices.iterdir())
-    bridge = next((path.parent.name for path in aliases if path.exists()
-                   and path.read_text(encoding="utf-8").strip() == preflight.MARK + lab), None)  # fmt: skip
+    bridge = next(
+        (
+            path.parent.name
+            for path in aliases
+            if path.exists() and path.read_text(encoding="utf-8").strip() == preflight.MARK + lab
+        ),
+        None,
+    )
     if bridge is None:
-        return MachineFact(subject, tr("{where} drops; the lab adds its own rule there", where=where))
-    rules = [rule for place in shut for rule in preflight.accept_rules(place, bridge, lab)]
+        return MachineFact(subject, tr("{where} drops; the lab adds its own rule there", where=chain_list))
+    rules = [rule for place in chains for rule in preflight.accept_rules(place, bridge, lab)]
     return MachineFact(
         subject,
-        tr("{where} cuts the nodes off from each other", where=where),
+        tr("{where} cuts the nodes off from each other", where=chain_list),
         " && ".join(f"sudo {shlex.join(rule)}" for rule in rules),
     )
 
 
-def kernel_facts(said: str) -> Iterator[MachineFact]:
-    """What the kernel lacks, and which incidents fail without it. ``said``: what ``try-kernel.sh`` printed."""
-    for feature, reason in kernel.missing(said):
-        what, incidents = f"{feature.title} ({reason})", ", ".join(feature.incidents)
-        found = (
-            tr("lacks {what}; these incidents fail: {incidents}", what=what, incidents=incidents)
+def kernel_facts(output: str) -> Iterator[MachineFact]:
+    """Report the features that the kernel lacks, and the incidents that fail without them.
+
+    Args:
+        output: The output of ``try-kernel.sh``.
+
+    Yields:
+        One result for each missing feature.
+    """
+    for feature, reason in kernel.missing(output):
+        feature_text, incidents = f"{feature.title} ({reason})", ", ".join(feature.incidents)
+        finding = (
+            tr("lacks {what}; these incidents fail: {incidents}", what=feature_text, incidents=incidents)
             if incidents
-            else tr("lacks {what}; no lab runs without it", what=what)
+            else tr("lacks {what}; no lab runs without it", what=feature_text)
         )
-        yield MachineFact(tr("kernel"), found, feature.remedy)
+        yield MachineFact(tr("kernel"), finding, feature.remedy)
 
 
 def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
-    """Run all checks of this machine."""
+    """Run all checks of this machine.
+
+    Args:
+        lab: The name of the lab that should run here.
+        lab_is_up: Whether that lab runs.
+
+    Yields:
+        The result of each check.
+    """
     yield MachineFact(tr("system"), f"{platform.system()} {platform.release()}, Python {platform.python_version()}")
     yield MachineFact(tr("log file"), str(log_file() or tr("none; use --debug")))
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
@@ -121,44 +166,60 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     root = _root()
     yield root
     if root.remedy is None:
-        lacking = list(kernel_facts(as_root(["env", f"STATE={STATE}", str(kernel.TRY)]).stdout))
-        yield from lacking
-        if not lacking and not missing:  # without a package, some features are not tried
+        kernel_problems = list(kernel_facts(as_root(["env", f"STATE={STATE}", str(kernel.TRY)]).stdout))
+        yield from kernel_problems
+        if not kernel_problems and not missing:  # without a package, some features are not tried
             yield MachineFact(tr("kernel"), tr("has all that the lab uses"))
     if root.remedy is None and "nftables" not in missing:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
     yield from room(
         disk_mb=preflight.megabytes_free(STATE),
         disk_mb_needed=max(preflight.megabytes_needed(STATE, lab), preflight.SNAPSHOT_MEGABYTES),
-        memory_mb=_memory_mb(), lab_is_up=lab_is_up,
-    )  # fmt: skip
-    images = [each.name for each in (STATE / "images").glob("[!.]*")] if (STATE / "images").is_dir() else []
+        memory_mb=_memory_mb(),
+        lab_is_up=lab_is_up,
+    )
+    images = [image.name for image in (STATE / "images").glob("[!.]*")] if (STATE / "images").is_dir() else []
     yield MachineFact(tr("image"), ", ".join(images) or tr("not built yet"), None if images else f"{program()} warmup")
     yield MachineFact(
         f"lab {lab}", tr("up") if lab_is_up else tr("not up"), None if lab_is_up else command_hint("up", lab)
     )
 
 
-def tell(lab: str, found: list[MachineFact], *, as_json: bool) -> int:
-    """Print the findings, with commands that can be copied. Returns the exit status: 1 if something needs repair."""
+def tell(lab: str, facts: list[MachineFact], *, as_json: bool) -> int:
+    """Print the results of the checks, with commands that can be copied.
+
+    Args:
+        lab: The lab's name, for the JSON document.
+        facts: The results.
+        as_json: Whether to print JSON instead of a table.
+
+    Returns:
+        The exit status: 1 if something needs repair, otherwise 0.
+    """
     if as_json:
-        json_output.print_document(json_output.DoctorJson(lab=lab, machine=found))
+        json_output.print_document(json_output.DoctorJson(lab=lab, machine=facts))
     else:
-        _print(found)
-    return 1 if any(each.remedy for each in found) else 0
+        _print(facts)
+    return 1 if any(fact.remedy for fact in facts) else 0
 
 
-def _print(found: list[MachineFact]) -> None:
-    subjects = max(len(each.subject) for each in found)
-    sights = max(len(each.found) for each in found)
-    for each in found:
-        mark = "→" if each.remedy else "✓"
-        print(f"{mark} {each.subject:{subjects}}  {each.found:{sights}}  {each.remedy or ''}".rstrip())
+def _print(facts: list[MachineFact]) -> None:
+    subject_width = max(len(fact.subject) for fact in facts)
+    finding_width = max(len(fact.found) for fact in facts)
+    for fact in facts:
+        mark = "→" if fact.remedy else "✓"
+        print(f"{mark} {fact.subject:{subject_width}}  {fact.found:{finding_width}}  {fact.remedy or ''}".rstrip())
 
 
 def main(argv: list[str]) -> int:
-    """``python -m labhelpers.lifecycle.doctor [--json]``; with ``root``, it only says whether this user can become
-    root."""
+    """Run ``python -m labhelpers.lifecycle.doctor``.
+
+    Args:
+        argv: Nothing or ``--json`` to run all checks; ``root`` to check only whether this user can become root.
+
+    Returns:
+        The exit status: 1 if something needs repair, otherwise 0.
+    """
     if argv != ["root"]:
         return tell(MAIN, list(examine_machine(MAIN, lab_is_up=False)), as_json=argv == ["--json"])
     try:

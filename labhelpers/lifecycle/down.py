@@ -1,4 +1,4 @@
-"""Destroy a lab."""
+"""Destroys a lab: its nodes, its network and its files."""
 
 from __future__ import annotations
 
@@ -27,36 +27,46 @@ mountpoint -q "$1" || rmdir "$1"  # a container's volume stays
 def destroy(
     lab: str, report: ProgressCallback = no_progress, waiting: Callable[[], None] = lambda: None, *, purge: bool = False
 ) -> bool:
-    """Remove the lab except its named saves. ``purge`` also removes these, and the image once no lab is left.
+    """Remove a lab, except for its named snapshots.
 
-    Returns ``False`` if there was no such lab. Raises :class:`HostError` and
-    :class:`UsageError`.
+    Args:
+        lab: The lab's name.
+        report: Receives the progress.
+        waiting: Called once if another command holds the lab's lock.
+        purge: Also remove the snapshots, and the image if no other lab is left.
+
+    Returns:
+        False if there was no such lab.
+
+    Raises:
+        HostError: The playbook or another command on this machine failed.
+        UsageError: The lab's name or the inventory is not valid.
     """
     paths = LabPaths(lab)
     with locked(lab, waiting):
         topology = load_topology(lab)
-        there = paths.root.exists() or bridge_is_ours(topology) or bridge_is_unfinished(topology)
-        if there:
+        existed = paths.root.exists() or bridge_is_ours(topology) or bridge_is_unfinished(topology)
+        if existed:
             _end_watching(topology)
             play("teardown.yml", topology, report)
-        if purge and there:
+        if purge and existed:
             as_root(["rm", "-rf", "--one-file-system", str(paths.root)])
             _purge_machine(lab)
         as_root(["rm", "-f", str(paths.lock)])
-    return there
+    return existed
 
 
 def _end_watching(topology: Topology) -> None:
     """End the lab's automatic undo and its recording before it is removed."""
     if not LabPaths(topology.lab).exists:
         return
-    opened = open_lab(topology.lab)
+    lab = open_lab(topology.lab)
     if not is_mine(topology):
         hand_over(topology)
-    end_recording(opened.paths.recordings, "down")
-    auto_undo.stop(opened)
-    incidents.engine(opened).forget(keep_data=False)
-    opened.close()
+    end_recording(lab.paths.recordings, "down")
+    auto_undo.stop(lab)
+    incidents.engine(lab).forget(keep_data=False)
+    lab.close()
 
 
 def _purge_machine(lab: str) -> None:
@@ -64,9 +74,9 @@ def _purge_machine(lab: str) -> None:
 
     The caller holds ``lab``.
     """
-    labs, held = STATE / "labs", STATE / "locks"
+    labs, locks = STATE / "labs", STATE / "locks"
     if labs.is_dir() and any(labs.iterdir()):
         return
-    if any(is_held(path.name) for path in held.glob("[!.]*") if path.name != lab):
+    if any(is_held(path.name) for path in locks.glob("[!.]*") if path.name != lab):
         return
     as_root(["sh", "-c", PURGE, "purge", str(STATE)], timeout=120)

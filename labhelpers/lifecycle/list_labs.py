@@ -1,4 +1,4 @@
-"""The labs of this machine, with their state and size."""
+"""Lists the labs of this machine, with their state and size."""
 
 from __future__ import annotations
 
@@ -19,7 +19,13 @@ SIZE_SECONDS = 120.0
 
 @dataclass(frozen=True, slots=True)
 class LabOnMachine:
-    """``size_bytes``: its nodes and its saves, without the image that all labs share."""
+    """A lab that has files on this machine.
+
+    Attributes:
+        name: The lab's name.
+        state: The state of its nodes; ``only saves`` if just its snapshots are left.
+        size_bytes: The size of its nodes and snapshots, without the image that all labs share.
+    """
 
     name: str
     state: LabState
@@ -27,7 +33,7 @@ class LabOnMachine:
 
     @property
     def state_text(self) -> str:
-        """Its state in words."""
+        """The state, in the user's language."""
         return {
             "running": tr("running"),
             "partly running": tr("partly running"),
@@ -37,13 +43,20 @@ class LabOnMachine:
 
 
 def lab_names() -> list[str]:
-    """The names of the labs that have files on this machine, sorted. Other names are ignored."""
-    found = (path for path in (STATE / "labs").glob("*") if is_lab_name(path.name) and path.is_dir())
-    return sorted(path.name for path in found if any(path.glob("[!.]*")))
+    """Return the sorted names of the labs that have files on this machine, ignoring directories with other names."""
+    directories = (path for path in (STATE / "labs").glob("*") if is_lab_name(path.name) and path.is_dir())
+    return sorted(path.name for path in directories if any(path.glob("[!.]*")))
 
 
 def labs() -> list[LabOnMachine]:
-    """All labs of this machine. Only root can measure the nodes' disks: raises :class:`HostError` without root."""
+    """List all labs of this machine.
+
+    Returns:
+        The labs, sorted by name.
+
+    Raises:
+        HostError: This user can't become root, which is needed to measure the nodes' disks.
+    """
     names = lab_names()
     sizes = _sizes(names)
     return [LabOnMachine(name, _state(name), sizes[name]) for name in names]
@@ -54,17 +67,24 @@ def _state(name: str) -> LabState:
 
 
 def state_of(nodes: Mapping[str, State]) -> LabState:
-    """The lab's state, derived from its nodes. A frozen node does not count as stopped."""
-    awake = sum(state in ("running", "frozen") for state in nodes.values())
-    return "running" if awake == len(nodes) else "partly running" if awake else "stopped"
+    """Derive a lab's state from the states of its nodes.
+
+    Args:
+        nodes: The state of each node, by name. A frozen node counts as running.
+
+    Returns:
+        ``running``, ``partly running`` or ``stopped``.
+    """
+    started_count = sum(state in ("running", "frozen") for state in nodes.values())
+    return "running" if started_count == len(nodes) else "partly running" if started_count else "stopped"
 
 
 def _sizes(names: list[str]) -> dict[str, int]:
-    """Bytes of each lab. A running node's disk appears again as a mounted file system, which is skipped."""
+    """Return each lab's size in bytes. A running node's disk appears again as a mount, which is skipped."""
     if not names:
         return {}
     directories = [str(LabPaths(name).root) for name in names]
     # Files may disappear while du runs, so its errors and exit status are ignored.
-    done = as_root(["du", "-sx", "--block-size=1", "--", *directories], check=False, timeout=SIZE_SECONDS)
-    sizes = {path: int(size) for size, _, path in (line.partition("\t") for line in done.stdout.splitlines())}
+    result = as_root(["du", "-sx", "--block-size=1", "--", *directories], check=False, timeout=SIZE_SECONDS)
+    sizes = {path: int(size) for size, _, path in (line.partition("\t") for line in result.stdout.splitlines())}
     return {name: sizes.get(directory, 0) for name, directory in zip(names, directories, strict=True)}

@@ -1,4 +1,4 @@
-"""The packages of other Debian releases that the chapters on upgrades install.
+"""Fetches the packages of other Debian releases that the chapters on upgrades install.
 
 They weigh 50 MB and few chapters need them, so they are not in the nodes' image. A node fetches them once from its own
 mirror, where apt checks their signatures. From then on the lab has them without a network, whatever state it is in.
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 RELEASES = {"postgresql-15": "bookworm", "patroni": "forky"}
-"""Each package, and the release that it is taken from. What it needs comes from the nodes' own, where that has it."""
+"""The Debian release of each package. Its dependencies come from the nodes' own release where possible."""
 DIRECTORY = "/srv/packages"
 FETCH_SECONDS = 900
 
@@ -43,35 +43,47 @@ cd archives && tar -c *.deb
 
 
 def provide(lab: Lab, package: str) -> int:
-    """Put a package of :data:`RELEASES`, with what it needs, into ``/srv/packages/<package>`` on the databases.
+    """Copy a package and its dependencies into ``/srv/packages/<package>`` on the PostgreSQL nodes.
 
-    Returns their size in bytes. Raises :class:`LabError`.
+    Args:
+        lab: The running lab, in whose directory the download is cached.
+        package: A key of ``RELEASES``.
+
+    Returns:
+        The size of the packages' archive in bytes.
+
+    Raises:
+        LabError: A node can't be reached, or could not download or unpack the packages.
     """
-    kept, place = lab.paths.root / f"packages-{package}.tar", f"{DIRECTORY}/{package}"
-    if not kept.exists():
-        # An arbiter has none of them installed, so apt leaves nothing out.
-        fetched = _run(lab, lab.topology.etcd[0], _FETCH.format(package=package, release=RELEASES[package]))
-        write_text(kept, fetched)
-    archive = kept.read_bytes()
+    cache_file, directory = lab.paths.root / f"packages-{package}.tar", f"{DIRECTORY}/{package}"
+    if not cache_file.exists():
+        # An etcd node has none of them installed, so apt leaves nothing out.
+        download = _run(lab, lab.topology.etcd[0], _FETCH.format(package=package, release=RELEASES[package]))
+        write_text(cache_file, download)
+    archive = cache_file.read_bytes()
     for node in lab.topology.postgres:
-        _run(lab, node, f"mkdir -p {place} && tar -x -C {place}", archive)
+        _run(lab, node, f"mkdir -p {directory} && tar -x -C {directory}", archive)
     return len(archive)
 
 
-def _run(lab: Lab, node: str, script: str, sent: bytes = b"") -> bytes:
-    """By OpenSSH, because the lab's own connections carry text."""
-    lab.nodes[node].run("true")  # it says why a node can't be reached, and sends nothing without the lab's network
+def _run(lab: Lab, node: str, script: str, stdin: bytes = b"") -> bytes:
+    """Return the output of a script on a node. This uses OpenSSH, because the lab's own connections carry text."""
+    lab.nodes[node].run("true")  # reports why a node can't be reached, and sends nothing without the lab's network
     mark = new_mark()
     argv = ["ssh", "-F", str(lab.paths.ssh_config), node, for_any_shell(script, mark)]
     try:
-        done = subprocess.run(argv, input=sent, capture_output=True, timeout=FETCH_SECONDS, **as_child(for_python()))
+        result = subprocess.run(argv, input=stdin, capture_output=True, timeout=FETCH_SECONDS, **as_child(for_python()))
     except subprocess.TimeoutExpired:
         reason = tr("no answer within {seconds} s", seconds=FETCH_SECONDS)
     else:
-        if done.returncode == 0:
-            return done.stdout.partition(mark.encode())[2]
-        reason = done.stderr.decode(errors="replace").rpartition(mark)[2].strip().partition("\n")[0]
+        if result.returncode == 0:
+            return result.stdout.partition(mark.encode())[2]
+        reason = result.stderr.decode(errors="replace").rpartition(mark)[2].strip().partition("\n")[0]
     raise LabError(
-        tr("{node} could not get the packages ({reason}). The first time, this needs a network: connect, then try "
-           "again.", node=node, reason=reason)
-    )  # fmt: skip
+        tr(
+            "{node} could not get the packages ({reason}). The first time, this needs a network: connect, then try "
+            "again.",
+            node=node,
+            reason=reason,
+        )
+    )

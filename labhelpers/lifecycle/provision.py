@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from labhelpers.common import command_hints
-from labhelpers.common.child_environment import SPOKEN, as_child
+from labhelpers.common.child_environment import C_LOCALE, as_child
 from labhelpers.common.command_output import OutputStream
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
@@ -36,10 +36,10 @@ ProgressCallback = Callable[[str, Mapping[str, str]], None]
 
 SSH_BANNER_SECONDS = 2.0
 WARMUP_SECONDS = 1800.0
-BROUGHT = Path("/usr/share/patroni-workshop")
-"""Where the course's container image has the nodes' image; ``warmup.sh`` links to it."""
-ENDS_WITHIN_SECONDS = 20.0
-"""How long a command may take to stop once its standard input is closed."""
+BUNDLED_STATE = Path("/usr/share/patroni-workshop")
+"""The directory of the course's container image that holds the nodes' image; ``warmup.sh`` links to it."""
+EXIT_TIMEOUT_SECONDS = 20.0
+"""Seconds that a command may take to exit once its standard input is closed."""
 
 ENDS_WITH_US = """
 exec 3<&0
@@ -54,28 +54,57 @@ that this process was killed."""
 
 
 def no_progress(step: str, nodes: Mapping[str, str]) -> None:
-    """Reports nothing."""
+    """Ignore a progress report; the default ``ProgressCallback``.
+
+    Args:
+        step: The current step, in words.
+        nodes: The state of each node, by name.
+    """
 
 
 def report_during(work: Callable[[], T], report: Callable[[], None]) -> T:
-    """Do the work in a thread, and report again and again until it is done; returns its result."""
+    """Run a function in a thread, and report progress until it returns.
+
+    Args:
+        work: The function to run. Its exceptions are raised here.
+        report: Called in this thread every ``REPORT_SECONDS``.
+
+    Returns:
+        The result of ``work``.
+    """
     with ThreadPoolExecutor(max_workers=1) as pool:
-        doing = pool.submit(work)
-        while not doing.done():
+        future = pool.submit(work)
+        while not future.done():
             report()
             time.sleep(REPORT_SECONDS)
-        return doing.result()
+        return future.result()
 
 
 def ensure_network(topology: Topology, report: ProgressCallback = no_progress) -> None:
-    """Bring the lab's network up if this machine was rebooted, without starting the nodes: one whose disk is broken
-    must not prevent a ``goto``."""
+    """Bring the lab's network up if this machine was rebooted.
+
+    The nodes are not started, because a node with a broken disk must not prevent a ``goto``.
+
+    Args:
+        topology: The lab's topology.
+        report: Receives the progress.
+
+    Raises:
+        HostError: The playbook failed.
+    """
     if not network_is_up(topology):
         play("setup.yml", topology, report, without="start")
 
 
 def is_up(topology: Topology) -> bool:
-    """Whether every node runs and its sshd answers."""
+    """Check whether a lab is up.
+
+    Args:
+        topology: The lab's topology.
+
+    Returns:
+        True if the network is up, and every node runs and answers on its SSH port.
+    """
     states = Containers(topology).states()
     if not network_is_up(topology) or set(states.values()) != {"running"}:
         return False
@@ -83,7 +112,14 @@ def is_up(topology: Topology) -> bool:
 
 
 def ssh_answers(address: str) -> bool:
-    """Whether an SSH server answers there."""
+    """Check whether an SSH server answers.
+
+    Args:
+        address: The IP address whose port 22 is tried.
+
+    Returns:
+        True if an SSH banner arrives in time.
+    """
     try:
         with socket.create_connection((address, 22), timeout=SSH_BANNER_SECONDS) as connection:
             return connection.recv(4) == b"SSH-"
@@ -92,9 +128,19 @@ def ssh_answers(address: str) -> bool:
 
 
 def warm_up(report: ProgressCallback = no_progress) -> Path:
-    """Build the nodes' image if it does not exist, and return its directory. Raises :class:`HostError`."""
+    """Build the nodes' image if it does not exist.
+
+    Args:
+        report: Receives the progress.
+
+    Returns:
+        The image's directory.
+
+    Raises:
+        HostError: The build failed or timed out.
+    """
     started = time.time()
-    output = _watched(
+    output = _run_as_root(
         [str(PLAYBOOK / "warmup.sh")], lambda line: None, lambda: report(_image_step(started), {}), WARMUP_SECONDS
     )
     match = re.search(r"^image=(\w+)", output, re.MULTILINE)
@@ -104,18 +150,18 @@ def warm_up(report: ProgressCallback = no_progress) -> Path:
 
 
 def _image_step(started: float) -> str:
-    """What a warm-up that began at ``started`` (seconds since 1970) is doing, according to its log."""
+    """Return the current step of a warm-up that began at ``started`` (Unix time), according to its log."""
     log = STATE / "log" / "warmup.log"
     if not log.exists() or log.stat().st_mtime < started:
         return tr("Checking the image")
-    said = "\n".join(
+    info_lines = "\n".join(
         line for line in log.read_text(encoding="utf-8", errors="replace").splitlines() if line.startswith("I: ")
     )
-    return tr("Building the image") + f"{tr(':')} {_work_on_image(said)}"
+    return tr("Building the image") + f"{tr(':')} {_work_on_image(info_lines)}"
 
 
 def _work_on_image(log: str) -> str:
-    """The last step in ``mmdebstrap``'s log that means something to a person."""
+    """Return the last known step in ``mmdebstrap``'s log, in words for the user."""
     steps = {
         "running apt-get update": tr("looking up the packages"),
         "downloading packages": tr("downloading Debian"),
@@ -123,31 +169,47 @@ def _work_on_image(log: str) -> str:
         "customize-image": tr("adding the packages for the chapters"),
         "success in": tr("finishing"),
     }
-    told = [(log.rfind(words), step) for words, step in steps.items()]
-    at, last = max(told)
-    return last if at >= 0 else tr("beginning")
+    positions = [(log.rfind(marker), step) for marker, step in steps.items()]
+    position, last_step = max(positions)
+    return last_step if position >= 0 else tr("beginning")
 
 
 def image_is_there() -> bool:
-    """Whether an image exists. If its recipe has changed since, the playbook builds a new one."""
-    return any(any((directory / "images").glob("[0-9a-f]*")) for directory in (STATE, BROUGHT))
+    """Return whether an image exists. If its recipe has changed since, the playbook builds a new one."""
+    return any(any((directory / "images").glob("[0-9a-f]*")) for directory in (STATE, BUNDLED_STATE))
 
 
 def ansible_playbook() -> str:
-    """Ansible's command: this environment's, else the machine's. Raises :class:`HostError`."""
-    ours = Path(sysconfig.get_path("scripts")) / "ansible-playbook"
-    found = str(ours) if ours.exists() else shutil.which("ansible-playbook")
-    if found is None:
+    """Locate ``ansible-playbook``.
+
+    Returns:
+        Its path in this Python environment, or else on ``PATH``.
+
+    Raises:
+        HostError: Neither has it.
+    """
+    in_environment = Path(sysconfig.get_path("scripts")) / "ansible-playbook"
+    program = str(in_environment) if in_environment.exists() else shutil.which("ansible-playbook")
+    if program is None:
         raise HostError(
             tr("There is no ansible-playbook in this environment. Make it again: rm -r .venv && ./workshop up")
         )
-    return found
+    return program
 
 
 def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: str = "all", without: str = "") -> None:
-    """Run a playbook for this lab: its tasks with the tag ``only``, except those with the tag ``without``.
+    """Run an Ansible playbook for a lab, as root.
 
-    Raises :class:`HostError` with the first failure, or :class:`NodesRefusedError` if the nodes' disks caused it.
+    Args:
+        playbook: The playbook's file name, such as ``setup.yml``.
+        topology: The lab's topology.
+        report: Receives the progress.
+        only: The tags of the tasks to run, separated by commas.
+        without: The tags of the tasks to skip, separated by commas.
+
+    Raises:
+        HostError: A task failed, or Ansible did not finish. The message is that of the first failure.
+        NodesRefusedError: The nodes did not start because their disks could not be mounted.
     """
     containers = Containers(topology)
     steps = {
@@ -159,27 +221,39 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
         "Take down the network": tr("Taking down the network"),
         "Remove the lab's files": tr("Removing the lab's files"),
     }
-    at_work = tr("Starting Ansible")
+    current_task = tr("Starting Ansible")
     started = time.time()
 
     def step() -> str:
-        return _image_step(started) if at_work == "Warm up the image" else at_work
+        return _image_step(started) if current_task == "Warm up the image" else current_task
 
     def on_line(line: str) -> None:
-        nonlocal at_work
+        nonlocal current_task
         task = re.match(r"TASK \[(.*?)\]", line)
         if task:
-            at_work = steps.get(task[1], task[1])
+            current_task = steps.get(task[1], task[1])
 
     argv = [
-        ansible_playbook(), "-f", str(len(topology.nodes)), "-i", str(INVENTORY), str(PLAYBOOK / playbook),
-        "-e", f"lab={topology.lab}", "-e", f"network={topology.network}", "-e", f"state={STATE}", "--tags", only,
+        ansible_playbook(),
+        "-f",
+        str(len(topology.nodes)),
+        "-i",
+        str(INVENTORY),
+        str(PLAYBOOK / playbook),
+        "-e",
+        f"lab={topology.lab}",
+        "-e",
+        f"network={topology.network}",
+        "-e",
+        f"state={STATE}",
+        "--tags",
+        only,
         *(["--skip-tags", without] if without else []),
-    ]  # fmt: skip
-    output = _watched(argv, on_line, lambda: report(step(), containers.states()), timeout=WARMUP_SECONDS)
+    ]
+    output = _run_as_root(argv, on_line, lambda: report(step(), containers.states()), timeout=WARMUP_SECONDS)
     failure = _failure(output)
     if failure:
-        if at_work == steps["Start the nodes"]:
+        if current_task == steps["Start the nodes"]:
             containers.require_not_refused("all")
         raise HostError(failure)
     if "PLAY RECAP" not in output:
@@ -187,37 +261,43 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
 
 
 def _failure(output: str) -> str | None:
-    """The sentence that the first failed task printed, out of Ansible's JSON; None: no task failed."""
-    failed = re.search(r"^fatal: .*?=> (\{.*)$", output, re.MULTILINE)
-    if failed is None:
+    """Return the message of the first failed task in Ansible's output, or None if no task failed."""
+    match = re.search(r"^fatal: .*?=> (\{.*)$", output, re.MULTILINE)
+    if match is None:
         return None
     try:
-        result = json.loads(failed[1])
+        result = json.loads(match[1])
     except ValueError:
-        return failed[1][:500]
-    told = (str(result.get(key, "")) for key in ("stderr", "stdout", "msg"))
-    said = next(filter(str.strip, told), failed[1]).strip()
-    return "; ".join(said.splitlines()[-5:])
+        return match[1][:500]
+    outputs = (str(result.get(key, "")) for key in ("stderr", "stdout", "msg"))
+    message = next(filter(str.strip, outputs), match[1]).strip()
+    return "; ".join(message.splitlines()[-5:])
 
 
-def _watched(argv: list[str], on_line: Callable[[str], None], tick: Callable[[], None], timeout: float) -> str:
-    """Run a command as root, pass its lines on as they come, and call ``tick`` several times a second.
-
-    Returns its output.
-    """
+def _run_as_root(argv: list[str], on_line: Callable[[str], None], tick: Callable[[], None], timeout: float) -> str:
+    """Return the output of a command run as root, calling ``on_line`` for each line and ``tick`` while it runs."""
     settings = {
-        "WORKSHOP_LANGUAGE": language(), "ANSIBLE_CONFIG": str(PLAYBOOK / "ansible.cfg"), "ANSIBLE_NOCOLOR": "1",
-        "ANSIBLE_HOME": str(STATE / "ansible"), **SPOKEN, "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
+        "WORKSHOP_LANGUAGE": language(),
+        "ANSIBLE_CONFIG": str(PLAYBOOK / "ansible.cfg"),
+        "ANSIBLE_NOCOLOR": "1",
+        "ANSIBLE_HOME": str(STATE / "ansible"),
+        **C_LOCALE,
+        "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
         "PYTHONUNBUFFERED": "1",
-    }  # fmt: skip
+    }
     command = root_argv(
         ["env", *(f"{name}={value}" for name, value in settings.items()), "bash", "-c", ENDS_WITH_US, "watched", *argv]
     )
-    said = OutputStream(on_line)
+    output = OutputStream(on_line)
     exited = run_streaming(
-        command, {"stdout": said}, timeout=timeout, tick=tick, end=lambda process: process.wait(ENDS_WITHIN_SECONDS),
-        stdin=subprocess.PIPE, **as_child(),
-    )  # fmt: skip
+        command,
+        {"stdout": output},
+        timeout=timeout,
+        tick=tick,
+        end=lambda process: process.wait(EXIT_TIMEOUT_SECONDS),
+        stdin=subprocess.PIPE,
+        **as_child(),
+    )
     if exited is None:
         doctor = command_hints.command_hint("doctor")
         raise HostError(
@@ -228,5 +308,5 @@ def _watched(argv: list[str], on_line: Callable[[str], None], tick: Callable[[],
                 doctor=doctor,
             )
         )
-    require_sudo_did_not_refuse(exited, said.text)
-    return said.text
+    require_sudo_did_not_refuse(exited, output.text)
+    return output.text

@@ -1,8 +1,8 @@
-"""Installs packages with this site's package index, and without any other setting of the person or the machine.
+"""Installs Python packages from this site's package index, ignoring all other pip settings of the user or machine.
 
-``python -m labhelpers.lifecycle.site_pip install ARGUMENT…`` installs into that Python's environment: with uv, if it is
-there, in a fifth of the time. Where uv fails, pip tries: it knows more ways to an index, and ``./workshop`` understands
-what it says.
+``python -m labhelpers.lifecycle.site_pip install ARGUMENT…`` installs into that Python's environment. It uses uv if uv
+is installed, which takes a fifth of the time. If uv fails, pip tries: it supports more ways to reach an index, and
+``./workshop`` understands its error messages.
 
 The index, the certificates and the proxy are taken from pip's files and from the environment. Nothing else is:
 ``user``, ``target`` and ``prefix`` would install beside the environment, and a ``constraint`` contradicts the lock.
@@ -27,16 +27,16 @@ PASSES = frozenset({
     "index-url", "extra-index-url", "no-index", "find-links", "trusted-host", "cert", "client-cert", "proxy",
     "keyring-provider", "timeout", "default-timeout", "retries", "cache-dir",
 })  # fmt: skip
-"""The settings that pass (https://pip.pypa.io/en/stable/cli/pip_install/)."""
+"""The pip settings that are passed on (https://pip.pypa.io/en/stable/cli/pip_install/)."""
 
 SECTIONS = ("global", "install", ":env:")
-"""Where pip finds a setting of ``install``; the later overrides the earlier."""
+"""The sections in which pip finds a setting of ``install``; a later one overrides an earlier one."""
 
-OF_ALL_FILES = {"PIP_USER": "0", "PIP_GLOBAL": "0", "PIP_SITE": "0"}
+LIST_ALL_FILES = {"PIP_USER": "0", "PIP_GLOBAL": "0", "PIP_SITE": "0"}
 """``pip config list`` takes ``user = true`` for its own option, and would then list only the user's file."""
 
-OURS = {"PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_INPUT": "1"}
-"""With that file, pip reads no other."""
+PIP_OVERRIDES = {"PIP_CONFIG_FILE": os.devnull, "PIP_DISABLE_PIP_VERSION_CHECK": "1", "PIP_NO_INPUT": "1"}
+"""Variables that are always set for pip. With that configuration file, pip reads no other."""
 
 TO_UV = {
     "PIP_INDEX_URL": "UV_DEFAULT_INDEX", "PIP_EXTRA_INDEX_URL": "UV_INDEX", "PIP_FIND_LINKS": "UV_FIND_LINKS",
@@ -46,54 +46,79 @@ TO_UV = {
 }  # fmt: skip
 """The same settings for uv, which reads none of pip's (https://docs.astral.sh/uv/reference/environment/)."""
 
-OURS_FOR_UV = {"UV_NO_CONFIG": "1", "UV_SYSTEM_CERTS": "1", "UV_INDEX_STRATEGY": "unsafe-best-match"}
-"""As pip does it: the system's certificates, and any index may have the package. The lock's hashes say which it is."""
+UV_OVERRIDES = {"UV_NO_CONFIG": "1", "UV_SYSTEM_CERTS": "1", "UV_INDEX_STRATEGY": "unsafe-best-match"}
+"""Makes uv behave like pip: use the system's certificates, and take a package from any index. The lock file's
+hashes identify the package."""
 
 
-def settings_that_pass(listed: str) -> dict[str, str]:
-    """The variables for pip, out of what ``pip config list`` says.
+def settings_that_pass(listing: str) -> dict[str, str]:
+    r"""Select the pip settings that are passed on.
 
-    >>> settings_that_pass("global.index-url='https://pypi.example/simple'\\nglobal.user='true'")
+    >>> settings_that_pass("global.index-url='https://pypi.example/simple'\nglobal.user='true'")
     {'PIP_INDEX_URL': 'https://pypi.example/simple'}
+
+    Args:
+        listing: The output of ``pip config list``.
+
+    Returns:
+        The settings in ``PASSES``, as environment variables for pip.
     """
-    found = re.findall(r"^(global|install|:env:)\.([\w-]+)=(.+)$", listed, re.M)
+    entries = re.findall(r"^(global|install|:env:)\.([\w-]+)=(.+)$", listing, re.M)
     return {
         f"PIP_{name.upper().replace('-', '_')}": " ".join(str(ast.literal_eval(value)).split())
-        for _, name, value in sorted(found, key=lambda each: SECTIONS.index(each[0]))
+        for _, name, value in sorted(entries, key=lambda entry: SECTIONS.index(entry[0]))
         if name in PASSES
     }
 
 
 def settings_for_uv(settings: Mapping[str, str]) -> dict[str, str]:
-    """The variables for uv, out of those for pip.
+    """Translate pip's settings for uv.
 
     >>> settings_for_uv({"PIP_FIND_LINKS": "/srv/wheels /srv/more"})["UV_FIND_LINKS"]
     '/srv/wheels,/srv/more'
+
+    Args:
+        settings: Environment variables for pip.
+
+    Returns:
+        The corresponding variables for uv, with ``UV_OVERRIDES``.
     """
-    found = {TO_UV[name]: value for name, value in settings.items() if name in TO_UV}
-    if "UV_FIND_LINKS" in found:
-        found["UV_FIND_LINKS"] = found["UV_FIND_LINKS"].replace(" ", ",")
+    variables = {TO_UV[name]: value for name, value in settings.items() if name in TO_UV}
+    if "UV_FIND_LINKS" in variables:
+        variables["UV_FIND_LINKS"] = variables["UV_FIND_LINKS"].replace(" ", ",")
     if "PIP_CACHE_DIR" in settings:
-        found["UV_CACHE_DIR"] = str(Path(settings["PIP_CACHE_DIR"], "uv"))
-    return {**found, **OURS_FOR_UV}
+        variables["UV_CACHE_DIR"] = str(Path(settings["PIP_CACHE_DIR"], "uv"))
+    return {**variables, **UV_OVERRIDES}
 
 
 def others() -> dict[str, str]:
-    """The environment without what anybody has set for Python, pip or uv."""
+    """Return this process's environment without the variables for Python, pip and uv."""
     return {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "PYTHON", "UV_"))}
 
 
 def site_settings() -> dict[str, str]:
-    """This site's settings, as variables for pip."""
-    theirs = {name: value for name, value in os.environ.items() if name.startswith("PIP_")}
-    listed = subprocess.run(
-        [*PIP, "config", "list"], env={**others(), **theirs, **OF_ALL_FILES}, capture_output=True, text=True, check=True
+    """Return this site's index, certificate and proxy settings, as environment variables for pip."""
+    pip_variables = {name: value for name, value in os.environ.items() if name.startswith("PIP_")}
+    result = subprocess.run(
+        [*PIP, "config", "list"],
+        env={**others(), **pip_variables, **LIST_ALL_FILES},
+        capture_output=True,
+        text=True,
+        check=True,
     )
-    return settings_that_pass(listed.stdout)
+    return settings_that_pass(result.stdout)
 
 
 def uv_installs(arguments: Sequence[str], settings: Mapping[str, str]) -> bool:
-    """Let uv install, with pip's arguments; whether it did."""
+    """Install packages with uv.
+
+    Args:
+        arguments: The arguments of ``pip install``.
+        settings: This site's settings, as environment variables for pip.
+
+    Returns:
+        True if uv succeeded.
+    """
     without_index = settings.get("PIP_NO_INDEX", "").lower() in ("1", "true", "yes", "on")
     options = ["--no-index"] if without_index and "--no-index" not in arguments else []
     argv = [str(UV), "pip", "install", "--python", sys.prefix, *options, *arguments]
@@ -104,4 +129,4 @@ if __name__ == "__main__":
     verb, *arguments = sys.argv[1:]
     settings = site_settings()
     if not (verb == "install" and UV.exists() and uv_installs(arguments, settings)):
-        os.execve(sys.executable, [*PIP, verb, *arguments], {**others(), **settings, **OURS})
+        os.execve(sys.executable, [*PIP, verb, *arguments], {**others(), **settings, **PIP_OVERRIDES})

@@ -1,4 +1,4 @@
-"""The present state of a lab: nodes, cluster, incidents and problems of the cluster."""
+"""Collects the present state of a lab: its nodes, clusters, incidents and problems."""
 
 from __future__ import annotations
 
@@ -22,7 +22,14 @@ from labhelpers.lab.nodes.topology import Topology
 
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
-    """A node and the state of its container."""
+    """A node and the state of its container.
+
+    Attributes:
+        name: The node's name, such as ``pg-1``.
+        role: ``etcd``, ``postgres`` or ``backup``.
+        address: Its IPv4 address.
+        state: The state of its container.
+    """
 
     name: str
     role: str
@@ -32,9 +39,17 @@ class NodeStatus:
 
 @dataclass(frozen=True, slots=True)
 class LabStatus:
-    """The present state of a lab. ``cluster`` is ``None`` if no Patroni answers; ``silence`` may then say why.
+    """The present state of a lab.
 
-    ``troubles``: what keeps the cluster from being whole.
+    Attributes:
+        lab: The lab's name.
+        subnet: Its network, such as ``10.0.3.0/24``.
+        nodes: Its nodes, in node order.
+        cluster: The course's cluster, or None if no Patroni answers.
+        incidents: The incidents in the lab's journal.
+        problems: The problems that the diagnosis found.
+        silence: The error message if Patroni refused to list the cluster; otherwise empty.
+        others: The clusters other than the course's.
     """
 
     lab: str
@@ -45,30 +60,44 @@ class LabStatus:
     problems: tuple[Problem, ...] = ()
     silence: str = ""
     others: tuple[Cluster, ...] = ()
-    """The clusters beside the course's."""
 
     @property
     def is_absent(self) -> bool:
+        """Whether none of the lab's nodes has been created."""
         return all(node.state == "absent" for node in self.nodes)
 
     def to_json(self, unfinished: str | None = None) -> json_output.StatusJson:
-        """The status as a document."""
+        """Return the status as the document that ``--json`` prints.
+
+        Args:
+            unfinished: The interrupted operation to report, if there is one.
+
+        Returns:
+            A mapping that can be serialized as JSON.
+        """
         return {
             "lab": self.lab,
             "subnet": self.subnet,
             "nodes": [asdict(node) for node in self.nodes],
             "cluster": _document(self.cluster) if self.cluster else None,
-            "other_clusters": {each.scope: _document(each) for each in self.others},
-            "incidents": [each.to_json() for each in self.incidents],
-            "troubles": [asdict(each) for each in self.problems],
+            "other_clusters": {other.scope: _document(other) for other in self.others},
+            "incidents": [incident.to_json() for incident in self.incidents],
+            "troubles": [asdict(problem) for problem in self.problems],
             "unfinished": unfinished,
         }
 
 
-def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
-    """The status of a lab, which need not exist. Nothing is sent to its addresses unless a database node runs.
+def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
+    """Collect the status of a lab.
 
-    ``troubles``: also ask the nodes for problems.
+    Nothing is sent to the lab's addresses unless a PostgreSQL node runs.
+
+    Args:
+        topology: The topology of the lab, which need not exist.
+        find_problems: Also run the diagnosis, which queries the nodes.
+
+    Returns:
+        The status at this moment.
     """
     containers = Containers(topology)
     states = containers.states()
@@ -78,47 +107,53 @@ def lab_status(topology: Topology, *, troubles: bool = True) -> LabStatus:
     if running:
         try:
             cluster = patroni.cluster(*running)
-        except PatroniUnreachableError as error:  # one that answers gives a reason for its refusal
+        except PatroniUnreachableError as error:  # a Patroni that refuses gives its reason
             silence = str(error) if isinstance(error, PatroniRefusedError) else ""
     others = _other_clusters(topology, running, states) if cluster else ()
-    found: list[Problem] = []
-    if troubles and running:
-        found = diagnose(cluster, patroni, Etcd(topology), nodes, states, topology)
+    problems: list[Problem] = []
+    if find_problems and running:
+        problems = diagnose(cluster, patroni, Etcd(topology), nodes, states, topology)
         nodes.close()
         # Not just any other scope: one that accepts writes beside the course's cluster may be a typing error.
         is_standby = cluster is not None and cluster.is_standby
-        standing_by = {member.node for each in others if is_standby or each.is_standby for member in each.members}
+        standing_by = {member.node for other in others if is_standby or other.is_standby for member in other.members}
         moved = [node for node in running if node in standing_by and patroni.runs_another(node)]
-        found = [trouble for trouble in found if trouble.node not in moved]
+        problems = [problem for problem in problems if problem.node not in moved]
     return LabStatus(
         lab=topology.lab,
         subnet=str(topology.subnet),
         nodes=tuple(NodeStatus(node.name, node.role, node.address, states[node.name]) for node in topology.nodes),
         cluster=cluster,
         incidents=tuple(Journal(LabPaths(topology.lab).journal).entries()),
-        problems=tuple(found),
+        problems=tuple(problems),
         silence=silence,
         others=others,
     )
 
 
 def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[str, str]) -> tuple[Cluster, ...]:
-    scopes, found = [], []
-    for arbiter in (node for node in topology.etcd if states[node] == "running"):
+    scopes, clusters = [], []
+    for etcd_node in (node for node in topology.etcd if states[node] == "running"):
         with suppress_and_log(EtcdUnreachableError):  # the diagnosis says why
-            scopes = Etcd(topology).scopes(arbiter)
+            scopes = Etcd(topology).scopes(etcd_node)
             break
-    for scope in (each for each in scopes if each != topology.scope):
+    for scope in (name for name in scopes if name != topology.scope):
         with suppress_and_log(PatroniUnreachableError):  # its members have stopped, and their keys are about to expire
-            found.append(Patroni(topology, scope).cluster(*running))
-    return tuple(found)
+            clusters.append(Patroni(topology, scope).cluster(*running))
+    return tuple(clusters)
 
 
 def _document(cluster: Cluster) -> json_output.ClusterJson:
     return {
         "leader": cluster.leader.name if cluster.leader else None,
         "members": [
-            {"name": m.name, "role": m.role, "state": m.state, "timeline": m.timeline, "lag_bytes": m.lag_bytes}
-            for m in cluster.members
+            {
+                "name": member.name,
+                "role": member.role,
+                "state": member.state,
+                "timeline": member.timeline,
+                "lag_bytes": member.lag_bytes,
+            }
+            for member in cluster.members
         ],
     }

@@ -23,7 +23,17 @@ if TYPE_CHECKING:
 
 
 def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
-    """Stop all nodes; False if none ran. Incidents end with this, and an interrupted ``goto`` is finished first."""
+    """Stop all nodes of a lab cleanly.
+
+    This ends its incidents and its recording. An interrupted ``goto`` is finished first.
+
+    Args:
+        lab: The lab whose nodes are stopped.
+        progress: Receives the current step and the nodes' states.
+
+    Returns:
+        False if no node was running or frozen.
+    """
     with locked(lab.name, say_waiting):
         if is_cut_off(lab.paths):
             resume(lab, progress)
@@ -40,7 +50,7 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
 
 
 def _stop_in_order(lab: Lab) -> None:
-    """Stop the leader, then the other databases. etcd is last, because Patroni tells it that it stops."""
+    """Stop the leader, then the other nodes, and etcd last, because Patroni writes to etcd when it stops."""
     leader = lab.patroni.known_leader()
     others = [node for node in lab.topology.names if node != leader and node not in lab.topology.etcd]
     if leader:

@@ -1,4 +1,4 @@
-"""Build a lab, or bring it back with its data."""
+"""Builds a lab, or starts it again with its data."""
 
 from __future__ import annotations
 
@@ -19,18 +19,30 @@ from labhelpers.lifecycle.snapshots.operations import resume
 
 
 def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callable[[], None] = lambda: None) -> bool:
-    """Build the lab or bring it back with its data; ``False`` if it was already up.
+    """Build a lab, or start it again with its data.
 
-    Done when systemd runs and SSH answers on every node. Raises :class:`HostError` and :class:`UsageError`.
+    This returns once systemd runs and SSH answers on every node.
+
+    Args:
+        lab: The lab's name.
+        report: Receives the progress.
+        waiting: Called once if another command holds the lab's lock.
+
+    Returns:
+        False if the lab was already up and needed no repair.
+
+    Raises:
+        HostError: The playbook or another command on this machine failed.
+        UsageError: The lab's name or the inventory is not valid.
     """
     with locked(lab, waiting):
-        finished = _describe_again(lab, report)
+        has_changed = _rewrite_damaged_config(lab, report)
         topology = load_topology(lab)
         if LabPaths(lab).exists:
             _take_over(topology)
-            finished = _finish_what_was_interrupted(lab, report) or finished
+            has_changed = _finish_what_was_interrupted(lab, report) or has_changed
         if is_up(topology):
-            return finished
+            return has_changed
         if not image_is_there():
             play("setup.yml", topology, report, only="look")
             warm_up(report)
@@ -40,16 +52,24 @@ def ensure_up(lab: str, report: ProgressCallback = no_progress, waiting: Callabl
 
 
 def ensure_up_after_reboot(lab: Lab, progress: Callable[[str], None]) -> None:
-    """Bring the lab up if this machine was rebooted: without its network, no node can be repaired."""
+    """Bring a lab up if this machine was rebooted: without the lab's network, no node can be repaired.
+
+    Args:
+        lab: The lab whose network is checked.
+        progress: Called with a message before the lab is started.
+    """
     if not network_is_up(lab.topology):
         progress(tr("this machine was rebooted: starting the lab"))
         ensure_up(lab.name)
 
 
-def _describe_again(lab: str, report: ProgressCallback) -> bool:
-    """Let the set-up write a damaged ``lab.json`` again, without touching existing nodes; whether this was necessary.
+def _rewrite_damaged_config(lab: str, report: ProgressCallback) -> bool:
+    """Rewrite ``lab.json`` if it is damaged, without touching existing nodes.
 
     The lab exists, so the search for conflicts on this machine is skipped.
+
+    Returns:
+        Whether it was damaged.
     """
     try:
         read_lab_config(lab)
@@ -61,29 +81,34 @@ def _describe_again(lab: str, report: ProgressCallback) -> bool:
 
 
 def _finish_what_was_interrupted(lab: str, report: ProgressCallback) -> bool:
-    """Finish an interrupted ``goto`` or ``snapshot`` before the nodes are touched; whether there was one.
+    """Finish an interrupted ``goto`` or ``snapshot`` before the nodes are touched.
 
-    It decides in which order the nodes start: a replica that became leader first would lose commits.
+    That operation decides in which order the nodes start: a replica that became leader first would lose commits.
+
+    Returns:
+        Whether there was such an operation.
     """
-    opened = open_lab(lab)
+    existing_lab = open_lab(lab)
     try:
-        if not is_cut_off(opened.paths):
+        if not is_cut_off(existing_lab.paths):
             return False
-        resume(opened, report)
+        resume(existing_lab, report)
         return True
     finally:
-        opened.close()
+        existing_lab.close()
 
 
 def _take_over(topology: Topology) -> None:
-    """Take over a lab that was built by hand or belongs to another user. Its automatic undo restarts as this user,
-    because the other can no longer write the journal."""
+    """Take over a lab that was built by hand or belongs to another user.
+
+    Its automatic undo restarts as this user, because the other user can no longer write the journal.
+    """
     if is_mine(topology):
         return
-    opened = open_lab(topology.lab)
+    lab = open_lab(topology.lab)
     hand_over(topology)  # with its locks: this user can then see who holds them
-    watched = auto_undo.is_running(opened)
-    auto_undo.stop(opened)
-    if watched:
-        auto_undo.ensure(opened)
-    opened.close()
+    had_auto_undo = auto_undo.is_running(lab)
+    auto_undo.stop(lab)
+    if had_auto_undo:
+        auto_undo.ensure(lab)
+    lab.close()

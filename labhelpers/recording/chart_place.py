@@ -1,4 +1,4 @@
-"""Keeps the place in which a lab's incident panel shows the charts of recordings.
+"""Registers the place in which a lab's incident panel shows the charts of recordings.
 
 Recordings must not import panels, which belong to a higher layer. So an open panel offers its place here, and a
 recording's chart takes it.
@@ -16,16 +16,33 @@ _places: dict[str, Place] = {}
 
 
 def offer_chart_place(lab: str, place: Place) -> None:
-    """Show the charts of the lab's recordings there from now on."""
+    """Show the charts of a lab's later recordings in the given place.
+
+    Args:
+        lab: The lab's name.
+        place: The function that shows a chart's widget. It replaces any earlier one.
+    """
     _places[lab] = place
 
 
 def withdraw_chart_place(lab: str, place: Place) -> None:
-    """Show no more charts there; a place that was offered later stays."""
+    """Stop showing charts in a place. A place that was offered later stays registered.
+
+    Args:
+        lab: The lab's name.
+        place: The function that was passed to ``offer_chart_place``.
+    """
     if _places.get(lab) == place:
         del _places[lab]
 
 
 def chart_place_of(lab: str) -> Place | None:
-    """The place for the chart of the lab's recording; None: the cell."""
+    """Look up where to show the chart of a lab's recording.
+
+    Args:
+        lab: The lab's name.
+
+    Returns:
+        The registered place; None if the chart belongs in the cell's output.
+    """
     return _places.get(lab)

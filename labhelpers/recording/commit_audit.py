@@ -1,4 +1,4 @@
-"""Finds out what happened to every commit, by comparing the client's log with the table's rows.
+"""Audits every commit by comparing the client's log with the rows of its table.
 
 The invariant: each number that a client used ends as acknowledged, unknown or refused, and as only one of these. A
 commit is *lost* if it was acknowledged and is not on the leader afterwards. One that was sent and never answered is
@@ -27,56 +27,73 @@ Rows = Mapping[str, Collection[int]]  # client -> sequences
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """The account of one client's commits, read on ``counted_on``."""
+    """The audit of one client's commits.
+
+    Attributes:
+        client: The client's name.
+        counted_on: The node whose table was compared with the client's log.
+        acknowledged: The number of acknowledged commits.
+        lost: The sequence numbers of the acknowledged commits that are not in the table.
+        unknown_present: The number of commits that were sent, never answered, and are in the table.
+        unknown_absent: The number of commits that were sent, never answered, and are not in the table.
+        refused_attempts: The number of attempts that certainly committed nothing.
+        lost_acknowledged_by: The number of lost commits, by the node that acknowledged them.
+        lost_still_on: The number of lost commits, by each diverged node that still has them.
+        lost_within_seconds: The time from the first lost commit to the last one.
+        cancelled_present: The number of commits whose wait for the standby was cancelled and that are in the table.
+        cancelled_absent: The number of such commits that are not in the table.
+        lost_were_read: The number of lost rows that had been read before.
+    """
 
     client: str
     counted_on: str
     acknowledged: int
     lost: tuple[int, ...]
-    unknown_present: int  # sent, never answered, and in the table
-    unknown_absent: int  # sent, never answered, and not in the table
+    unknown_present: int
+    unknown_absent: int
     refused_attempts: int
     lost_acknowledged_by: Mapping[str, int] = field(default_factory=dict)
-    lost_still_on: Mapping[str, int] = field(default_factory=dict)  # diverged nodes that still have them
-    lost_within_seconds: float = 0.0  # from the first lost commit to the last one
-    cancelled_present: int = 0  # the wait for the standby was cancelled: kept
-    cancelled_absent: int = 0  # the same, and gone
-    lost_were_read: int = 0  # lost rows that had been read before
+    lost_still_on: Mapping[str, int] = field(default_factory=dict)
+    lost_within_seconds: float = 0.0
+    cancelled_present: int = 0
+    cancelled_absent: int = 0
+    lost_were_read: int = 0
 
     @property
     def unknown(self) -> int:
+        """The number of commits that were sent and never answered."""
         return self.unknown_present + self.unknown_absent
 
     def sentence(self) -> str:
-        """The account in words."""
+        """Return the audit as one translated sentence."""
         acknowledged, lost = number(self.acknowledged), len(self.lost)
         if not lost:
-            found = tr(
+            text = tr(
                 "{acknowledged} acknowledged commits, all of them on {counted_on}: none lost",
                 acknowledged=acknowledged,
                 counted_on=self.counted_on,
             )
         else:
-            by = ", ".join(self.lost_acknowledged_by)
-            found = tr(
+            nodes = ", ".join(self.lost_acknowledged_by)
+            text = tr(
                 "{acknowledged} acknowledged commits, {lost} of them LOST: acknowledged by {by}, not on {counted_on}",
                 acknowledged=acknowledged,
                 lost=number(lost),
-                by=by,
+                by=nodes,
                 counted_on=self.counted_on,
             )
             if self.lost_within_seconds:
-                took, pace = seconds(self.lost_within_seconds), round(lost / self.lost_within_seconds)
-                found += tr(" ({took} at {pace} commits a second)", took=took, pace=number(pace))
+                duration, pace = seconds(self.lost_within_seconds), round(lost / self.lost_within_seconds)
+                text += tr(" ({took} at {pace} commits a second)", took=duration, pace=number(pace))
             if self.lost_were_read:
-                read = number(self.lost_were_read)
-                found += tr("; {read} of them had been read", read=read)
+                read_count = number(self.lost_were_read)
+                text += tr("; {read} of them had been read", read=read_count)
             if self.lost_still_on:
-                where = ", ".join(f"{node} ({number(count)})" for node, count in self.lost_still_on.items())
-                found += tr("; still shown by {where}, which has forked", where=where)
-        rest = []
+                diverged = ", ".join(f"{node} ({number(count)})" for node, count in self.lost_still_on.items())
+                text += tr("; still shown by {where}, which has forked", where=diverged)
+        details = []
         if self.unknown:
-            rest.append(
+            details.append(
                 plural(
                     "{unknown} unknown ({count} of them there)",
                     "{unknown} unknown ({count} of them there)",
@@ -85,15 +102,22 @@ class Account:
                 )
             )
         if self.cancelled_present or self.cancelled_absent:
-            kept, gone = number(self.cancelled_present), number(self.cancelled_absent)
-            rest.append(tr("synchronous waits cancelled: {kept} kept, {gone} gone", kept=kept, gone=gone))
+            present, absent = number(self.cancelled_present), number(self.cancelled_absent)
+            details.append(tr("synchronous waits cancelled: {kept} kept, {gone} gone", kept=present, gone=absent))
         if self.refused_attempts:
-            rest.append(plural("{count} attempt refused", "{count} attempts refused", self.refused_attempts))
-        return found + (tr("; ") + ", ".join(rest) if rest else "") + "."
+            details.append(plural("{count} attempt refused", "{count} attempts refused", self.refused_attempts))
+        return text + (tr("; ") + ", ".join(details) if details else "") + "."
 
 
 def lost_commits(accounts: Collection[Account]) -> int | None:
-    """How many acknowledged commits were lost, over all clients; None if the commits were not counted."""
+    """Count the lost acknowledged commits of all clients.
+
+    Args:
+        accounts: The audit of each client.
+
+    Returns:
+        The total; None if there is no audit, because the commits were not counted.
+    """
     return sum(len(account.lost) for account in accounts) if accounts else None
 
 
@@ -104,7 +128,18 @@ def account_for(
     counted_on: str,
     readings: Iterable[Reading] = (),
 ) -> Account:
-    """The account of one client, from its attempts, the rows of each node, and what readers saw meanwhile."""
+    """Audit the commits of one client.
+
+    Args:
+        client: The client's name.
+        attempts: The recorded attempts; those of other clients are ignored.
+        rows: The sequence numbers in the table, by node and then by client.
+        counted_on: The node in ``rows`` that decides whether a commit is lost, normally the leader.
+        readings: The rows that readers saw during the recording.
+
+    Returns:
+        The client's audit.
+    """
     present = set(rows[counted_on].get(client, ()))
     acknowledged: dict[int, str] = {}
     finished: dict[int, float] = {}
@@ -126,11 +161,11 @@ def account_for(
     unknown -= acknowledged.keys()
     lost = tuple(sorted(acknowledged.keys() - present))
     lost_at = [finished[sequence] for sequence in lost]
-    were_read = {reading.sequence for reading in readings if reading.client == client}
-    still = {
+    read_sequences = {reading.sequence for reading in readings if reading.client == client}
+    lost_still_on = {
         node: count
-        for node, its in rows.items()
-        if node != counted_on and (count := len(set(lost) & set(its.get(client, ()))))
+        for node, node_rows in rows.items()
+        if node != counted_on and (count := len(set(lost) & set(node_rows.get(client, ()))))
     }
     return Account(
         client=client,
@@ -141,43 +176,63 @@ def account_for(
         unknown_absent=len(unknown - present),
         refused_attempts=refused,
         lost_acknowledged_by=dict(Counter(acknowledged[sequence] for sequence in lost)),
-        lost_still_on=still,
+        lost_still_on=lost_still_on,
         lost_within_seconds=max(lost_at) - min(lost_at) if lost_at else 0.0,
         cancelled_present=len(cancelled & present),
         cancelled_absent=len(cancelled - present),
-        lost_were_read=len(were_read & set(lost)),
+        lost_were_read=len(read_sequences & set(lost)),
     )
 
 
 def read_rows(lab: Lab, nodes: Iterable[str], clients: Collection[str]) -> dict[str, dict[str, set[int]]]:
-    """The rows of these clients on each node that answers; other nodes are left out, not counted as empty."""
+    """Read the clients' rows on several nodes.
+
+    Args:
+        lab: The lab whose nodes are queried.
+        nodes: The names of the PostgreSQL nodes to query.
+        clients: The names of the clients whose rows are read.
+
+    Returns:
+        The sequence numbers, by node and then by client. A node that does not answer is left out, not counted as empty.
+    """
     names = ", ".join("'" + client.replace("'", "''") + "'" for client in clients)
     query = f"select client, sequence from {TABLE} where client in ({names})"
-    found: dict[str, dict[str, set[int]]] = {}
+    rows_by_node: dict[str, dict[str, set[int]]] = {}
     for node in nodes:
         try:
             _, rows = lab.postgres.query(node, query)
         except LabError:
             continue
-        its: dict[str, set[int]] = {}
+        node_rows: dict[str, set[int]] = {}
         for client, sequence in rows:
-            its.setdefault(str(client), set()).add(int(sequence))
-        found[node] = its
-    return found
+            node_rows.setdefault(str(client), set()).add(int(sequence))
+        rows_by_node[node] = node_rows
+    return rows_by_node
 
 
 def account_on(
     lab: Lab, recording: Recording, clients: Collection[str], nodes: Iterable[str], leader: str | None
 ) -> list[Account]:
-    """Read the table on the leader (the present one, unless given) and on ``nodes``, and account for every client.
+    """Read the table on the leader and on other nodes, and audit the commits of every client.
 
-    Raises :class:`LabError` if there is no leader, or it does not answer.
+    Args:
+        lab: The recorded lab.
+        recording: The recording with the clients' attempts.
+        clients: The names of the clients to audit.
+        nodes: Further nodes on which to look for lost commits.
+        leader: The node that decides whether a commit is lost; None for the current leader.
+
+    Returns:
+        One audit for each client, in the order of ``clients``.
+
+    Raises:
+        LabError: There is no leader, or it does not answer.
     """
     leader = leader or lab.patroni.leader()
     if leader is None:
         raise _not_countable(tr("there is no leader"), lab.name)
-    asked = list(dict.fromkeys([leader, *nodes]))
-    rows = read_rows(lab, asked, clients)
+    queried_nodes = list(dict.fromkeys([leader, *nodes]))
+    rows = read_rows(lab, queried_nodes, clients)
     if leader not in rows:
         raise _not_countable(tr("{leader} does not answer", leader=leader), lab.name)
     return [account_for(client, recording.attempts, rows, leader, recording.readings) for client in clients]

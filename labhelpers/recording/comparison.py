@@ -1,8 +1,7 @@
-"""The chapters' truth table: which fault, under which settings, had which effect.
+"""Builds the table that compares recordings: which incident, under which settings, had which effect.
 
->>> writers(cut)
-('pg-1',)
->>> compare(arbiters, cut, cut_by_default)
+writers(partition)  # ('pg-1',)
+compare(etcd_frozen, partition, partition_with_defaults)
 """
 
 from __future__ import annotations
@@ -27,18 +26,20 @@ if TYPE_CHECKING:
     from labhelpers.recording.session import Session
 
 PACE_SECONDS = 0.5
-"""Shorter pauses are the client's own pace; a column with nothing else is left out."""
+"""Shorter pauses are normal at the client's rate; a column with only such pauses is left out."""
 LAST_SECONDS = 2.0
-"""Whoever has acknowledged a commit in this time can write. The slowest client makes five a second."""
+"""A node that acknowledged a commit within this time counts as writable. The slowest client makes five a second."""
 NOTHING = "—"
 AND = " + "
-"""Between two faults that lasted at the same time."""
+"""The separator between the titles of simultaneous faults."""
 MAY_BREAK = "\u200b"
 
 
 class Comparison(pd.DataFrame):
-    """A table that is shown without its index, with each cell on one line. Of several faults, each has its own; a long
-    setting's name may be broken."""
+    """A data frame that is displayed without its index and without wrapping its cells.
+
+    Simultaneous faults get one line each, and a long setting name may break after an underscore.
+    """
 
     @property
     def _constructor(self) -> type[Comparison]:
@@ -55,18 +56,33 @@ class Comparison(pd.DataFrame):
 
 @dataclass(frozen=True, slots=True)
 class Stage:
-    """The faults that lasted at the same time, the latest one last, and when that ended (monotonic seconds)."""
+    """A period of a recording with one set of simultaneous faults.
+
+    Attributes:
+        faults: The faults' marks, the latest one last.
+        end: The end of the period, in monotonic seconds.
+    """
 
     faults: tuple[Mark, ...]
     end: float
 
 
 def compare(*sessions: Session) -> Comparison:
-    """One row for each set of faults that lasted at the same time: the settings in which the recordings differ, who
-    could write until the first repair, duration, cause, present leader, timeline and lost commits.
+    """Compare recordings in a table with one row for each set of simultaneous faults.
 
-    An empty column is left out; ``—`` means that something did not happen. The recordings' names tell apart what the
-    faults and the settings do not. Raises :class:`UsageError`.
+    The columns are the settings in which the recordings differ, the nodes that could write until the first repair, the
+    outage's duration and cause, the leader, the timeline and the lost commits. Empty columns are left out, and ``—``
+    means that something did not happen. The recordings' names appear only if faults and settings do not distinguish the
+    rows.
+
+    Args:
+        *sessions: The recordings to compare.
+
+    Returns:
+        The table, as a pandas data frame.
+
+    Raises:
+        UsageError: No recording was given.
     """
     if not sessions:
         raise nothing_to_compare("experiment.compare(frozen, crashed)")
@@ -84,78 +100,85 @@ def compare(*sessions: Session) -> Comparison:
 
 
 def writers(session: Session) -> tuple[str, ...]:
-    """The nodes that can write under the latest faults of the recording, or could until the first repair."""
-    *_, last = _stages(session.recording)
-    return _writers_at(session.recording, last.end)
+    """Return the nodes that accept writes under a recording's latest faults, or did until the first repair.
+
+    Args:
+        session: A running or stopped recording.
+
+    Returns:
+        The sorted names of the nodes.
+    """
+    *_, last_stage = _stages(session.recording)
+    return _writers_at(session.recording, last_stage.end)
 
 
 def _stages(recording: Recording) -> Iterator[Stage]:
-    """A stage begins with each fault of another kind. It ends with the next one, or with the first repair.
+    """Yield a stage for each fault of a new kind; it ends with the next such fault or with the first repair.
 
-    Faults older than the recording are the circumstances, and their repair ends nothing. A fault that nobody marked has
-    a stage too, without a name.
+    Faults older than the recording are preconditions, and their repair ends no stage. An unmarked fault has a stage
+    too, without a name.
     """
     faults = [mark for mark in recording.marks if mark.is_incident]
-    begun = [mark for mark in faults if mark.at >= recording.begin] or faults[-1:]
-    latest = [list(alike)[-1] for _, alike in groupby(begun, key=lambda mark: mark.what)]
-    stopped = min(recording.client_ends.values(), default=recording.end)
+    new_faults = [mark for mark in faults if mark.at >= recording.begin] or faults[-1:]
+    latest = [list(same_kind)[-1] for _, same_kind in groupby(new_faults, key=lambda mark: mark.what)]
+    stopped_at = min(recording.client_ends.values(), default=recording.end)
     if not latest:
-        yield Stage((), stopped)
+        yield Stage((), stopped_at)
     for fault, following in zip(latest, [*latest[1:], None], strict=True):
         lasting = tuple(
-            each for each in faults if each.at <= fault.at and (each.until is None or each.until > fault.at)
+            mark for mark in faults if mark.at <= fault.at and (mark.until is None or mark.until > fault.at)
         ) or (fault,)
-        recorded = [each for each in lasting if each in begun]
-        nodes = {node for each in recorded for node in each.nodes}
-        ends = [each.until for each in recorded if each.until is not None]
+        new_lasting = [mark for mark in lasting if mark in new_faults]
+        nodes = {node for mark in new_lasting for node in mark.nodes}
+        ends = [mark.until for mark in new_lasting if mark.until is not None]
         ends += [
             change.at
             for change in recording.node_changes
             if change.node in nodes and change.state == "running" and change.at > fault.at
         ]
-        yield Stage(lasting, min([*ends, stopped, *([following.at] if following else [])]))
+        yield Stage(lasting, min([*ends, stopped_at, *([following.at] if following else [])]))
 
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
-    found = {
+    nodes = {
         attempt.node
         for attempt in recording.attempts
         if attempt.outcome == "acknowledged" and attempt.node and at - LAST_SECONDS <= attempt.finished <= at
     }
-    return tuple(sorted(found))
+    return tuple(sorted(nodes))
 
 
 def _row(session: Session, stage: Stage) -> dict[str, Any]:
     fault = stage.faults[-1] if stage.faults else None
     outage = session.outage(fault)
-    went_on = gone = promoted = None
-    waited = NOTHING
+    writing_seconds = detection_seconds = promotion_seconds = None
+    wait_text = NOTHING
     if outage is not None and not outage.interrupted:
-        waited = outage.waited_words or NOTHING
+        wait_text = outage.waited_words or NOTHING
     elif outage is not None and outage.last_commit_at is not None and _is_noticed(outage):
-        waited = outage.waited_words or f"> {seconds(stage.end - outage.last_commit_at)}"
+        wait_text = outage.waited_words or f"> {seconds(stage.end - outage.last_commit_at)}"
         # After the command to switch over, clients still write until the switchover begins.
         begin = outage.last_commit_at if fault is not None and fault.what == SWITCHOVER else outage.fault_at
-        went_on = outage.last_commit_at - begin
-        if went_on < PACE_SECONDS and outage.key_taken_at is not None and outage.key_gone_at is not None:
-            gone = outage.key_gone_at - begin
-            promoted = (outage.promoted_at or outage.key_taken_at) - outage.key_gone_at
-        went_on = went_on if went_on >= PACE_SECONDS else None
-    before, after = (outage.old_leader, outage.new_leader) if outage else (None, None)
+        writing_seconds = outage.last_commit_at - begin
+        if writing_seconds < PACE_SECONDS and outage.key_taken_at is not None and outage.key_gone_at is not None:
+            detection_seconds = outage.key_gone_at - begin
+            promotion_seconds = (outage.promoted_at or outage.key_taken_at) - outage.key_gone_at
+        writing_seconds = writing_seconds if writing_seconds >= PACE_SECONDS else None
+    old_leader, new_leader = (outage.old_leader, outage.new_leader) if outage else (None, None)
     lost = lost_commits(session.accounts)
-    at_once = dual_acknowledgement(session.recording.attempts)
+    split_brain_seconds = dual_acknowledgement(session.recording.attempts)
     return {
         tr("incident"): _titles(stage.faults),
         tr("recording"): session.name,
         **session.settings.by_name,
         tr("who writes"): ", ".join(_writers_at(session.recording, stage.end)) or tr("nobody"),
-        tr("writes went on"): _seconds(went_on),
-        tr("no commit for"): waited,
-        tr("waiting for the leader key"): _seconds(gone),
-        tr("then promotion"): _seconds(promoted),
-        "leader": _change(before, after),
+        tr("writes went on"): _seconds(writing_seconds),
+        tr("no commit for"): wait_text,
+        tr("waiting for the leader key"): _seconds(detection_seconds),
+        tr("then promotion"): _seconds(promotion_seconds),
+        "leader": _change(old_leader, new_leader),
         "timeline": _change(outage.old_timeline, outage.new_timeline) if outage else NOTHING,
-        tr("two nodes wrote for"): _seconds(at_once or None),
+        tr("two nodes wrote for"): _seconds(split_brain_seconds or None),
         tr("commits lost"): NOTHING if lost is None else str(lost),
     }
 
@@ -165,15 +188,15 @@ def _is_noticed(outage: Outage) -> bool:
 
 
 def _titles(faults: Sequence[Mark]) -> str:
-    """One fault by its title. Of several, each also with its nodes, unless the title says whom it strikes."""
+    """Return the faults' titles; of several, each with its nodes unless the title names its target."""
     if len(faults) < 2:
         return title_of_fault(faults[0]) if faults else NOTHING
-    struck: dict[str, list[str]] = {}
+    nodes_by_title: dict[str, list[str]] = {}
     for fault in faults:
-        struck.setdefault(title_of_fault(fault), []).extend(fault.nodes if fault.label else ())
-    named = {title: " ".join(nodes) for title, nodes in struck.items()}
+        nodes_by_title.setdefault(title_of_fault(fault), []).extend(fault.nodes if fault.label else ())
+    node_lists = {title: " ".join(nodes) for title, nodes in nodes_by_title.items()}
     return AND.join(
-        tr("{nodes}: {title}", nodes=nodes, title=title) if nodes else title for title, nodes in named.items()
+        tr("{nodes}: {title}", nodes=nodes, title=title) if nodes else title for title, nodes in node_lists.items()
     )
 
 
@@ -182,12 +205,19 @@ def _seconds(value: float | None) -> str:
 
 
 def _change(before: object, after: object) -> str:
-    """``pg-1 → pg-2``, or a single value if nothing changed."""
+    """Return ``pg-1 → pg-2``, or a single value if nothing changed."""
     if before is None and after is None:
         return NOTHING
     return str(before) if after in (None, before) else f"{before} → {after}"
 
 
 def nothing_to_compare(example: str) -> UsageError:
-    """No recording was named."""
+    """Build the error for a comparison without recordings.
+
+    Args:
+        example: A correct call, which the message suggests.
+
+    Returns:
+        The error, for the caller to raise.
+    """
     return UsageError(tr("There is nothing to compare: name recordings, such as {example}.", example=example))

@@ -1,4 +1,4 @@
-"""The kinds of records in a recording, one data class for each kind of observation.
+"""Defines the records of a recording, one data class for each kind of observation, and their JSON format.
 
 The invariant: a record contains what was *observed*, never what was assumed. Unknown values are ``None``, never 0 or
 "". Every ``at`` is seconds on this machine's monotonic clock (``time.monotonic()``): the same clock in every process
@@ -22,7 +22,7 @@ import msgspec
 from labhelpers.common.i18n import language, tr
 
 TABLE = "commits"
-"""Where clients commit: a row for each, with the client, its number, and the server's time."""
+"""The table into which clients commit rows of the client's name, a sequence number and the server's time."""
 
 NodeState: TypeAlias = Literal["running", "frozen", "stopped", "absent"]
 Role: TypeAlias = Literal["leader", "replica", "standby_leader"]
@@ -35,15 +35,29 @@ node's state for any reason."""
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """The first line of a recording: its lab, and the wall-clock time that corresponds to its monotonic clock."""
+    """The first record of a recording: its lab, and the wall-clock time that corresponds to its monotonic clock.
+
+    Attributes:
+        at: ``time.monotonic()`` when the recording began.
+        wall: ``time.time()`` at the same instant.
+        name: The recording's name.
+        lab: The lab's name.
+        scope: The cluster whose leader key is watched.
+        members: The PostgreSQL nodes, in the inventory's order.
+        etcd: The etcd members.
+        ttl_seconds: Patroni's ``ttl`` when the recording began.
+        loop_wait_seconds: Patroni's ``loop_wait`` when the recording began.
+        retry_timeout_seconds: Patroni's ``retry_timeout`` when the recording began.
+        version: The version of the file format.
+    """
 
     kind: ClassVar[str] = "header"
-    at: float  # time.monotonic() when the recording began
-    wall: float  # time.time() at that same instant
+    at: float
+    wall: float
     name: str
     lab: str
     scope: str
-    members: tuple[str, ...]  # the PostgreSQL nodes, in the inventory's order
+    members: tuple[str, ...]
     etcd: tuple[str, ...]
     ttl_seconds: float | None = None
     loop_wait_seconds: float | None = None
@@ -51,7 +65,14 @@ class Header:
     version: int = 1
 
     def wall_of(self, at: float) -> float:
-        """The wall-clock time (seconds since 1970) of a monotonic stamp of this recording."""
+        """Convert a time stamp of this recording to wall-clock time.
+
+        Args:
+            at: The time in monotonic seconds.
+
+        Returns:
+            The time in seconds since 1970.
+        """
         return self.wall + (at - self.at)
 
     @property
@@ -60,44 +81,75 @@ class Header:
         return time.strftime("%H:%M:%S", time.localtime(self.wall))
 
     def sentence(self) -> str:
-        """When it was recorded, in words."""
+        """Return a translated sentence with the date and time of the recording."""
         day = time.strftime("%Y-%m-%d", time.localtime(self.wall))
         return tr("Recorded on {day} from {began_at}.", day=day, began_at=self.began_at)
 
     def at_of(self, wall: float) -> float:
-        """The monotonic stamp of a wall-clock time, for the nodes' own logs (containers share the machine's
-        clock).
+        """Convert a wall-clock time, such as one in a node's log, to a time stamp of this recording.
+
+        Args:
+            wall: The time in seconds since 1970. Containers share the machine's clock.
+
+        Returns:
+            The time in monotonic seconds.
         """
         return self.at + (wall - self.wall)
 
 
 @dataclass(frozen=True, slots=True)
 class MemberSample:
-    """One sample of a PostgreSQL node."""
+    """One sample of a PostgreSQL node. None means unknown.
+
+    Attributes:
+        at: The time of the sample, in monotonic seconds.
+        member: The node's name.
+        node_state: The container's state according to LXC.
+        answered: Whether Patroni, or PostgreSQL itself, answered within the timeout.
+        source: The service that answered; ``postgres`` means that Patroni did not.
+        role: The member's role.
+        state: The state as Patroni reports it: ``running``, ``streaming``, ``starting``, ``stopped``, ...
+        timeline: The current timeline.
+        in_recovery: Whether PostgreSQL is in recovery.
+        location: A leader's last written WAL position, in bytes.
+        replayed: A replica's last replayed WAL position, in bytes.
+        lag_bytes: The lag behind the leader's last sampled position.
+        replay_paused: Whether WAL replay is paused.
+        sync_standby: True if the member is a synchronous or quorum standby.
+        pending_restart: Whether a changed parameter requires a restart.
+        cluster_paused: Whether Patroni is in maintenance mode.
+        took_seconds: The duration of the request.
+    """
 
     kind: ClassVar[str] = "member"
     at: float
     member: str
-    node_state: NodeState | None = None  # LXC's state; None: could not be read
-    answered: bool = False  # Patroni, or PostgreSQL itself, gave an answer within the time-out
-    source: Literal["patroni", "postgres"] | None = None  # who answered; "postgres": Patroni did not
+    node_state: NodeState | None = None
+    answered: bool = False
+    source: Literal["patroni", "postgres"] | None = None
     role: Role | None = None
-    state: str | None = None  # Patroni's word: running, streaming, starting, stopped, ...
+    state: str | None = None
     timeline: int | None = None
     in_recovery: bool | None = None
-    location: int | None = None  # leader: the last position written, in bytes
-    replayed: int | None = None  # replica: the last position replayed, in bytes
-    lag_bytes: int | None = None  # behind the leader's position as last seen; None: unknown
+    location: int | None = None
+    replayed: int | None = None
+    lag_bytes: int | None = None
     replay_paused: bool | None = None
     sync_standby: bool | None = None
     pending_restart: bool | None = None
     cluster_paused: bool | None = None
-    took_seconds: float | None = None  # how long the answer took
+    took_seconds: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class NodeChange:
-    """LXC's state of a node, at the start and then each time it changed (read every few hundredths of a second)."""
+    """A node's LXC state, recorded at the start and after each change. It is polled twenty times a second.
+
+    Attributes:
+        at: The time of the poll, in monotonic seconds.
+        node: The node's name.
+        state: The new state.
+    """
 
     kind: ClassVar[str] = "node"
     at: float
@@ -107,7 +159,16 @@ class NodeChange:
 
 @dataclass(frozen=True, slots=True)
 class EtcdSample:
-    """One sample of an etcd node: whether it answers, and whether it knows etcd's leader."""
+    """One sample of an etcd member. None means unknown.
+
+    Attributes:
+        at: The time of the sample, in monotonic seconds.
+        node: The member's name.
+        answered: Whether it answered the status request.
+        is_leader: Whether it is the Raft leader.
+        has_leader: Whether it knows a Raft leader.
+        revision: The revision of its store.
+    """
 
     kind: ClassVar[str] = "etcd"
     at: float
@@ -120,10 +181,15 @@ class EtcdSample:
 
 @dataclass(frozen=True, slots=True)
 class KeyEvent:
-    """A change of the leader key in etcd, with the time at which the watch reported it.
+    """A change of the leader key in etcd.
 
-    ``state``: ``held`` by ``holder``, ``absent`` (nobody holds it), ``unknown`` (etcd has no majority to ask).
-    ``exact`` is False if the change had happened earlier (first reading, reconnection).
+    Attributes:
+        at: The time at which the watch reported the change, in monotonic seconds.
+        state: ``held`` by ``holder``, ``absent``, or ``unknown`` because etcd has no quorum.
+        holder: The member that holds the key.
+        revision: The etcd revision of the change.
+        via: The etcd member that reported the change first.
+        exact: False if the change happened before ``at``, as at the first read or after a reconnection.
     """
 
     kind: ClassVar[str] = "key"
@@ -131,38 +197,60 @@ class KeyEvent:
     state: KeyState
     holder: str | None = None
     revision: int | None = None
-    via: str | None = None  # the etcd node that reported it first
+    via: str | None = None
     exact: bool = True
 
 
 @dataclass(frozen=True, slots=True)
 class NodeEvent:
-    """An event from a node's own history: ``promoted``, ``demoted``, ``rewound``, ``started``, ..."""
+    """An event from a node's own logs or REST API.
+
+    Attributes:
+        at: The time of the event, in monotonic seconds.
+        node: The node's name.
+        what: The event's name, such as ``promoted``, ``leads`` or ``rewinds``.
+        timeline: The timeline that the event concerns, if known.
+        source: The origin, such as ``history file``, ``patroni log`` or ``patroni api``.
+        detail: The end of the log line, if there is one.
+    """
 
     kind: ClassVar[str] = "event"
     at: float
     node: str
     what: str
     timeline: int | None = None
-    source: str = ""  # "postgresql log", "history file", "patroni log", "patroni api"
+    source: str = ""
     detail: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class ClientInfo:
-    """A writing client and its settings."""
+    """A writing client and its settings.
+
+    Attributes:
+        at: The time at which the client was started, in monotonic seconds.
+        client: The client's name.
+        pinned_to: The only node that it connects to; None for libpq with all hosts, read-write.
+        rate: The target commits a second; None for as many as possible.
+        namespace: The network namespace in which it runs, if any.
+    """
 
     kind: ClassVar[str] = "client"
     at: float
     client: str
-    pinned_to: str | None = None  # the node it stays with; None: libpq with all hosts, read-write
-    rate: float | None = None  # wanted commits a second; None: as fast as possible
+    pinned_to: str | None = None
+    rate: float | None = None
     namespace: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class ClientEnd:
-    """A client was told to stop, so its silence afterwards is not an outage."""
+    """The request to a client to stop, after which its silence is not an outage.
+
+    Attributes:
+        at: The time of the request, in monotonic seconds.
+        client: The client's name.
+    """
 
     kind: ClassVar[str] = "client-end"
     at: float
@@ -171,15 +259,20 @@ class ClientEnd:
 
 @dataclass(frozen=True, slots=True)
 class Awake:
-    """From ``since`` to ``at`` a process of the recording ran, so that its silence means something
-    (``stalls.py``). The next record of the same process may lengthen that time.
+    """A period in which a process of the recording ran, so that its silence is meaningful (``stalls.py``).
+
+    Attributes:
+        at: The end of the period, in monotonic seconds. The process's next record may extend it.
+        since: The start of the period, in monotonic seconds.
+        process: A client's name, or ``sampler``.
+        slept_seconds: The time for which the machine slept just before ``since``, if it did.
     """
 
     kind: ClassVar[str] = "awake"
     at: float
     since: float
-    process: str  # a client's name, or "sampler"
-    slept_seconds: float | None = None  # how long the machine slept just before ``since``
+    process: str
+    slept_seconds: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,63 +283,100 @@ class Attempt:
     connection, or the server said no); it is tried again under the same number. ``unknown``: sent, and no
     answer: it may be committed. ``cancelled``: committed on the leader alone, because the wait for its synchronous
     standby was cancelled; the server says so in a warning and promises nothing.
+
+    Attributes:
+        at: The start, in monotonic seconds.
+        finished: The time of the response, the refusal or the timeout, in monotonic seconds.
+        client: The client's name.
+        sequence: The row's sequence number.
+        attempt: The number of this attempt for that row, from 1.
+        outcome: One of the four outcomes above.
+        node: The node that acknowledged the commit, or else the node to which the client is pinned.
+        timeline: The timeline on which the commit was acknowledged.
+        error: The error message, in one line.
+        sqlstate: The error's SQLSTATE.
     """
 
     kind: ClassVar[str] = "attempt"
-    at: float  # when it began
-    finished: float  # when the answer, the refusal or the time-out came
+    at: float
+    finished: float
     client: str
     sequence: int
-    attempt: int  # 1, 2, ... for the same sequence
+    attempt: int
     outcome: AttemptOutcome
-    node: str | None = None  # who answered
-    timeline: int | None = None  # the timeline on which it was acknowledged
+    node: str | None = None
+    timeline: int | None = None
     error: str | None = None
     sqlstate: str | None = None
 
     @property
     def seconds(self) -> float:
+        """The duration of the attempt."""
         return self.finished - self.at
 
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """What a reader saw: the last row that its client had committed."""
+    """The latest row of a client that its reader could see.
+
+    Attributes:
+        at: The time of the read, in monotonic seconds.
+        client: The client's name.
+        sequence: The row's sequence number.
+        node: The node that was read.
+    """
 
     kind: ClassVar[str] = "reading"
     at: float
     client: str
     sequence: int
-    node: str  # the node that was read
+    node: str
 
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """An incident, or anything else worth a label on the time axis. ``until`` is None while it lasts.
+    """An incident, or any other event with a label on the time axis.
 
-    A mark with the same ``id`` replaces the one before: written once when it begins and again when it ends.
+    A mark replaces an earlier one with the same ``id``: it is written when it begins and again when it ends.
+
+    Attributes:
+        at: The time of the event, in monotonic seconds.
+        id: The identifier that all versions of the mark share.
+        what: The incident's kind, such as ``primary-frozen``; the node's state if the origin is ``node-state``.
+        nodes: The affected nodes.
+        label_en: The English label; empty to let the figure derive one.
+        label_fr: The French label; empty to use the English one.
+        until: The end, in monotonic seconds; None while the incident lasts.
+        is_incident: Whether the mark counts as a fault when outages are measured.
+        low_seconds: The start of the predicted interval, counted from ``at``.
+        high_seconds: The end of the predicted interval, counted from ``at``.
+        leaders: The predicted leaders; empty for no leader, None if unknown.
+        simulated: The time of the predicted event in each simulated run, in seconds from ``at``.
+        measured_seconds: The measured time of the same event.
+        ordered_at: The start of the action, if ``at`` is its completion; None if both are the same.
+        origin: The source of the mark (see ``Origin``).
     """
 
     kind: ClassVar[str] = "mark"
     at: float
     id: str
-    what: str  # the incident's kind, "primary-frozen"; the node's state where that is the origin
+    what: str
     nodes: tuple[str, ...] = ()
     label_en: str = ""
     label_fr: str = ""
     until: float | None = None
     is_incident: bool = True
-    low_seconds: float | None = None  # the prediction made beforehand, from ``at``
+    low_seconds: float | None = None
     high_seconds: float | None = None
-    leaders: tuple[str, ...] | None = None  # the predicted leaders; empty: nobody, None: unknown
-    simulated: tuple[float, ...] = ()  # when it happened in each simulated run, in seconds from ``at``
-    measured_seconds: float | None = None  # and when it really did
-    ordered_at: float | None = None  # when the act began, if ``at`` is its end; None: the same time
+    leaders: tuple[str, ...] | None = None
+    simulated: tuple[float, ...] = ()
+    measured_seconds: float | None = None
+    ordered_at: float | None = None
     origin: Origin = "told"
 
     @property
     def begun_at(self) -> float:
-        """When the act began."""
+        """The start of the incident's action, in monotonic seconds."""
         return self.at if self.ordered_at is None else self.ordered_at
 
     @property
@@ -276,28 +406,47 @@ _encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 
 
 def to_dict(record: Record) -> dict[str, Any]:
-    """The record as a flat dictionary, without unknown values, and with floats rounded to a tenth of a millisecond."""
-    out: dict[str, Any] = {"record": record.kind}
+    """Convert a record to a flat dictionary.
+
+    Args:
+        record: A record of any kind.
+
+    Returns:
+        The kind under the key ``record``, and the fields that are not None, with floats rounded to four decimals.
+    """
+    document: dict[str, Any] = {"record": record.kind}
     for name in _FIELDS[record.kind]:
         value = getattr(record, name)
         if value is not None:
-            out[name] = round(value, 4) if isinstance(value, float) else value
-    return out
+            document[name] = round(value, 4) if isinstance(value, float) else value
+    return document
 
 
 def to_json(record: Record) -> str:
-    """One line of JSON, without the line's end."""
+    """Serialize a record.
+
+    Args:
+        record: A record of any kind.
+
+    Returns:
+        One line of JSON, without a newline.
+    """
     return _encode(to_dict(record))
 
 
 def from_json(line: str) -> Record | None:
-    """The record in one line; None if the line is incomplete (after a crash), damaged, or of an unknown kind. Unknown
-    fields are ignored.
+    """Parse a record, ignoring unknown fields.
+
+    Args:
+        line: One line of a recording.
+
+    Returns:
+        The record; None if the line is incomplete (after a crash), damaged, or of an unknown kind.
     """
     try:
-        written = json.loads(line)
-        kind = _KINDS.get(written["record"])
-        record: Record | None = msgspec.convert(written, kind) if kind else None
+        document = json.loads(line)
+        kind = _KINDS.get(document["record"])
+        record: Record | None = msgspec.convert(document, kind) if kind else None
     except (ValueError, TypeError, LookupError, RecursionError):
         return None
     return record

@@ -1,11 +1,10 @@
-"""Recordings for the chapters: start one whose clients already write, mark a fault made by hand, wait until the clients
-write again, compare several.
+"""Runs the chapters' experiments: starts a recording, waits for writes to resume, explains and compares results.
 
->>> rec = experiment.start(lab, "07-freeze", pinned_to="pg-1")    # returns once its clients write
->>> experiment.mark_by_hand(rec)            # after a cell froze nodes by a plain lxc-freeze, and again after the thaw
->>> experiment.wait_for_writes(rec)
->>> experiment.explain(rec)                 # what happened inside, in Patroni's own words
->>> experiment.compare(frozen, crashed)     # the truth table
+rec = experiment.start(lab, "07-freeze", pinned_to="pg-1")  # returns once its clients write
+experiment.mark_by_hand(rec)         # after a plain lxc-freeze, and again after the thaw
+experiment.wait_for_writes(rec)
+experiment.explain(rec)              # Patroni's log in a simulated run
+experiment.compare(frozen, crashed)  # a table of several recordings
 """
 
 from __future__ import annotations
@@ -35,15 +34,14 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 FIRST_COMMITS = 10
-TOLD_CHARACTERS = 90
-FIRST_WITHIN_SECONDS = 60.0
-BLINK_RATE = 100.0
-"""Commits a second, so that several fall into the short time after a thaw when two nodes accept writes (measured: about
-0.15 s)."""
-SEEN_WITHIN_SECONDS = 10.0
-WRITES_WITHIN_SECONDS = 90.0
+LOG_LINE_CHARACTERS = 90
+FIRST_COMMITS_TIMEOUT_SECONDS = 60.0
+PINNED_CLIENT_RATE = 100.0
+"""Commits a second, so that several fall into the 0.15 s (measured) after a thaw when two nodes accept writes."""
+FREEZE_TIMEOUT_SECONDS = 10.0
+WRITES_TIMEOUT_SECONDS = 90.0
 UNDISTURBED_SECONDS = 20.0
-"""A client that could still write so long after the fault was not disturbed by it (loop_wait plus a margin)."""
+"""A client that still writes this long after the fault was not disturbed by it (``loop_wait`` plus a margin)."""
 
 
 _ordinary = ordinary_client()
@@ -51,10 +49,15 @@ _ordinary = ordinary_client()
 
 
 def adjust(lab: Lab, ttl: int = DEFAULT_TTL_SECONDS, pace: float = RATE) -> None:
-    """Apply a batch's parameters: the length of the leader's lease in seconds, and the ordinary client's commits a
-    second.
+    """Apply the parameters of a batch run. Without them, restore the defaults.
 
-    Without arguments, the defaults apply. Raises :class:`UsageError`.
+    Args:
+        lab: The lab whose dynamic configuration is changed.
+        ttl: The length of the leader's lease, in seconds.
+        pace: The ordinary client's commits a second in later recordings.
+
+    Raises:
+        UsageError: ``ttl`` or ``pace`` is out of range.
     """
     global _ordinary
     _ordinary = ordinary_client(pace)
@@ -89,7 +92,7 @@ def start(
         UnknownNodeError: A client names a node that does not exist.
         WaitTimeoutError: A client has not made its first commits after 60 seconds.
     """
-    specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=BLINK_RATE)] if pinned_to else [])
+    specs = [_ordinary] + ([ClientSpec(pinned_to=pinned_to, rate=PINNED_CLIENT_RATE)] if pinned_to else [])
     specs += [ClientSpec(pinned_to=node, rate=RATE) for node in waiting_at]
     specs += others
     session = Session(lab, name, specs).start()
@@ -105,72 +108,106 @@ def start(
         )
 
     try:
-        wait_until(writing, what=tr("commits of every client"), timeout=FIRST_WITHIN_SECONDS)
+        wait_until(writing, what=tr("commits of every client"), timeout=FIRST_COMMITS_TIMEOUT_SECONDS)
     except BaseException:
         session.stop()
         raise
     return session
 
 
-def mark_by_hand(session: Session, timeout: float = SEEN_WITHIN_SECONDS) -> Mark:
-    """Mark a plain ``lxc-freeze`` at the moment when LXC showed it and, after the thaw, its end.
+def mark_by_hand(session: Session, timeout: float = FREEZE_TIMEOUT_SECONDS) -> Mark:
+    """Mark a plain ``lxc-freeze`` at the time when LXC reported it or, after the thaw, mark its end.
 
-    Raises :class:`LabError` after ``timeout`` seconds.
+    Args:
+        session: The running recording.
+        timeout: Seconds to wait for a frozen node.
+
+    Returns:
+        The mark of the latest manual freeze.
+
+    Raises:
+        LabError: No node was frozen in time.
     """
 
-    def seen() -> Mark | None:
+    def frozen_mark() -> Mark | None:
         session.check()
         return session.marks.by_hand()
 
     try:
-        return wait_until(seen, what=tr("a frozen node"), timeout=timeout)
+        return wait_until(frozen_mark, what=tr("a frozen node"), timeout=timeout)
     except WaitTimeoutError as error:
         raise LabError(
             tr("No node has frozen since the recording began. Run the cell that freezes one, then this one.")
         ) from error
 
 
-def wait_for_writes(session: Session, timeout: float = WRITES_WITHIN_SECONDS) -> Outage | None:
-    """Wait until the ordinary client writes again or has shown that it never stopped; returns the outage.
+def wait_for_writes(session: Session, timeout: float = WRITES_TIMEOUT_SECONDS) -> Outage | None:
+    """Wait until the ordinary client commits again, or has kept committing for 20 seconds after the fault.
 
-    A client that waited at the new leader must have written too. Raises ``WaitTimeoutError`` after ``timeout`` seconds.
+    A client that is pinned to the new leader must have committed too.
+
+    Args:
+        session: The running recording.
+        timeout: Seconds to wait.
+
+    Returns:
+        The outage after the latest fault.
+
+    Raises:
+        WaitTimeoutError: There was no fault, or writes did not resume in time.
     """
 
-    def over() -> Outage | None:
+    def finished_outage() -> Outage | None:
         session.check()
         outage = measure_outage(session.recording)
         if outage is None or not outage.is_over or not _all_write_on(outage.new_leader, session.recording):
             return None
-        begun = outage.interrupted or outage.key_taken_at is not None
-        return outage if begun or outage.observed_until - outage.fault_at > UNDISTURBED_SECONDS else None
+        has_begun = outage.interrupted or outage.key_taken_at is not None
+        return outage if has_begun or outage.observed_until - outage.fault_at > UNDISTURBED_SECONDS else None
 
-    wait_until(over, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
+    wait_until(finished_outage, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
     return session.outage()
 
 
 def _all_write_on(node: str | None, recording: Recording) -> bool:
-    """Whether each client that stays with that node has written; a leader is listed before its promotion is done."""
-    wrote = {attempt.client for attempt in recording.attempts if attempt.outcome == "acknowledged"}
-    return all(client.client in wrote for client in recording.clients if client.pinned_to and client.pinned_to == node)
+    """Return whether all clients pinned to the node have committed. A leader is listed before its promotion ends."""
+    committers = {attempt.client for attempt in recording.attempts if attempt.outcome == "acknowledged"}
+    return all(
+        client.client in committers for client in recording.clients if client.pinned_to and client.pinned_to == node
+    )
 
 
 def predict(lab: Lab, work: Kind, *nodes: str) -> None:
-    """Print what the simulation expects of planned work on the cluster as it is now.
+    """Print the simulator's prediction for a planned operation on the cluster in its current state.
 
-    >>> experiment.predict(lab, "switchover", "pg-2")
+        experiment.predict(lab, "switchover", "pg-2")
 
-    Raises :class:`UsageError` for unknown work or an unknown node.
+    Args:
+        lab: The lab whose current state is simulated.
+        work: The kind of operation, such as ``switchover``.
+        *nodes: The nodes that the operation concerns.
+
+    Raises:
+        UsageError: The operation or a node is unknown.
     """
     fault = Fault(work, tuple(lab.topology.expand(nodes)))
-    told = cache.predict(incidents.engine(lab).lab_state().as_predicted_from().ask(fault))
-    print(tr("A prediction, not a measurement: {told}", told=told.short()))
+    prediction = cache.predict(incidents.engine(lab).lab_state().as_predicted_from().ask(fault))
+    print(tr("A prediction, not a measurement: {told}", told=prediction.short()))
 
 
 def finish(session: Session) -> Cost:
-    """End the recording of planned work once its client writes, and print what the work has cost.
+    """Stop the recording of a planned operation once its client commits, and print the operation's cost.
 
-    The commits are counted on the node that the client writes to, which may belong to another cluster by now. Raises
-    ``WaitTimeoutError``.
+    The commits are counted on the node that the client writes to, which may belong to another cluster by now.
+
+    Args:
+        session: The recording. If it has already stopped, only its cost is printed.
+
+    Returns:
+        The seconds without a commit and the number of lost commits.
+
+    Raises:
+        WaitTimeoutError: The client did not commit within 90 seconds.
     """
     if not session.stopped:
         node = await_commit(session).node
@@ -182,7 +219,12 @@ def finish(session: Session) -> Cost:
 
 
 def recall(lab: Lab, name: str) -> None:
-    """Show the latest recording of that name again, or say that this lab has none."""
+    """Show the chart of an earlier recording, or print that the lab has no such recording.
+
+    Args:
+        lab: The lab that was recorded.
+        name: The name passed to ``start``. The latest recording of that name is shown.
+    """
     files = sorted(path for path in lab.paths.recordings.glob("*.jsonl") if path.name.startswith(f"{name}-"))
     if not files:
         print(tr("This lab has no recording {name!r}. You can go on without it.", name=name))
@@ -193,10 +235,15 @@ def recall(lab: Lab, name: str) -> None:
 
 
 def explain(session: Session) -> None:
-    """Print what Patroni logs in a typical simulated run of the recording's incident, with the places in its source.
+    """Print Patroni's log of a typical simulated run of the recording's incident, with source locations.
 
-    Each line is printed once, in however many rounds its member repeats it. Raises :class:`LabError` if nothing was
-    predicted.
+    Each line is printed once, even if its member repeats it in many cycles of the HA loop.
+
+    Args:
+        session: The recording whose latest incident is simulated.
+
+    Raises:
+        LabError: The recording has no incident with a simulated prediction.
     """
     from labhelpers.simulation import simulate
 
@@ -204,13 +251,13 @@ def explain(session: Session) -> None:
     prediction = cache.predict(question)
     if question is None or not prediction.runs:
         raise LabError(tr("This recording has no incident that was simulated. Run the cell with the fault first."))
-    first_said: dict[str, float] = {}
+    first_logged_at: dict[str, float] = {}
     for line in simulate(*parts_of(question.text), prediction.seed).decisions:
-        said = textwrap.shorten(question.with_names(line.text), TOLD_CHARACTERS, placeholder=" …")
-        first_said.setdefault(f"{question.with_names(line.member)}  {line.source:10}  {said}", line.at)
+        text = textwrap.shorten(question.with_names(line.text), LOG_LINE_CHARACTERS, placeholder=" …")
+        first_logged_at.setdefault(f"{question.with_names(line.member)}  {line.source:10}  {text}", line.at)
     print(tr("A simulated run, not the lab's own log. Repeated lines are left out."))
-    for said, at in first_said.items():
-        print(f"{decimal(at):>5} s  {said}")
+    for text, at in first_logged_at.items():
+        print(f"{decimal(at):>5} s  {text}")
 
 
 __all__ = [

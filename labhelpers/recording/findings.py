@@ -1,4 +1,4 @@
-"""Prepares a recording's outage for a batch's report and the trainee's ledger."""
+"""Summarises a recording's outage for the report of a batch run and for the trainee's progress log."""
 
 from __future__ import annotations
 
@@ -23,7 +23,14 @@ SWITCHOVER = "switchover"
 
 
 class EndedSession(Protocol):
-    """What this module reads of a :class:`labhelpers.recording.session.Session` that has ended."""
+    """The part of a stopped ``Session`` that this module reads.
+
+    Attributes:
+        lab: The recorded lab.
+        name: The recording's name.
+        clients: The recording's clients.
+        accounts: The commit audit of each client; empty if the commits were not counted.
+    """
 
     lab: Lab
     name: str
@@ -31,21 +38,28 @@ class EndedSession(Protocol):
     accounts: list[Account]
 
     @property
-    def recording(self) -> Recording: ...
+    def recording(self) -> Recording:
+        """All records of the session."""
 
-    def outage(self) -> Outage | None: ...
+    def outage(self) -> Outage | None:
+        """Return the outage after the latest incident; None if there was no fault."""
 
 
 def outage_finding(session: EndedSession) -> dict[str, Any] | None:
-    """The outage of a recording that has ended; None if there was no fault.
+    """Describe the outage of a recording for the report of a batch run.
 
-    ``seconds``: how long clients waited; 0 if they noticed nothing, None if they were still waiting or not measured.
+    Args:
+        session: A recording that has ended.
+
+    Returns:
+        JSON-compatible data; None if there was no fault. Its ``seconds`` is the time that clients waited: 0 if they
+        noticed nothing, None if they were still waiting or were not measured.
     """
     outage = session.outage()
     if outage is None:
         return None
-    fault, foreseen = find_fault(session.recording), outage.prediction
-    interval = [foreseen.low_seconds, foreseen.high_seconds] if foreseen and foreseen.has_interval else None
+    fault, prediction = find_fault(session.recording), outage.prediction
+    interval = [prediction.low_seconds, prediction.high_seconds] if prediction and prediction.has_interval else None
     return {
         "kind": "outage",
         "name": session.name,
@@ -65,7 +79,11 @@ def outage_finding(session: EndedSession) -> dict[str, Any] | None:
 
 
 def note_outage(session: EndedSession) -> None:
-    """Write the outage of a recording that has ended into the trainee's ledger, if it was measured."""
+    """Write a recording's outage into the trainee's progress log, if it was measured.
+
+    Args:
+        session: A recording that has ended.
+    """
     if not progress_log.is_kept() or not session.clients:
         return
     outage, fault = session.outage(), find_fault(session.recording)
@@ -77,22 +95,42 @@ def note_outage(session: EndedSession) -> None:
 
 
 def without_commit(recording: Recording) -> str | None:
-    """The sentence for a recording whose clients committed nothing, from which no outage can be measured. None if there
-    was an acknowledged commit or no client."""
+    """Explain that no outage can be measured because the clients committed nothing.
+
+    Args:
+        recording: The recording to examine.
+
+    Returns:
+        A sentence with the last error; None if there was an acknowledged commit or no client.
+    """
     if not recording.clients or any(attempt.outcome == "acknowledged" for attempt in recording.attempts):
         return None
-    last = next((attempt.error for attempt in reversed(recording.attempts) if attempt.error), None)
-    why = tr(" The last error: {last}", last=last) if last else ""
-    return tr("No client committed anything in this recording.{why}", why=why)
+    last_error = next((attempt.error for attempt in reversed(recording.attempts) if attempt.error), None)
+    reason = tr(" The last error: {last}", last=last_error) if last_error else ""
+    return tr("No client committed anything in this recording.{why}", why=reason)
 
 
 def title_of_fault(fault: Mark) -> str:
-    """The fault's title, from the catalogue or from its mark."""
+    """Return the title of a marked incident.
+
+    Args:
+        fault: The incident's mark.
+
+    Returns:
+        The title from the catalogue, or else the mark's label, or else its kind.
+    """
     return known_title(fault.what) or fault.label or fault.what
 
 
-def known_title(what: str) -> str | None:
-    """The title of that incident, or of a switchover; None if it is neither."""
-    if what == SWITCHOVER:
+def known_title(kind: str) -> str | None:
+    """Look up the title of an incident or of a switchover.
+
+    Args:
+        kind: An id of the catalogue, or ``SWITCHOVER``.
+
+    Returns:
+        The translated title; None for any other kind.
+    """
+    if kind == SWITCHOVER:
         return tr("Switchover")
-    return title_of(what) if what in CATALOGUE else None
+    return title_of(kind) if kind in CATALOGUE else None

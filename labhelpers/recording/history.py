@@ -1,12 +1,11 @@
-"""Reads and writes recordings: files with one record a line, written while things happen and readable at any time.
+"""Reads and writes recording files, which hold one record a line and can be read while they are written.
 
-The file also connects the processes: the sampler and every client *append* to it (one ``write``
-a line, on a descriptor opened for appending, so that lines of several processes never mix), and the figure *follows*
-it. A crash of the kernel, of a client or of the figure loses no earlier record, and memory stays bounded.
+The file also connects the processes: the sampler and every client *append* to it (one ``write`` a line, on a descriptor
+opened for appending, so that lines of several processes never mix), and the figure *follows* it. A crash of the kernel,
+of a client or of the figure loses no earlier record, and memory stays bounded.
 
-    >>> writer = RecordingWriter(path); writer.write(header)
-    >>> Recording.load(path).attempts[-1].outcome
-    'acknowledged'
+    RecordingWriter(path).write(header)
+    recording = Recording.load(path)
 """
 
 from __future__ import annotations
@@ -40,7 +39,11 @@ LARGEST_READ_BYTES = 1 << 22
 
 
 class RecordingWriter:
-    """Appends records to a file, each at once. Several writers and processes may share the file."""
+    """An unbuffered writer that appends records to a file. Several writers and processes may share the file.
+
+    Args:
+        path: The recording's file. It is created, with its directory, if necessary.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -48,23 +51,38 @@ class RecordingWriter:
         self.descriptor = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
 
     def write(self, record: Record) -> None:
+        """Append a record; do nothing if the writer is closed.
+
+        Args:
+            record: The record, which becomes one line of JSON.
+        """
         if self.descriptor >= 0:
             os.write(self.descriptor, (to_json(record) + "\n").encode())
 
     def close(self) -> None:
+        """Close the file. May be called twice."""
         descriptor, self.descriptor = self.descriptor, -1
         if descriptor >= 0:
             os.close(descriptor)
 
 
 class Follower:
-    """Reads what was appended since the last call; an incomplete line is left for the next one."""
+    """An incremental reader of a recording that is still being written.
+
+    Args:
+        path: The recording's file.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self._offset = 0
 
     def records(self) -> Iterator[Record]:
+        """Read the records appended since the last call. An incomplete line is left for the next call.
+
+        Yields:
+            The records in file order, without damaged lines and unknown kinds.
+        """
         while True:
             with self.path.open("rb") as file:
                 file.seek(self._offset)
@@ -80,7 +98,11 @@ class Follower:
 
 
 class Recording:
-    """The contents of a recording, by kind. Lists are in order of writing."""
+    """The records of one recording, grouped by kind. Lists are in order of writing.
+
+    Args:
+        records: The initial records.
+    """
 
     def __init__(self, records: Iterable[Record] = ()) -> None:
         self.header: Header | None = None
@@ -100,6 +122,11 @@ class Recording:
             self.add(record)
 
     def add(self, record: Record) -> None:
+        """Add a record to ``records`` and to the collection for its kind.
+
+        Args:
+            record: The next record. A mark replaces an earlier mark with the same id.
+        """
         self.records.append(record)
         match record:
             case Header():
@@ -134,7 +161,7 @@ class Recording:
 
     @property
     def begin(self) -> float:
-        """When the recording began (monotonic seconds): the header's stamp, else the first record's."""
+        """The start in monotonic seconds: the time of the header, or else of the earliest record."""
         if self.header is not None:
             return self.header.at
         return min((record.at for record in self.records), default=0.0)
@@ -147,17 +174,37 @@ class Recording:
 
     @property
     def members(self) -> tuple[str, ...]:
+        """The names of the PostgreSQL nodes, from the header or else from the samples."""
         if self.header is not None:
             return self.header.members
         return tuple(sorted({sample.member for sample in self.samples}))
 
     def attempts_of(self, client: str) -> list[Attempt]:
-        """The attempts of one client, in order of their end."""
-        return sorted((a for a in self.attempts if a.client == client), key=lambda a: a.finished)
+        """Return the attempts of one client.
+
+        Args:
+            client: The client's name.
+
+        Returns:
+            The attempts, sorted by the time at which they finished.
+        """
+        return sorted(
+            (attempt for attempt in self.attempts if attempt.client == client), key=lambda attempt: attempt.finished
+        )
 
     @classmethod
     def load(cls, path: Path | str) -> Recording:
-        """Read a recording, also one that is still being written. Raises :class:`LabError`."""
+        """Read a recording, which may still be running.
+
+        Args:
+            path: The recording's ``.jsonl`` file.
+
+        Returns:
+            All records written so far.
+
+        Raises:
+            LabError: The file cannot be read, or has no header.
+        """
         path = Path(path)
         try:
             recording = cls(Follower(path).records())

@@ -1,4 +1,4 @@
-"""What a stretch of a recording has cost its clients, whatever the cause: seconds without a commit, lost commits."""
+"""Measures the cost of a recording to its clients, whatever the cause: seconds without a commit and lost commits."""
 
 from __future__ import annotations
 
@@ -20,20 +20,24 @@ if TYPE_CHECKING:
     from labhelpers.recording.session import Session
 
 LEAST_SECONDS = least_gap_seconds(RATE)
-"""A shorter pause between two commits is the client's pace."""
+"""A shorter pause between two commits is normal at the client's rate."""
 
 Number = TypeVar("Number", int, float)
 
 
-def _sum(one: Number | None, other: Number | None) -> Number | None:
-    """The sum, which is unknown if one of them is."""
-    return None if one is None or other is None else one + other
+def _sum(left: Number | None, right: Number | None) -> Number | None:
+    """Return the sum, or None if either operand is unknown."""
+    return None if left is None or right is None else left + right
 
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """``waited_seconds``: how long nothing could be committed; None: not measured. ``lost``: the number of lost
-    acknowledged commits; None: not counted."""
+    """The write downtime and the data loss that clients experienced.
+
+    Attributes:
+        waited_seconds: The time in which nothing could be committed; None if it was not measured.
+        lost: The number of lost acknowledged commits; None if they were not counted.
+    """
 
     waited_seconds: float | None = 0.0
     lost: int | None = 0
@@ -58,34 +62,71 @@ class Cost:
         return tr("{writes}, and lost {lost}.", writes=writes, lost=lost)
 
 
-def pauses(attempts: Sequence[Attempt], until: float, standstills: Sequence[Stall] = ()) -> dict[float, float]:
-    """The seconds of each pause between acknowledged commits, by its beginning: from the first attempt ``until`` that
-    moment (monotonic seconds), without the client's ``standstills``."""
-    commits = sorted(each.finished for each in attempts if each.outcome == "acknowledged" and each.finished <= until)
-    moments = [min((each.at for each in attempts), default=until), *commits, until]
-    long = [pause for pause in itertools.pairwise(moments) if pause[1] - pause[0] >= LEAST_SECONDS]
-    measured = {pause[0]: running_seconds(standstills, *pause) for pause in long}
-    return {begin: seconds for begin, seconds in measured.items() if seconds >= LEAST_SECONDS}
+def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = ()) -> dict[float, float]:
+    """Find the pauses between a client's acknowledged commits, from its first attempt on.
+
+    Args:
+        attempts: The attempts of one client.
+        until: The end of the period examined, in monotonic seconds.
+        stalls: The client's own stalls, which are subtracted.
+
+    Returns:
+        The length in seconds of each pause of at least ``LEAST_SECONDS``, by its start in monotonic seconds.
+    """
+    commits = sorted(
+        attempt.finished for attempt in attempts if attempt.outcome == "acknowledged" and attempt.finished <= until
+    )
+    moments = [min((attempt.at for attempt in attempts), default=until), *commits, until]
+    long_pauses = [pause for pause in itertools.pairwise(moments) if pause[1] - pause[0] >= LEAST_SECONDS]
+    durations = {pause[0]: running_seconds(stalls, *pause) for pause in long_pauses}
+    return {begin: seconds for begin, seconds in durations.items() if seconds >= LEAST_SECONDS}
 
 
 def pauses_of(session: Session, until: float) -> dict[float, float]:
-    """Those of the recording's first client."""
-    seen, client = session.recording, session.clients[0].name
-    return pauses(seen.attempts_of(client), until, seen.stalls.of(client, until))
+    """Find the pauses between the acknowledged commits of a recording's first client.
+
+    Args:
+        session: A recording with at least one client.
+        until: The end of the period examined, in monotonic seconds.
+
+    Returns:
+        The length of each pause in seconds, by its start in monotonic seconds.
+    """
+    recording, client = session.recording, session.clients[0].name
+    return pauses(recording.attempts_of(client), until, recording.stalls.of(client, until))
 
 
 def cost_of(session: Session, until: float) -> Cost:
-    """The first client's pauses ``until`` that moment (monotonic seconds), and the losses of all at the last count."""
+    """Return the cost of a recording to its clients.
+
+    Args:
+        session: A recording with at least one client.
+        until: The end of the period examined, in monotonic seconds.
+
+    Returns:
+        The sum of the first client's pauses, and the lost commits of all clients at the last count.
+    """
     return Cost(sum(pauses_of(session, until).values()), lost_commits(session.accounts))
 
 
 def await_commit(session: Session, timeout: float = 90.0) -> Attempt:
-    """The first client's next acknowledged commit. Raises ``WaitTimeoutError`` after ``timeout`` seconds."""
+    """Wait for the next acknowledged commit of a recording's first client.
+
+    Args:
+        session: A running recording.
+        timeout: Seconds to wait.
+
+    Returns:
+        An acknowledged attempt that began after this call.
+
+    Raises:
+        WaitTimeoutError: There was no such commit in time.
+    """
     now = time.monotonic()
 
     def commit() -> Attempt | None:
         session.check()
         latest = session.recording.attempts_of(session.clients[0].name)[-1:]
-        return next((each for each in latest if each.outcome == "acknowledged" and each.at > now), None)
+        return next((attempt for attempt in latest if attempt.outcome == "acknowledged" and attempt.at > now), None)
 
     return wait_until(commit, what=tr("the client's next commit"), timeout=timeout)

@@ -1,4 +1,4 @@
-"""Notices the beginning and end of incidents, whether they come from a button, a cell or a terminal.
+"""Detects the start and end of incidents, whether they come from a button, a cell or a terminal.
 
 The incidents' journal is a directory. Its modification time is checked, which is cheap, and it is read only after a
 change.
@@ -14,8 +14,13 @@ from typing import Any
 
 
 class IncidentFollower:
-    """``look`` calls ``began`` with each new entry of the journal and again when its act is done, and ``ended`` with
-    the id of each removed entry.
+    """A poller of the incident journal.
+
+    Args:
+        directory: The journal's directory.
+        read: Returns the journal's current entries.
+        began: Called with each new entry, and again when its action has completed.
+        ended: Called with the id of each removed entry.
     """
 
     def __init__(
@@ -30,22 +35,23 @@ class IncidentFollower:
         self._began = began
         self._ended = ended
         self._changed_at: int | None = None
-        self._changed_seen = 0.0
+        self._change_noticed_at = 0.0
         self._running: dict[str, float | None] = {}
-        """By id, when the act was done; None: not yet."""
+        """The time at which each entry's action completed, by id; None while it has not."""
 
     def look(self) -> None:
+        """Poll the journal once, and call ``began`` and ``ended`` for its changes."""
         try:
             changed_at: int | None = os.stat(self._directory).st_mtime_ns  # noqa: PTH116 - twenty times a second
         except OSError:
             changed_at = None
         now = time.monotonic()
-        if changed_at == self._changed_at and now - self._changed_seen > 0.5:
+        if changed_at == self._changed_at and now - self._change_noticed_at > 0.5:
             return  # looking again for a while catches a second change with the same time stamp
         if changed_at != self._changed_at:
-            self._changed_at, self._changed_seen = changed_at, now
+            self._changed_at, self._change_noticed_at = changed_at, now
         entries = {str(entry.id): entry for entry in self._read()} if changed_at is not None else {}
-        for identity in [known for known in self._running if known not in entries]:
+        for identity in [active_id for active_id in self._running if active_id not in entries]:
             del self._running[identity]
             self._ended(identity)
         for identity, entry in entries.items():

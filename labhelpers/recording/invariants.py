@@ -1,4 +1,4 @@
-"""Checks what must hold in a recording, and reports what else was observed, in two separate sections.
+"""Checks the invariants of a recording, and reports other observations in a separate section.
 
 1. Nothing that was acknowledged is lost.
 2. Only one node at a time acknowledges commits.
@@ -18,42 +18,58 @@ from labhelpers.recording.events import Attempt, Mark
 from labhelpers.recording.outage import Outage
 
 PAUSE_SECONDS = 1.0
-"""After such a pause between acknowledged commits, a new stretch begins."""
+"""A longer pause between a node's acknowledged commits starts a new period of writing."""
 
 
 def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
-    """For how many seconds two nodes acknowledged commits at the same time, from any clients."""
+    """Measure split brain: the time in which two nodes both acknowledged commits.
+
+    Args:
+        attempts: The attempts of all clients.
+
+    Returns:
+        The total overlap, in seconds.
+    """
     stretches = _stretches(attempts)
     pairs = itertools.combinations(stretches, 2)
-    return sum(_common(first, second) for (one, first), (other, second) in pairs if one != other)
+    return sum(
+        _overlap_seconds(first, second)
+        for (first_node, first), (second_node, second) in pairs
+        if first_node != second_node
+    )
 
 
 def _stretches(attempts: Iterable[Attempt]) -> list[tuple[str, tuple[float, float]]]:
-    """The stretches of time during which each node acknowledged commits without a pause."""
+    """Return the periods in which each node acknowledged commits without a pause."""
     stamps: dict[str, list[float]] = {}
     for attempt in attempts:
         if attempt.outcome == "acknowledged" and attempt.node is not None:
             stamps.setdefault(attempt.node, []).append(attempt.finished)
-    found: list[tuple[str, tuple[float, float]]] = []
+    stretches: list[tuple[str, tuple[float, float]]] = []
     for node, moments in stamps.items():
         moments.sort()
         begin = last = moments[0]
         for at in moments[1:]:
             if at - last > PAUSE_SECONDS:
-                found.append((node, (begin, last)))
+                stretches.append((node, (begin, last)))
                 begin = at
             last = at
-        found.append((node, (begin, last)))
-    return found
+        stretches.append((node, (begin, last)))
+    return stretches
 
 
-def _common(one: tuple[float, float], other: tuple[float, float]) -> float:
-    return max(0.0, min(one[1], other[1]) - max(one[0], other[0]))
+def _overlap_seconds(first: tuple[float, float], second: tuple[float, float]) -> float:
+    return max(0.0, min(first[1], second[1]) - max(first[0], second[0]))
 
 
 @dataclass(frozen=True, slots=True)
 class ReportLine:
-    """A line of the report. ``holds`` None: it is only reported, not judged."""
+    """A line of the report.
+
+    Attributes:
+        text: The translated statement.
+        holds: Whether the invariant holds; None for an observation that is not judged.
+    """
 
     text: str
     holds: bool | None = None
@@ -61,66 +77,84 @@ class ReportLine:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The report, in two sections."""
+    """The report on a recording, in two sections.
+
+    Attributes:
+        judged: One line for each invariant that was checked.
+        observations: Further facts, which do not affect ``holds``.
+    """
 
     judged: tuple[ReportLine, ...]
-    told: tuple[ReportLine, ...]
+    observations: tuple[ReportLine, ...]
 
     @property
     def holds(self) -> bool:
+        """True if every checked invariant holds."""
         return all(finding.holds for finding in self.judged)
 
     def __str__(self) -> str:
-        must, else_ = tr("What must hold"), tr("What else was seen")
-        lines = [must, *(f"  {'✓' if finding.holds else '✗'} {finding.text}" for finding in self.judged)]
-        if self.told:
-            lines += [else_, *(f"  · {finding.text}" for finding in self.told)]
+        invariants_title, observations_title = tr("What must hold"), tr("What else was seen")
+        lines = [invariants_title, *(f"  {'✓' if finding.holds else '✗'} {finding.text}" for finding in self.judged)]
+        if self.observations:
+            lines += [observations_title, *(f"  · {finding.text}" for finding in self.observations)]
         return "\n".join(lines)
 
 
 def report(
     attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None, fault: Mark | None
 ) -> Report:
-    """``fault``: the incident that caused the outage; None if there was none."""
-    told = tuple(_told(attempts, accounts, outage, fault))
-    return Report((*_losses(accounts), _second_writer(attempts)), told)
+    """Check the invariants of a recording and collect further observations.
+
+    Args:
+        attempts: The attempts of all clients.
+        accounts: The commit audit of each client; empty if the commits were not counted.
+        outage: The measured outage, if any.
+        fault: The incident that caused the outage, if any.
+
+    Returns:
+        The report.
+    """
+    observations = tuple(_observations(attempts, accounts, outage, fault))
+    return Report((*_losses(accounts), _second_writer(attempts)), observations)
 
 
 def _losses(accounts: Sequence[Account]) -> Iterable[ReportLine]:
-    """The first invariant; no line if the commits were not counted."""
+    """Check that no acknowledged commit is lost; yield nothing if the commits were not counted."""
     lost = lost_commits(accounts)
     if lost is not None:
         text = tr(
             "nothing that was acknowledged is lost: {lost} of {acknowledged} commits",
             lost=number(lost),
-            acknowledged=number(sum(each.acknowledged for each in accounts)),
+            acknowledged=number(sum(account.acknowledged for account in accounts)),
         )
         yield ReportLine(text, lost == 0)
 
 
 def _second_writer(attempts: Sequence[Attempt]) -> ReportLine:
-    """The second invariant."""
-    twice = dual_acknowledgement(attempts)
+    """Check that only one node at a time acknowledges commits."""
+    overlap = dual_acknowledgement(attempts)
     text = (
-        tr("only one node at a time acknowledges commits: two did for {duration}", duration=seconds(twice))
-        if twice
+        tr("only one node at a time acknowledges commits: two did for {duration}", duration=seconds(overlap))
+        if overlap
         else tr("only one node at a time acknowledges commits")
     )
-    return ReportLine(text, twice == 0)
+    return ReportLine(text, overlap == 0)
 
 
-def _told(
+def _observations(
     attempts: Sequence[Attempt], accounts: Sequence[Account], outage: Outage | None, fault: Mark | None
 ) -> Iterable[ReportLine]:
     if attempts and not accounts:
         yield ReportLine(tr("the commits were not counted, so nobody knows whether one is lost"))
-    read = sum(account.lost_were_read for account in accounts)
-    if read:
-        yield ReportLine(tr("{read} of the lost rows had been read", read=number(read)))
-    kept, gone = (sum(getattr(each, name) for each in accounts) for name in ("cancelled_present", "cancelled_absent"))
-    if kept or gone:
-        what = tr("commits whose wait for the standby was cancelled")
-        yield ReportLine(tr("{what}: {kept} kept, {gone} gone", what=what, kept=kept, gone=gone))
+    read_count = sum(account.lost_were_read for account in accounts)
+    if read_count:
+        yield ReportLine(tr("{read} of the lost rows had been read", read=number(read_count)))
+    present, absent = (
+        sum(getattr(account, name) for account in accounts) for name in ("cancelled_present", "cancelled_absent")
+    )
+    if present or absent:
+        subject = tr("commits whose wait for the standby was cancelled")
+        yield ReportLine(tr("{what}: {kept} kept, {gone} gone", what=subject, kept=present, gone=absent))
     waited = outage.client_seconds if outage else None
     if waited is None or fault is None or fault.until is None or fault.until <= fault.at:
         return

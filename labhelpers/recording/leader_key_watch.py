@@ -1,6 +1,6 @@
 """Follows the leader key through a watch on etcd, which reports each change at once.
 
-Reading the key four times a second would only be exact to a quarter of a second, but an outage's layers need a tenth. A
+Reading the key four times a second would only be exact to a quarter of a second, but an outage's phases need a tenth. A
 watch is a request that stays open: etcd answers when the key is written, deleted or expires.
 
 The watch must survive the failure of an etcd node, so there is one through *every* etcd node at once. The first report
@@ -40,14 +40,19 @@ KEEPALIVE: list[tuple[int, int, int]] = [
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3),
 ]
-"""A node whose power is cut sends nothing, so its stream must end by itself. (A frozen node's kernel answers
-these.)
-"""
+"""TCP keepalives, which end the stream from a node that has lost power. A frozen node's kernel answers them."""
 
 
 @dataclass(frozen=True, slots=True)
 class WatchMessage:
-    """One line of the stream: the store's revision, and the changes as (revision, holder or None)."""
+    """One line of etcd's watch stream.
+
+    Attributes:
+        revision: The store's revision, if the line has one.
+        created: Whether the line confirms that the watch was created.
+        compacted: Whether etcd cancelled the watch or has compacted the requested revision.
+        changes: The revision and the new holder of each change; the holder is None for a deletion.
+    """
 
     revision: int | None
     created: bool
@@ -56,7 +61,14 @@ class WatchMessage:
 
 
 def parse_message(line: str) -> WatchMessage | None:
-    """Parse one line of the stream; None for an error or a line that is not JSON."""
+    """Parse one line of etcd's watch stream.
+
+    Args:
+        line: A JSON document.
+
+    Returns:
+        The message; None for an error response or a line that is not JSON.
+    """
     try:
         result = json.loads(line).get("result")
     except (ValueError, AttributeError):
@@ -66,8 +78,8 @@ def parse_message(line: str) -> WatchMessage | None:
     changes = []
     for event in result.get("events", ()):
         kv: Mapping[str, Any] = event.get("kv", {})
-        deleted = event.get("type") == "DELETE"
-        holder = None if deleted else base64.b64decode(kv.get("value", "")).decode("utf-8", "replace")
+        is_deleted = event.get("type") == "DELETE"
+        holder = None if is_deleted else base64.b64decode(kv.get("value", "")).decode("utf-8", "replace")
         changes.append((int(kv.get("mod_revision", 0)), holder))
     revision = result.get("header", {}).get("revision")
     return WatchMessage(
@@ -86,20 +98,28 @@ def _client(identity: Identity) -> httpx.AsyncClient:
 
 
 class KeyWatch:
-    """Watches the leader key through every etcd node (``services``); ``tell`` is called once for each change.
+    """A watch on the leader key through every etcd member at once.
 
-    ``run`` only ends when it is cancelled. ``known`` is the last reported state, None before the first reading.
+    Args:
+        services: The etcd service of each member, by node name.
+        scope: The cluster whose leader key is watched.
+        on_change: Called once for each change of the key.
+
+    Attributes:
+        last_event: The last reported state; None before the first read.
+        live: The members through which a stream is open.
     """
 
-    def __init__(self, services: Mapping[str, Service], scope: str, tell: Callable[[KeyEvent], None]) -> None:
+    def __init__(self, services: Mapping[str, Service], scope: str, on_change: Callable[[KeyEvent], None]) -> None:
         self._services = dict(services)
         self._key = encode(patroni_key(scope, "leader"))
-        self._tell = tell
-        self._seen_revision = 0
-        self.known: KeyEvent | None = None
+        self._on_change = on_change
+        self._last_revision = 0
+        self.last_event: KeyEvent | None = None
         self.live: set[str] = set()  # the nodes through which a stream is open
 
     async def run(self) -> None:
+        """Watch the key until the task is cancelled."""
         async with asyncio.TaskGroup() as group:
             for node, service in self._services.items():
                 group.create_task(self._watch_through(node, service))
@@ -121,19 +141,19 @@ class KeyWatch:
 
     async def _read_once(self, http: httpx.AsyncClient, node: str, base: str) -> None:
         """Read the key and the store's revision, from which the watch continues."""
-        if self._seen_revision:
+        if self._last_revision:
             return
         answer = await http.post(f"{base}/v3/kv/range", json={"key": self._key}, timeout=CONNECT_TIMEOUT_SECONDS)
         body = answer.raise_for_status().json()
         revision = int(body["header"]["revision"])
-        if self._seen_revision:
+        if self._last_revision:
             return  # another stream was faster
-        self._seen_revision = revision
+        self._last_revision = revision
         values = [base64.b64decode(kv["value"]).decode("utf-8", "replace") for kv in body.get("kvs", ())]
-        self._say(values[0] if values else None, revision, node, exact=False)
+        self._report(values[0] if values else None, revision, node, exact=False)
 
     async def _follow(self, http: httpx.AsyncClient, node: str, base: str) -> None:
-        request = {"create_request": {"key": self._key, "start_revision": str(self._seen_revision + 1)}}
+        request = {"create_request": {"key": self._key, "start_revision": str(self._last_revision + 1)}}
         opened_at_revision: int | None = None
         async with http.stream("POST", f"{base}/v3/watch", json=request) as stream:
             stream.raise_for_status()
@@ -142,37 +162,45 @@ class KeyWatch:
                 if message is None:
                     continue
                 if message.compacted:  # the revisions in between were compacted: read the key again
-                    self._seen_revision = 0
+                    self._last_revision = 0
                     return
                 if message.created:
                     opened_at_revision = message.revision
                     self.live.add(node)
                 for revision, holder in message.changes:
-                    if revision > self._seen_revision:
-                        self._seen_revision = revision
+                    if revision > self._last_revision:
+                        self._last_revision = revision
                         happened_before = opened_at_revision is not None and revision <= opened_at_revision
-                        self._say(holder, revision, node, exact=not happened_before)
+                        self._report(holder, revision, node, exact=not happened_before)
 
-    def _say(self, holder: str | None, revision: int, node: str, *, exact: bool) -> None:
+    def _report(self, holder: str | None, revision: int, node: str, *, exact: bool) -> None:
         event = KeyEvent(time.monotonic(), "held" if holder else "absent", holder, revision, via=node, exact=exact)
-        before, self.known = self.known, event
-        if before is None or (before.state, before.holder) != (event.state, event.holder):
-            self._tell(event)
+        previous, self.last_event = self.last_event, event
+        if previous is None or (previous.state, previous.holder) != (event.state, event.holder):
+            self._on_change(event)
 
 
 class KeyLog:
-    """Logs who takes the key, and when nobody has it. Changes that were only learnt later (``exact`` is False) are left
-    out."""
+    """A writer of leader key changes into the lab's event log.
+
+    Args:
+        log_directory: The directory of the event log.
+    """
 
     def __init__(self, log_directory: Path) -> None:
         self._log_directory = log_directory
         self._holder: str | None = None
 
     def add(self, event: KeyEvent) -> None:
+        """Log that a member has taken the leader key, or that the key is gone.
+
+        Args:
+            event: A change of the key. It is not logged if it is inexact, unknown, or leaves the holder unchanged.
+        """
         if event.state == "unknown":
             return
-        before, self._holder = self._holder, event.holder
-        if not event.exact or event.holder == before:
+        previous_holder, self._holder = self._holder, event.holder
+        if not event.exact or event.holder == previous_holder:
             return
         if event.holder is None:
             say(self._log_directory, tr("leader key gone"))

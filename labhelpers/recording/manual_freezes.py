@@ -1,6 +1,6 @@
-"""Nodes frozen manually with ``lxc-freeze``, timed by LXC state.
+"""Detects nodes that were frozen manually with ``lxc-freeze``, from their recorded LXC states.
 
-The incidents' journal gets them a moment later, node by node. On the time axis, nodes frozen together are one incident,
+The incident journal lists them a moment later, node by node. On the time axis, nodes frozen together are one incident,
 with the catalogue's name.
 """
 
@@ -21,7 +21,13 @@ TOGETHER_SECONDS = 10.0
 
 @dataclass(frozen=True, slots=True)
 class ManualFreeze:
-    """A node that was frozen; ``end`` None: it still is. Monotonic seconds."""
+    """A period in which one node was frozen.
+
+    Attributes:
+        node: The node's name.
+        begin: The time of the freeze, in monotonic seconds.
+        end: The time of the thaw, in monotonic seconds; None while the node is frozen.
+    """
 
     node: str
     begin: float
@@ -29,55 +35,71 @@ class ManualFreeze:
 
 
 def manual_mark(recording: Recording) -> Mark | None:
-    """The mark for the latest nodes frozen manually, with an end once all of them run again; None if there are none."""
-    found = _last_together(_manual_freezes(recording))
-    if not found:
+    """Build the mark for the latest group of manually frozen nodes.
+
+    Args:
+        recording: The recording with the nodes' state changes.
+
+    Returns:
+        The mark, which has an end once none of the nodes is frozen; None if there was no manual freeze.
+    """
+    freezes = _last_together(_manual_freezes(recording))
+    if not freezes:
         return None
-    nodes = tuple(sorted({one.node for one in found}))
-    begin = min(one.begin for one in found)
-    ends = [one.end for one in found if one.end is not None]
-    until = max(ends) if len(ends) == len(found) else None
+    nodes = tuple(sorted({freeze.node for freeze in freezes}))
+    begin = min(freeze.begin for freeze in freezes)
+    ends = [freeze.end for freeze in freezes if freeze.end is not None]
+    until = max(ends) if len(ends) == len(freezes) else None
     return Mark(begin, f"by-hand-{begin:.3f}", _kind(recording, nodes, begin), nodes, until=until, origin="by-hand")
 
 
 def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
-    """All freezes that no incident in the journal explains, in order of their beginning."""
-    begun: dict[str, float] = {}
-    found: list[ManualFreeze] = []
+    """Return the freezes that no incident in the journal explains, sorted by their start."""
+    frozen_since: dict[str, float] = {}
+    freezes: list[ManualFreeze] = []
     for change in sorted(recording.node_changes, key=lambda c: c.at):
         if change.state == "frozen":
-            begun.setdefault(change.node, change.at)
-        elif change.node in begun:
-            found.append(ManualFreeze(change.node, begun.pop(change.node), change.at))
-    found += [ManualFreeze(node, at, None) for node, at in begun.items()]
-    told = [mark for mark in recording.marks if mark.is_incident and mark.origin == "told"]
-    return sorted((one for one in found if not any(_tells(mark, one) for mark in told)), key=lambda one: one.begin)
+            frozen_since.setdefault(change.node, change.at)
+        elif change.node in frozen_since:
+            freezes.append(ManualFreeze(change.node, frozen_since.pop(change.node), change.at))
+    freezes += [ManualFreeze(node, at, None) for node, at in frozen_since.items()]
+    incident_marks = [mark for mark in recording.marks if mark.is_incident and mark.origin == "told"]
+    return sorted(
+        (freeze for freeze in freezes if not any(_explains(mark, freeze) for mark in incident_marks)),
+        key=lambda freeze: freeze.begin,
+    )
 
 
-def _tells(mark: Mark, one: ManualFreeze) -> bool:
-    begun = mark.begun_at
+def _explains(mark: Mark, freeze: ManualFreeze) -> bool:
+    begun_at = mark.begun_at
     until = mark.until if mark.until is not None else float("inf")
-    return one.node in mark.nodes and begun - BEFORE_SECONDS <= one.begin <= until
+    return freeze.node in mark.nodes and begun_at - BEFORE_SECONDS <= freeze.begin <= until
 
 
-def _last_together(found: Sequence[ManualFreeze]) -> list[ManualFreeze]:
-    """The last freeze, and earlier ones that overlap it or began shortly before it."""
-    together: list[ManualFreeze] = []
-    for one in reversed(found):
-        first = min((other.begin for other in together), default=one.begin)
-        if one.end is None or one.end >= first or first - one.begin <= TOGETHER_SECONDS:
-            together.append(one)
-    return together
+def _last_together(freezes: Sequence[ManualFreeze]) -> list[ManualFreeze]:
+    """Return the last freeze, and earlier ones that overlap it or began shortly before it."""
+    group: list[ManualFreeze] = []
+    for freeze in reversed(freezes):
+        first = min((other.begin for other in group), default=freeze.begin)
+        if freeze.end is None or freeze.end >= first or first - freeze.begin <= TOGETHER_SECONDS:
+            group.append(freeze)
+    return group
 
 
 def _kind(recording: Recording, nodes: Sequence[str], begin: float) -> str:
-    """The corresponding incident in the catalogue."""
-    arbiters = recording.header.etcd if recording.header else ()
-    whole, etcd = len(arbiters), sum(node in arbiters for node in nodes)
-    aim: TargetKind
-    if etcd:
-        aim = "etcd-all" if etcd == whole else "etcd-majority" if etcd > whole // 2 else "etcd-follower"
+    """Return the id of the catalogue's incident that freezes such nodes."""
+    etcd_members = recording.header.etcd if recording.header else ()
+    etcd_count, frozen_count = len(etcd_members), sum(node in etcd_members for node in nodes)
+    target: TargetKind
+    if frozen_count:
+        target = (
+            "etcd-all"
+            if frozen_count == etcd_count
+            else "etcd-majority"
+            if frozen_count > etcd_count // 2
+            else "etcd-follower"
+        )
     else:
         key = last_holder(recording.keys, begin)
-        aim = "leader" if key is not None and key.holder in nodes else "replica"
-    return freezing(aim).id
+        target = "leader" if key is not None and key.holder in nodes else "replica"
+    return freezing(target).id

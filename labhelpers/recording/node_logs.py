@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 TIMEOUT_SECONDS = 5.0
 
-_PATRONI_SAYS = (
+_PATRONI_MESSAGES = (
     ("takes the key", "promoted self to leader"),
     ("gave up the key", "demoting self"),
     ("gave up the key", "demoted self"),
@@ -31,15 +31,23 @@ _PATRONI_SAYS = (
     ("rewinds", "running pg_rewind"),
     ("rebuilt", "replica has been created"),
 )
-"""Patroni's messages, and our events."""
+"""Pairs of our name for an event and the text in Patroni's log that indicates it."""
 
 _HISTORY = re.compile(r"^history (?:.*/)?([0-9A-F]{8})\.history (\d+\.\d+)$")
 _JOURNAL = re.compile(r"^(\d+\.\d+) \S+ \S+: (.*)$")
 
 
 def script(version: str, since_wall: float) -> str:
-    """The shell script that prints both sources. It only reads."""
-    patterns = "|".join(re.escape(words) for _, words in _PATRONI_SAYS)
+    """Build the read-only shell script that prints a node's history files and Patroni's relevant log lines.
+
+    Args:
+        version: PostgreSQL's major version.
+        since_wall: The earliest log time to print, in seconds since 1970.
+
+    Returns:
+        The script, whose output ``parse`` reads.
+    """
+    patterns = "|".join(re.escape(message) for _, message in _PATRONI_MESSAGES)
     return (
         f"stat -c 'history %n %.6Y' /var/lib/postgresql/{version}/main/pg_wal/*.history 2>/dev/null\n"
         f"journalctl -q --no-pager -o short-unix -u 'patroni*' --since '@{int(since_wall)}' 2>/dev/null "
@@ -49,20 +57,26 @@ def script(version: str, since_wall: float) -> str:
 
 
 def parse(node: str, text: str, header: Header, since: float) -> Iterator[NodeEvent]:
-    """The events in the script's output that are not older than ``since`` (monotonic seconds)."""
+    """Parse the output of ``script``.
+
+    Args:
+        node: The node on which the script ran.
+        text: The script's standard output.
+        header: The recording's header, which converts wall-clock times.
+        since: Older events are skipped; in monotonic seconds.
+
+    Yields:
+        The events, in the order of the output.
+    """
     for line in text.splitlines():
         if match := _HISTORY.match(line):
             event = NodeEvent(header.at_of(float(match[2])), node, "promoted", int(match[1], 16), source="history file")
         elif match := _JOURNAL.match(line):
-            what = next((ours for ours, theirs in _PATRONI_SAYS if theirs in match[2]), None)
-            if what is None:
+            event_name = next((name for name, message in _PATRONI_MESSAGES if message in match[2]), None)
+            if event_name is None:
                 continue
             event = NodeEvent(
-                header.at_of(float(match[1])),
-                node,
-                what,
-                source="patroni log",
-                detail=match[2].strip()[-160:],
+                header.at_of(float(match[1])), node, event_name, source="patroni log", detail=match[2].strip()[-160:]
             )
         else:
             continue
@@ -71,7 +85,17 @@ def parse(node: str, text: str, header: Header, since: float) -> Iterator[NodeEv
 
 
 def read_events(lab: Lab, nodes: Iterable[str], header: Header, since: float) -> list[NodeEvent]:
-    """The events of these nodes since then, in order; a node that does not answer within 5 s adds none."""
+    """Read the events in the logs of running nodes. A node that does not answer within 5 seconds adds none.
+
+    Args:
+        lab: The recorded lab.
+        nodes: The names of the PostgreSQL nodes to read.
+        header: The recording's header, which converts wall-clock times.
+        since: Older events are skipped; in monotonic seconds.
+
+    Returns:
+        The events in time order.
+    """
     running = [node for node in nodes if lab.containers.state(node) == "running"]
     text = script(lab.topology.postgres_version, header.wall_of(since))
     events: list[NodeEvent] = []

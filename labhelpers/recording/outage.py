@@ -1,11 +1,12 @@
-"""Measures an outage and divides it into layers: fault → key gone → new leader → promoted → first acknowledged commit.
+"""Measures an outage and divides it into phases: fault → key gone → new leader → promoted → first commit.
 
-No time stamp comes from the sampler. The fault's comes from its mark (for a freeze, from LXC's state, read twenty times
-a second), the key's from the watch on etcd, the promotion's from the new leader's own history, and the client's from
-the client. An event that nobody observed is None, and the layers on both sides of it are merged.
+No time stamp comes from the periodic samples. The fault's comes from its mark (for a freeze, from LXC's state, read
+twenty times a second), the leader key's from the watch on etcd, the promotion's from the new leader's own history, and
+the client's from the client. An event that was not observed is None, and the phases (``Layer``) on both sides of it are
+merged.
 
-No outage is made of a time in which the client itself did not run (``stalls.py``). A wait that contains one lasted
-between two bounds.
+Time in which the client itself did not run (``stalls.py``) never counts as an outage. For a wait that contains such a
+stall, only a lower and an upper bound are known.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, TypeAlias
 
-from labhelpers.common.i18n import seconds as written
+from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.common.i18n import tr
 from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
 from labhelpers.recording.history import Recording
@@ -22,25 +23,31 @@ from labhelpers.recording.stalls import Stall, notable, running_seconds, stalls_
 from labhelpers.simulation.prediction import Prediction
 
 LEAST_GAP_SECONDS = 0.3
-"""A client's pause shorter than this is its pace, not an outage."""
+"""A shorter pause between a client's commits is normal, not an outage."""
 PACES_IN_A_GAP = 3
 """A delayed client misses one or two commits; more is an outage."""
-ACT_WITHIN_SECONDS = 10.0
-"""An incident's act follows its entry in the journal within this time, on a slow machine too."""
+MAX_ACTION_SECONDS = 10.0
+"""An incident's action follows its entry in the journal within this time, even on a slow machine."""
 AFTERMATH_SECONDS = 10.0
-"""An outage that begins later than this after an incident's end is not caused by it (after loop_wait, every member has
-reacted)."""
+"""An incident causes no outage that begins this long after its end: all members react within ``loop_wait``."""
 TOLERATED_SHARE = 0.1
-"""A wait has a length, and not two bounds, if less than this was unmeasured."""
+"""A wait is reported as one duration, not as two bounds, if at most this share of it was not measured."""
 BEFORE_SECONDS = 0.3
-"""A mark is written just after the act, so an effect of the act may be slightly older than its mark."""
+"""A mark is written just after its action, so the action's effects may precede the mark by this much."""
 
 LayerName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
 
 
 @dataclass(frozen=True, slots=True)
 class Layer:
-    """One part of the outage. ``begin_seconds`` counts from the fault."""
+    """One phase of an outage.
+
+    Attributes:
+        name: The phase's identifier.
+        begin_seconds: The start, in seconds after the fault.
+        seconds: The duration.
+        source: The origin of the time stamp that ends the phase, such as ``etcd watch``.
+    """
 
     name: LayerName
     begin_seconds: float
@@ -49,6 +56,7 @@ class Layer:
 
     @property
     def title(self) -> str:
+        """The translated name of the phase."""
         return {
             "writes go on": tr("writes go on"),
             "detect": tr("detect"),
@@ -60,12 +68,34 @@ class Layer:
 
     @property
     def explained_title(self) -> str:
+        """The title, with an explanation for the phase ``detect``."""
         return tr("detect: the leader key expires after its ttl") if self.name == "detect" else self.title
 
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """What happened after one fault. Times are monotonic seconds; None: not observed, or not yet."""
+    """The events after one fault. Times are monotonic seconds; None means not observed, or not yet.
+
+    Attributes:
+        fault_at: The time of the fault.
+        fault_source: The origin of ``fault_at``: ``mark``, ``lxc``, ``etcd watch`` or ``client``.
+        client: The name of the client whose wait was measured.
+        last_commit_at: The time of the client's last acknowledged commit before its wait.
+        key_gone_at: The time when the old leader lost the leader key.
+        key_taken_at: The time when the leader key was acquired again.
+        promoted_at: The time of the new leader's promotion.
+        first_commit_at: The time of the client's first acknowledged commit after its wait.
+        old_leader: The holder of the leader key before the fault.
+        new_leader: The member that then acquired the leader key, or else the old leader.
+        old_timeline: The timeline of the last commit before the wait.
+        new_timeline: The timeline of the first commit after the wait, or else of the promotion.
+        promoted_source: The origin of ``promoted_at``, such as ``history file``.
+        prediction: The prediction with which the outage is compared.
+        observed_until: The start of the next incident, or the end of the recording.
+        fault_until: The time when the fault was undone.
+        wrote_before: Whether the client committed before the fault. Otherwise the start of its outage is unknown.
+        stalls: The client's own stalls during its wait or, if it did not wait, after the fault.
+    """
 
     fault_at: float
     fault_source: str
@@ -83,30 +113,29 @@ class Outage:
     prediction: Prediction | None
     observed_until: float
     fault_until: float | None = None
-    """When the fault was undone."""
     wrote_before: bool = True
-    """Whether the client had a commit before the fault. Without one, nobody knows when its outage began."""
     stalls: tuple[Stall, ...] = ()
-    """When the client itself did not run: while it waited, or after the fault if it did not have to wait."""
 
     @property
     def interrupted(self) -> bool:
-        """Whether the client had to wait, as far as it was measured."""
+        """True if the client had to wait, as far as it was measured."""
         return self.last_commit_at is not None
 
     @property
     def undisturbed(self) -> bool:
-        """Whether the client noticed nothing."""
+        """True if the client committed before the fault, and neither waited nor stalled after it."""
         return self.wrote_before and not self.interrupted and not self.stalls
 
     @property
     def is_over(self) -> bool:
+        """True if the client commits again, or never had to wait."""
         return not self.interrupted or self.first_commit_at is not None
 
     @property
     def client_seconds(self) -> float | None:
-        """From the client's last acknowledged commit to the first one after; None if it is still waiting, never
-        waited, or did not run itself for a part of that time.
+        """The time from the client's last acknowledged commit to the first one after the outage.
+
+        None if the client is still waiting, never waited, or was stalled for too much of that time.
         """
         if self.last_commit_at is None or self.first_commit_at is None or not self.is_measured:
             return None
@@ -114,53 +143,56 @@ class Outage:
 
     @property
     def bounds(self) -> tuple[float, float]:
-        """How long the client has waited, at least and at most (seconds)."""
+        """The lower and the upper bound of the client's wait so far, in seconds."""
         if self.last_commit_at is None:
-            return 0.0, max((each.seconds for each in self.stalls), default=0.0)
+            return 0.0, max((stall.seconds for stall in self.stalls), default=0.0)
         until = self.observed_until if self.first_commit_at is None else self.first_commit_at
-        most = until - self.last_commit_at + sum(each.slept_seconds for each in self.stalls)
-        return most - sum(each.seconds for each in self.stalls), most
+        most = until - self.last_commit_at + sum(stall.slept_seconds for stall in self.stalls)
+        return most - sum(stall.seconds for stall in self.stalls), most
 
     @property
     def is_measured(self) -> bool:
-        """Whether the client ran nearly all the time, so that its wait has a length."""
+        """True if the client ran nearly all the time, so that its wait can be given as one duration."""
         least, most = self.bounds
         return most - least <= max(LEAST_GAP_SECONDS, TOLERATED_SHARE * most)
 
     @property
     def waited_seconds(self) -> float | None:
-        """How long the client waited: 0 if it noticed nothing; None if it is still waiting, or was not measured."""
+        """The client's wait: 0 if it noticed nothing; None if it is still waiting or was not measured."""
         return 0.0 if self.undisturbed else self.client_seconds
 
     @property
     def seconds(self) -> float | None:
-        """From the fault to the client's first acknowledged commit: what a prediction is about. None if
-        :attr:`client_seconds` is."""
+        """The time from the fault to the client's next acknowledged commit; None if ``client_seconds`` is None.
+
+        This is the time that predictions usually refer to.
+        """
         if self.client_seconds is None or self.first_commit_at is None:
             return None
         return self.first_commit_at - self.fault_at
 
     @property
     def failed_over(self) -> bool:
+        """True if another member has become the leader."""
         return self.new_leader is not None and self.new_leader != self.old_leader
 
     @property
     def within_prediction(self) -> bool | None:
-        """Whether it happened inside the predicted interval; None if there is nothing to compare."""
+        """True if ``measured_seconds`` lies in the predicted interval; None if there is nothing to compare."""
         measured = self.measured_seconds
         return None if self.prediction is None or measured is None else self.prediction.contains(measured)
 
     @property
     def outcome_predicted(self) -> bool | None:
-        """Whether the new leader is a predicted one; None if there was no prediction, or the outage is not over."""
-        foreseen = self.prediction
-        if foreseen is None or foreseen.measure is None or self.old_leader is None:
+        """True if the new leader is a predicted one; None without a prediction, or while the outcome is open."""
+        prediction = self.prediction
+        if prediction is None or prediction.measure is None or self.old_leader is None:
             return None
-        if not foreseen.another_leader:  # as long as nobody repairs it
+        if not prediction.another_leader:  # as long as nobody repairs it
             return not self.failed_over or self._repaired_before_failover
         if not self.failed_over:
             return None if self.interrupted and not self.is_over else False
-        return not foreseen.leaders or self.new_leader in foreseen.leaders
+        return not prediction.leaders or self.new_leader in prediction.leaders
 
     @property
     def _repaired_before_failover(self) -> bool:
@@ -168,8 +200,10 @@ class Outage:
 
     @property
     def measured_seconds(self) -> float | None:
-        """The measured time that corresponds to the prediction: from the fault until writes stop, until they are back,
-        or until there is a second leader.
+        """The measured counterpart of the predicted time; None if there is none.
+
+        Depending on the prediction, this is the client's pause, or the time from the fault until writes stop, until
+        they resume, or until a second leader is promoted.
         """
         measure = self.prediction.measure if self.prediction is not None else "first commit"
         if measure is None or not self.wrote_before or not (self.is_measured or measure == "promotion"):
@@ -184,18 +218,14 @@ class Outage:
 
     @property
     def layers(self) -> tuple[Layer, ...]:
-        """The layers of the outage in order; each begins at the end of the one before."""
+        """The consecutive phases of the outage; empty if the client did not wait or was not measured."""
         if not self.interrupted or not self.is_measured:
             return ()
         stamps: list[tuple[LayerName, float | None, str]] = [
             ("detect", self.key_gone_at, "etcd watch"),
             ("elect", self.key_taken_at, "etcd watch"),
             ("promote", self.promoted_at, self.promoted_source or ""),
-            (
-                "reconnect" if self.key_taken_at or self.promoted_at else "wait",
-                self.first_commit_at,
-                "client",
-            ),
+            ("reconnect" if self.key_taken_at or self.promoted_at else "wait", self.first_commit_at, "client"),
         ]
         layers: list[Layer] = []
         begin = self.fault_at
@@ -212,23 +242,25 @@ class Outage:
         return tuple(layers)
 
     def sentence(self) -> str:
-        """What happened, in one sentence."""
+        """Return a translated summary of the outage and, once it is over, of how it compares with the prediction."""
         if not self.wrote_before:
             return tr("No client had written before the fault, so the outage was not measured.")
         if self.undisturbed:
             return tr("Clients noticed nothing: writes went on.")
-        waited = self._written_bounds()
+        waited = self._bounds_text()
         if not self.is_over and self.is_measured:
             return tr("Nobody has been able to write for {since}.", since=waited)
         if not self.is_over:
-            found = [tr("The client has been waiting for {waited}.", waited=waited), self._stall_words()]
+            sentences = [tr("The client has been waiting for {waited}.", waited=waited), self._stall_sentence()]
             if self.failed_over:
                 new, old = self.new_leader, self.old_leader
-                found.insert(0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + ".")
-            return " ".join(found)
+                sentences.insert(
+                    0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + "."
+                )
+            return " ".join(sentences)
         if self.failed_over:
             timeline = f" (timeline {self.new_timeline})" if self.new_timeline else ""
-            said = tr(
+            text = tr(
                 "{new_leader}{timeline} took over from {old_leader}; clients waited {waited}",
                 new_leader=self.new_leader,
                 timeline=timeline,
@@ -237,36 +269,38 @@ class Outage:
             )
         else:
             leader = self.old_leader or tr("the leader")
-            said = tr("{leader} is still the leader; clients waited {waited}", leader=leader, waited=waited)
+            text = tr("{leader} is still the leader; clients waited {waited}", leader=leader, waited=waited)
         waiting = [layer for layer in self.layers if layer.name != "writes go on"]
-        parts = ", ".join(f"{layer.title} {written(layer.seconds)}" for layer in waiting)
-        said += f" ({parts})" if len(waiting) > 1 else ""
-        explained = [] if self.is_measured else [self._stall_words()]
-        return " ".join([f"{said}.", *explained, *self._verdicts()])
+        parts = ", ".join(f"{layer.title} {format_seconds(layer.seconds)}" for layer in waiting)
+        text += f" ({parts})" if len(waiting) > 1 else ""
+        stall_sentences = [] if self.is_measured else [self._stall_sentence()]
+        return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])
 
     @property
     def waited_words(self) -> str | None:
-        """``32.1 s``, how long the client waited, or ``at least 3.5 s, at most 93.5 s`` if it did not run all the time;
-        None if it noticed nothing, still waits or was not measured at all."""
-        return None if self.is_measured and self.client_seconds is None else self._written_bounds()
+        """The client's wait as text: ``32.1 s``, or ``at least 3.5 s, at most 93.5 s`` if the client stalled.
 
-    def _written_bounds(self) -> str:
+        None if the client noticed nothing, is still waiting, or was not measured at all.
+        """
+        return None if self.is_measured and self.client_seconds is None else self._bounds_text()
+
+    def _bounds_text(self) -> str:
         least, most = self.bounds
         if self.is_measured:
-            return written(most)
+            return format_seconds(most)
         if not self.interrupted:
-            return tr("at most {most}, if at all", most=written(most))
-        return tr("at least {least}, at most {most}", least=written(least), most=written(most))
+            return tr("at most {most}, if at all", most=format_seconds(most))
+        return tr("at least {least}, at most {most}", least=format_seconds(least), most=format_seconds(most))
 
-    def _stall_words(self) -> str:
-        stood = written(sum(each.seconds for each in self.stalls))
-        return tr("The client itself did not run for {stood}, and measured nothing in that time.", stood=stood)
+    def _stall_sentence(self) -> str:
+        duration = format_seconds(sum(stall.seconds for stall in self.stalls))
+        return tr("The client itself did not run for {stood}, and measured nothing in that time.", stood=duration)
 
     def _verdicts(self) -> list[str]:
-        """The sentences that compare the outcome and the interval with the prediction."""
-        found = []
+        """Return the sentences that compare the outcome and the duration with the prediction."""
+        sentences = []
         if self.prediction is not None and self.outcome_predicted is not None:
-            found.append(
+            sentences.append(
                 tr("The outcome was as predicted.")
                 if self.outcome_predicted
                 else tr(
@@ -275,13 +309,19 @@ class Outage:
             )
         measured = self.measured_seconds
         if self.prediction is not None and measured is not None:
-            found.append(self.prediction.verdict(measured))
-        return found
+            sentences.append(self.prediction.verdict(measured))
+        return sentences
 
 
 @dataclass(frozen=True, slots=True)
 class Gap:
-    """A client's longest time without an acknowledged commit. ``after`` None: it is still waiting."""
+    """A client's longest time without an acknowledged commit.
+
+    Attributes:
+        client: The client's name.
+        before: The last acknowledged attempt before the gap.
+        after: The first acknowledged attempt after the gap; None if the client is still waiting.
+    """
 
     client: str
     before: Attempt
@@ -289,7 +329,14 @@ class Gap:
 
 
 def least_gap_seconds(rate: float | None) -> float:
-    """The shortest pause that is an outage, for a client with so many commits a second (None: no pace of its own)."""
+    """Return the shortest pause between commits that counts as an outage.
+
+    Args:
+        rate: The client's commits a second; None if it commits as fast as possible.
+
+    Returns:
+        The pause, in seconds.
+    """
     return max(LEAST_GAP_SECONDS, PACES_IN_A_GAP / rate if rate else 0.0)
 
 
@@ -298,77 +345,100 @@ def longest_gap(
     client: ClientInfo,
     begin: float,
     end: float,
-    begun_until: float = float("inf"),
-    standstills: Sequence[Stall] = (),
+    latest_begin: float = float("inf"),
+    stalls: Sequence[Stall] = (),
 ) -> Gap | None:
-    """The client's longest pause that ends after ``begin`` and starts before ``end``, and not after ``begun_until``;
-    None if it never paused. The client's ``standstills`` do not count.
+    """Find a client's longest pause between acknowledged commits.
 
-    ``attempts`` are those of this client, in order of their end. An answer that was read after a standstill may have
-    come at its beginning.
+    A response that the client read after a stall may have arrived at the stall's start, so the pause starts there.
+
+    Args:
+        attempts: The client's attempts, sorted by the time at which they finished.
+        client: The client, whose rate determines the shortest pause that counts.
+        begin: The pause must end after this time, in monotonic seconds.
+        end: The pause must start before this time, in monotonic seconds.
+        latest_begin: The pause must not start after this time, in monotonic seconds.
+        stalls: The client's own stalls, which are subtracted from each pause.
+
+    Returns:
+        The longest pause; None if the client never paused.
     """
     least = least_gap_seconds(client.rate)
     acknowledged = [attempt for attempt in attempts if attempt.outcome == "acknowledged"]
     best: tuple[float, Gap] | None = None
     for before, after in zip(acknowledged, [*acknowledged[1:], None], strict=False):
         until = after.finished if after else end
-        if until <= begin or before.finished > min(end - least, begun_until):
+        if until <= begin or before.finished > min(end - least, latest_begin):
             continue
         if until - before.finished < least:
             continue
-        length = running_seconds(standstills, before.finished, until)
+        length = running_seconds(stalls, before.finished, until)
         if length >= least and (best is None or length > best[0]):
             best = length, Gap(client.client, before, after)
     if best is None:
         return None
     gap = best[1]
-    unread = stalls_between(standstills, gap.before.at, gap.before.finished)
-    return replace(gap, before=replace(gap.before, finished=unread[0].begin)) if unread else gap
+    stalls_in_attempt = stalls_between(stalls, gap.before.at, gap.before.finished)
+    return replace(gap, before=replace(gap.before, finished=stalls_in_attempt[0].begin)) if stalls_in_attempt else gap
 
 
 def find_fault(recording: Recording) -> Mark | None:
-    """The latest marked incident."""
+    """Find the latest marked incident.
+
+    Args:
+        recording: The recording to search.
+
+    Returns:
+        The incident's mark; None if there is none.
+    """
     incidents = [mark for mark in recording.marks if mark.is_incident]
     return incidents[-1] if incidents else None
 
 
 def measure_outage(
-    recording: Recording,
-    fault: Mark | None = None,
-    *,
-    prediction: Prediction | None = None,
-    client: str | None = None,
+    recording: Recording, fault: Mark | None = None, *, prediction: Prediction | None = None, client: str | None = None
 ) -> Outage | None:
-    """The outage after ``fault`` (the latest marked incident, else the one that LXC or the leader key shows), up to
-    the next incident's beginning or the recording's end. None if there was no fault.
+    """Measure the outage after a fault, up to the start of the next incident or the end of the recording.
+
+    Args:
+        recording: The recording, which may still be running.
+        fault: The incident's mark. By default the latest marked incident, or else the first fault that the containers'
+            states or the leader key show.
+        prediction: The prediction with which to compare the outage.
+        client: The name of the client to measure. By default the first one that is not pinned to a node.
+
+    Returns:
+        The outage; None if there was no fault.
     """
     fault = fault or find_fault(recording)
     at, source = _marked_fault(recording, fault) if fault else _unmarked_fault(recording)
     if at is None:
         return None
-    ordered = fault.ordered_at if fault and fault.ordered_at is not None else at
-    hidden = recording.stalls.hides(at) if fault is None or fault.origin != "told" else None
-    if hidden:
-        ordered = min(ordered, hidden.begin)
-    others = [mark for mark in recording.marks if mark.is_incident and not (fault and mark.id == fault.id)]
-    later = [mark.at for mark in others if mark.at > at]
-    end = min(later, default=recording.end)
-    before = last_holder(recording.keys, ordered)
-    begun_until = fault.until + AFTERMATH_SECONDS if fault and fault.until is not None else float("inf")
-    measured = _measured_client(recording, client, at)
-    gap, standstills = (
-        _client_gap(recording, measured, ordered - BEFORE_SECONDS, end, begun_until) if measured else (None, ())
+    ordered_at = fault.ordered_at if fault and fault.ordered_at is not None else at
+    hiding_stall = recording.stalls.hides(at) if fault is None or fault.origin != "told" else None
+    if hiding_stall:
+        ordered_at = min(ordered_at, hiding_stall.begin)
+    other_marks = [mark for mark in recording.marks if mark.is_incident and not (fault and mark.id == fault.id)]
+    later_starts = [mark.at for mark in other_marks if mark.at > at]
+    end = min(later_starts, default=recording.end)
+    old_key = last_holder(recording.keys, ordered_at)
+    latest_begin = fault.until + AFTERMATH_SECONDS if fault and fault.until is not None else float("inf")
+    measured_client = _measured_client(recording, client, at)
+    gap, stalls = (
+        _client_gap(recording, measured_client, ordered_at - BEFORE_SECONDS, end, latest_begin)
+        if measured_client
+        else (None, ())
     )
-    gone, taken = _key_changes(recording.keys, before, ordered - BEFORE_SECONDS, end)
-    gone_at, taken_at = _seen_at(recording, gone or taken), _seen_at(recording, taken)
-    leader = taken.holder if taken else before.holder if before else None
-    promoted = _promotion(recording.events, leader, gone_at or ordered, end) if taken else None
+    release, acquisition = _key_changes(recording.keys, old_key, ordered_at - BEFORE_SECONDS, end)
+    gone_at, taken_at = _change_time(recording, release or acquisition), _change_time(recording, acquisition)
+    leader = acquisition.holder if acquisition else old_key.holder if old_key else None
+    promotion = _promotion(recording.events, leader, gone_at or ordered_at, end) if acquisition else None
     first = gap.after if gap else None
     last = gap.before if gap else None
-    if gone and gone.exact and gone_at is not None:
+    if release and release.exact and gone_at is not None:
         at = min(at, gone_at)
-    # the act took some time, and had an effect before its end
-    if (source == "mark" or hidden) and last and ordered <= last.finished < at:
+    # The action took some time, and had an effect before it completed.
+    if (source == "mark" or hiding_stall) and last and ordered_at <= last.finished < at:
         at, source = last.finished, "client"
     return Outage(
         fault_at=at,
@@ -377,42 +447,42 @@ def measure_outage(
         last_commit_at=last.finished if last else None,
         key_gone_at=gone_at,
         key_taken_at=taken_at,
-        promoted_at=promoted.at if promoted else None,
+        promoted_at=promotion.at if promotion else None,
         first_commit_at=first.finished if first else None,
-        old_leader=before.holder if before else None,
+        old_leader=old_key.holder if old_key else None,
         new_leader=leader,
         old_timeline=last.timeline if last else None,
-        new_timeline=(first.timeline if first else None) or (promoted.timeline if promoted else None),
-        promoted_source=promoted.source if promoted else None,
+        new_timeline=(first.timeline if first else None) or (promotion.timeline if promotion else None),
+        promoted_source=promotion.source if promotion else None,
         prediction=prediction,
         observed_until=end,
         fault_until=fault.until if fault else None,
-        wrote_before=measured is not None,
-        stalls=standstills,
+        wrote_before=measured_client is not None,
+        stalls=stalls,
     )
 
 
 def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
-    """The exact time of a marked fault.
+    """Return the exact time of a marked fault, and the source of that time.
 
     LXC's state gives the exact time of a freeze, but not of a stop: the container ends after its services (in a clean
     shutdown) or after its network link (in a power cut).
     """
-    begun = fault.begun_at
+    begun_at = fault.begun_at
     for change in sorted(recording.node_changes, key=lambda c: c.at):
-        in_time = begun - BEFORE_SECONDS <= change.at <= fault.at + ACT_WITHIN_SECONDS
+        in_time = begun_at - BEFORE_SECONDS <= change.at <= fault.at + MAX_ACTION_SECONDS
         if in_time and change.node in fault.nodes and change.state == "frozen":
             return (fault.at, "mark") if recording.stalls.hides(change.at) else (change.at, "lxc")
     return fault.at, "mark"
 
 
 def _unmarked_fault(recording: Recording) -> tuple[float | None, str]:
-    """A fault made by hand: the first node that LXC shows to stop running, else the first loss of the key."""
-    seen_running: set[str] = set()
+    """Return the time and source of an unmarked fault: the first node to stop running, else the first key loss."""
+    running_nodes: set[str] = set()
     for change in sorted(recording.node_changes, key=lambda c: c.at):
         if change.state == "running":
-            seen_running.add(change.node)
-        elif change.node in seen_running:
+            running_nodes.add(change.node)
+        elif change.node in running_nodes:
             return change.at, "lxc"
     for event in recording.keys:
         if event.state == "absent" and event.exact:
@@ -421,60 +491,77 @@ def _unmarked_fault(recording: Recording) -> tuple[float | None, str]:
 
 
 def last_holder(keys: Iterable[KeyEvent], at: float) -> KeyEvent | None:
-    """The holder of the key just before a fault (a release caused by the act may be slightly older than its mark)."""
-    held = [event for event in keys if event.state == "held" and event.at <= at]
-    return held[-1] if held else None
+    """Find the last holder of the leader key before a fault.
+
+    Releases are ignored, because a release caused by the fault may be slightly older than the fault's mark.
+
+    Args:
+        keys: The changes of the leader key, in time order.
+        at: The time of the fault, in monotonic seconds.
+
+    Returns:
+        The last event in which a member held the key; None if there is none.
+    """
+    acquisitions = [event for event in keys if event.state == "held" and event.at <= at]
+    return acquisitions[-1] if acquisitions else None
 
 
 def _key_changes(
-    keys: Iterable[KeyEvent], before: KeyEvent | None, begin: float, end: float
+    keys: Iterable[KeyEvent], old_key: KeyEvent | None, begin: float, end: float
 ) -> tuple[KeyEvent | None, KeyEvent | None]:
-    """When the key was lost, and who took it then. The same holder again counts only if the key was lost."""
-    gone: KeyEvent | None = None
+    """Return the loss of the leader key and its next acquisition. The old holder counts only after a loss."""
+    release: KeyEvent | None = None
     for event in keys:
         if not begin <= event.at <= end:
             continue
         if event.state == "absent":
-            gone = gone or event
-        elif event.state == "held" and (gone or before is None or event.holder != before.holder):
-            return gone, event
-    return gone, None
+            release = release or event
+        elif event.state == "held" and (release or old_key is None or event.holder != old_key.holder):
+            return release, event
+    return release, None
 
 
-def _seen_at(recording: Recording, event: KeyEvent | None) -> float | None:
-    """When the key changed; None if the sampler did not run then."""
+def _change_time(recording: Recording, event: KeyEvent | None) -> float | None:
+    """Return the time of a change of the leader key; None if the sampler was stalled then."""
     return None if event is None or recording.stalls.hides(event.at) else event.at
 
 
 def _promotion(events: Iterable[NodeEvent], leader: str | None, since: float, end: float) -> NodeEvent | None:
-    """The time of the new leader's promotion: from its history file, else the first time its Patroni reported it as
-    leader."""
-    its = [event for event in events if event.node == leader and since <= event.at <= end]
-    for what in ("promoted", "leads"):
-        found = [event for event in its if event.what == what]
-        if found:
-            return min(found, key=lambda event: event.at)
+    """Return the new leader's promotion: from its history file, else its first report as the leader."""
+    leader_events = [event for event in events if event.node == leader and since <= event.at <= end]
+    for event_name in ("promoted", "leads"):
+        matches = [event for event in leader_events if event.what == event_name]
+        if matches:
+            return min(matches, key=lambda event: event.at)
     return None
 
 
 def _measured_client(recording: Recording, name: str | None, fault_at: float) -> ClientInfo | None:
-    """The given client, else the first ordinary one; None if it had no commit before the fault."""
-    known = recording.clients or [
-        ClientInfo(recording.begin, client, None, None) for client in sorted({a.client for a in recording.attempts})
+    """Return the named client, else the first ordinary one; None if it had no commit before the fault."""
+    clients = recording.clients or [
+        ClientInfo(recording.begin, client, None, None)
+        for client in sorted({attempt.client for attempt in recording.attempts})
     ]
-    chosen = [c for c in known if c.client == name] if name else sorted(known, key=lambda c: c.pinned_to is not None)
-    wrote_before = (a.client for a in recording.attempts if a.outcome == "acknowledged" and a.finished <= fault_at)
-    return chosen[0] if chosen and chosen[0].client in wrote_before else None
+    candidates = (
+        [info for info in clients if info.client == name]
+        if name
+        else sorted(clients, key=lambda info: info.pinned_to is not None)
+    )
+    wrote_before = (
+        attempt.client
+        for attempt in recording.attempts
+        if attempt.outcome == "acknowledged" and attempt.finished <= fault_at
+    )
+    return candidates[0] if candidates and candidates[0].client in wrote_before else None
 
 
 def _client_gap(
-    recording: Recording, client: ClientInfo, begin: float, end: float, begun_until: float
+    recording: Recording, client: ClientInfo, begin: float, end: float, latest_begin: float
 ) -> tuple[Gap | None, tuple[Stall, ...]]:
-    """The client's longest pause, up to its end, and when the client did not run in it; without a pause, its notable
-    standstills."""
+    """Return the client's longest pause with the stalls in it or, without a pause, its notable stalls."""
     end = min(end, recording.client_ends.get(client.client, end))
-    stood = recording.stalls.of(client.client, end)
-    gap = longest_gap(recording.attempts_of(client.client), client, begin, end, begun_until, stood)
+    stalls = recording.stalls.of(client.client, end)
+    gap = longest_gap(recording.attempts_of(client.client), client, begin, end, latest_begin, stalls)
     if gap is not None:
-        return gap, stalls_between(stood, gap.before.finished, gap.after.finished if gap.after else end)
-    return None, stalls_between(notable(stood), begin, min(end, begun_until))
+        return gap, stalls_between(stalls, gap.before.finished, gap.after.finished if gap.after else end)
+    return None, stalls_between(notable(stalls), begin, min(end, latest_begin))

@@ -28,12 +28,23 @@ def _integer(value: Any) -> int | None:
 def read_answer(
     body: Mapping[str, Any], *, at: float, member: str, node_state: NodeState | None, took_seconds: float
 ) -> MemberSample:
-    """The sample. Anything missing in the answer is unknown: a stopped PostgreSQL has no role, whatever it had."""
+    """Convert Patroni's response to ``GET /patroni`` into a sample.
+
+    Args:
+        body: The decoded JSON response.
+        at: The time of the response, in monotonic seconds.
+        member: The node that answered.
+        node_state: The container's state, if known.
+        took_seconds: The duration of the request.
+
+    Returns:
+        The sample. Values missing from the response are unknown, and a stopped PostgreSQL has no role.
+    """
     xlog = body.get("xlog")
     positions: Mapping[str, Any] = xlog if isinstance(xlog, Mapping) else {}
     state = body.get("state")
-    runs = bool(positions) or state in ("running", "streaming", "in archive recovery")
-    role = _ROLES.get(str(body.get("role"))) if runs else None
+    is_running = bool(positions) or state in ("running", "streaming", "in archive recovery")
+    role = _ROLES.get(str(body.get("role"))) if is_running else None
     paused = positions.get("paused")
     return MemberSample(
         at=at,
@@ -43,7 +54,7 @@ def read_answer(
         source="patroni",
         role=role,
         state=str(state) if state is not None else None,
-        timeline=_integer(body.get("timeline")) if runs else None,
+        timeline=_integer(body.get("timeline")) if is_running else None,
         in_recovery=None if role is None else role != "leader",
         location=_integer(positions.get("location")),
         replayed=_integer(positions.get("replayed_location")),

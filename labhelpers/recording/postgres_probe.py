@@ -1,4 +1,4 @@
-"""Asks a PostgreSQL directly while its Patroni does not answer.
+"""Queries a node's PostgreSQL directly while its Patroni does not answer.
 
 If Patroni is killed or frozen, its PostgreSQL stays writable. Without this probe, a chart would show one leader instead
 of two.
@@ -27,7 +27,12 @@ TIMEOUT_SECONDS = 0.8
 
 
 class PostgresProbe:
-    """An open connection to one node. ``look`` returns None if PostgreSQL does not answer either."""
+    """A connection to one node's PostgreSQL, opened at the first query and then kept.
+
+    Args:
+        member: The node's name.
+        conninfo: The libpq connection string for that node.
+    """
 
     def __init__(self, member: str, conninfo: str) -> None:
         self.member = member
@@ -35,6 +40,14 @@ class PostgresProbe:
         self._connection: psycopg.AsyncConnection[tuple[object, ...]] | None = None
 
     async def look(self, node_state: NodeState | None) -> MemberSample | None:
+        """Query the role, the timeline and the WAL positions.
+
+        Args:
+            node_state: The container's state, which is copied into the sample.
+
+        Returns:
+            The sample; None if PostgreSQL does not answer within ``TIMEOUT_SECONDS``.
+        """
         begin = time.monotonic()
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):

@@ -1,4 +1,4 @@
-"""A lab has one recording at a time, and it ends before the lab is put into another state or removed.
+"""Allows one recording of a lab at a time, and ends it before the lab is restored, stopped or removed.
 
 The command that changes the lab announces it in a file and waits until the recording has ended. So commits are counted
 while they still exist; after the change they would wrongly count as lost.
@@ -20,15 +20,20 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 
 LOCK = ".lock"
-ENDS_WITHIN_SECONDS = 20.0
-"""Clients and sampler end within 10 s; then the nodes' logs are read."""
+END_TIMEOUT_SECONDS = 20.0
+"""Seconds to wait for a recording to end: clients and sampler stop within 10 s, then the nodes' logs are read."""
 
 Command: TypeAlias = Literal["goto", "down", "stop"]
 
 
 @dataclass(frozen=True, slots=True)
 class LabChange:
-    """A command that changes the recorded lab. ``done``: the lab is no longer the one that was recorded."""
+    """The announcement of a command that changes the recorded lab.
+
+    Attributes:
+        command: The name of the command.
+        done: Whether the lab is no longer the one that was recorded.
+    """
 
     command: Command
     done: bool = False
@@ -42,9 +47,17 @@ class LabChange:
 
 
 def take_lock(directory: Path, lab: str) -> IO[bytes]:
-    """Take the lock for recording this lab, until the returned file is closed or the process ends.
+    """Take the lock for recording a lab.
 
-    Raises :class:`BusyError` if another recording has it.
+    Args:
+        directory: The directory of the lab's recordings.
+        lab: The lab's name, for the error message.
+
+    Returns:
+        The lock file. The lock is held until this file is closed or the process exits.
+
+    Raises:
+        BusyError: Another recording holds the lock.
     """
     lock = take(directory / LOCK, "recording")
     if lock is None:
@@ -55,8 +68,14 @@ def take_lock(directory: Path, lab: str) -> IO[bytes]:
 
 
 def end_recording(directory: Path, command: Command) -> None:
-    """End the running recording of the lab with this directory, because the command is about to change the lab. This is
-    reported on stderr. A recording that does not end in time is ignored."""
+    """End a lab's running recording, if any, and report that on stderr.
+
+    A recording that does not end in time is ignored.
+
+    Args:
+        directory: The directory of the lab's recordings.
+        command: The command that is about to change the lab.
+    """
     if not directory.is_dir():
         return
     change = LabChange(command)
@@ -67,32 +86,36 @@ def end_recording(directory: Path, command: Command) -> None:
             wait_until(
                 lambda: not is_locked(directory / LOCK),
                 what=tr("the recording's end"),
-                timeout=ENDS_WITHIN_SECONDS,
+                timeout=END_TIMEOUT_SECONDS,
                 every=0.1,
             )
     state_files.write(_file(directory), replace(change, done=True))
 
 
 class LabChangeWatch:
-    """Tells whether the lab has been changed by a command since a recording began."""
+    """A detector of commands that change the lab after a recording has begun.
+
+    Args:
+        directory: The directory of the lab's recordings.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
-        self._began_with = self._seen()
+        self._initial_version = self._file_version()
 
     def change(self) -> LabChange | None:
-        """The command that is changing the lab or has changed it; None: there is none. Asking is cheap."""
-        seen = self._seen()
-        if seen == self._began_with:
+        """Return the command that is changing or has changed the lab, or None. The check is cheap."""
+        version = self._file_version()
+        if version == self._initial_version:
             return None
         return state_files.try_read(_file(self._directory), LabChange) or LabChange("down", done=True)
 
-    def _seen(self) -> tuple[int, int] | None:
+    def _file_version(self) -> tuple[int, int] | None:
         try:
-            seen = os.stat(_file(self._directory))  # noqa: PTH116 - twenty times a second
+            stat = os.stat(_file(self._directory))  # noqa: PTH116 - twenty times a second
         except OSError:
             return None if self._directory.is_dir() else (0, 0)
-        return seen.st_ino, seen.st_mtime_ns
+        return stat.st_ino, stat.st_mtime_ns
 
 
 def _file(directory: Path) -> Path:

@@ -24,15 +24,7 @@ from typing import TYPE_CHECKING, Any, cast
 import httpx
 
 from labhelpers.lab.clients.access import Service, etcd_service, patroni_service
-from labhelpers.recording.events import (
-    EtcdSample,
-    KeyEvent,
-    MemberSample,
-    NodeChange,
-    NodeEvent,
-    NodeState,
-    Record,
-)
+from labhelpers.recording.events import EtcdSample, KeyEvent, MemberSample, NodeChange, NodeEvent, NodeState, Record
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.patroni_sample import read_answer
 from labhelpers.recording.postgres_probe import PostgresProbe
@@ -44,50 +36,60 @@ if TYPE_CHECKING:
 SAMPLE_SECONDS = 0.25
 STATES_SECONDS = 0.05
 ETCD_SECONDS = 1.0
-PROMOTION_LOOK_SECONDS = 0.05
+PROMOTION_SAMPLE_SECONDS = 0.05
 PROMOTION_WATCHED_SECONDS = 15.0
 ANSWER_TIMEOUT_SECONDS = 0.8
 ETCD_STATUS = "v3/maintenance/status"
 REQUEST_THREADS = 32
 """Enough that no request waits for a thread. On two cores, asyncio has six, which silent nodes would occupy."""
 LEADER_POSITION_FRESH_SECONDS = 2.0
-GONE: frozenset[str] = frozenset({"frozen", "stopped", "absent"})
+NOT_RUNNING: frozenset[str] = frozenset({"frozen", "stopped", "absent"})
 
-Tell = Callable[[Record], None]
+RecordCallback = Callable[[Record], None]
 
-SILENT_LOOKS = 2
-"""A node counts as silent after so many failed samples; a single one may come from a busy machine."""
+SILENT_SAMPLES = 2
+"""An etcd member counts as unreachable after this many failed samples; a busy machine may cause a single one."""
 
 
 class Sampler:
-    """Samples a lab each ``every`` seconds until it is stopped; ``tell`` receives each record, on a thread of its own.
+    """A background thread that samples a lab until it is stopped.
 
-    It follows the leader key of the cluster ``scope``.
+    Args:
+        topology: The nodes to sample.
+        scope: The cluster whose leader key is watched.
+        on_record: Receives each record, normally on the sampler's thread.
+        states: Returns the LXC state of every node, without starting a process.
+        conninfo: Returns the connection string for querying a node's PostgreSQL directly; None if that is not possible,
+            because the lab has no cluster yet.
+        may_send: Returns whether requests may be sent. Otherwise nodes are recorded as not answering.
+        every: Seconds between two samples of a PostgreSQL node.
+        on_poll: Called on the sampler's thread after each poll of the LXC states.
 
-    ``states`` reads LXC's state of every node without starting a process. ``conninfo`` gives the connection
-    string for asking one PostgreSQL directly, or is None if that is not possible (the lab has no cluster yet).
+    Attributes:
+        watch: The watch on the leader key.
+        error: The exception that ended the thread, if any.
     """
 
     def __init__(
         self,
         topology: Topology,
         scope: str,
-        tell: Tell,
+        on_record: RecordCallback,
         *,
         states: Callable[[], Mapping[str, str]],
         conninfo: Callable[[str], str] | None = None,
         may_send: Callable[[], bool] = lambda: True,
         every: float = SAMPLE_SECONDS,
-        on_look: Callable[[], None] = lambda: None,
+        on_poll: Callable[[], None] = lambda: None,
     ) -> None:
         self._topology = topology
-        self._tell = tell
+        self._on_record = on_record
         self._read_states = states
         self._may_send = may_send
         self._every = every
-        self._on_look = on_look
+        self._on_poll = on_poll
         self._states: dict[str, NodeState] = {}
-        self._leader_seen: tuple[float, int | None, int] | None = None  # at, timeline, location
+        self._leader_position: tuple[float, int | None, int] | None = None  # at, timeline, location
         self._promoting: dict[str, float] = {}
         self._probes = {name: PostgresProbe(name, conninfo(name)) for name in topology.postgres} if conninfo else {}
         self.watch = KeyWatch({name: etcd_service(topology, name) for name in topology.etcd}, scope, self._key_changed)
@@ -98,17 +100,20 @@ class Sampler:
         self._stopping = threading.Event()
         self.error: BaseException | None = None
 
-    # -- life
-    # ---------------------------------------------------------------------------------------------------
+    # Starting and stopping
 
     def start(self) -> None:
-        """Begin, on a thread of its own."""
-        self._look_at_states()
+        """Record the containers' states, and start the sampler's thread."""
+        self._poll_states()
         self._thread = threading.Thread(target=self._thread_main, name="workshop-sampler", daemon=True)
         self._thread.start()
 
     def stop(self, timeout: float = 5.0) -> None:
-        """End it, and wait for that ``timeout`` seconds at most; may be called twice."""
+        """Stop sampling. May be called twice.
+
+        Args:
+            timeout: Seconds to wait for the thread to exit.
+        """
         self._stopping.set()
         loop, main = self._loop, self._main
         if loop is not None and main is not None:
@@ -119,6 +124,7 @@ class Sampler:
 
     @property
     def running(self) -> bool:
+        """True while the sampler's thread is alive."""
         return self._thread is not None and self._thread.is_alive()
 
     def _thread_main(self) -> None:
@@ -148,24 +154,23 @@ class Sampler:
                 probe.forget()
 
     async def _keep_beating(self) -> None:
-        heart = Heartbeat(SAMPLER, self._tell)
+        heartbeat = Heartbeat(SAMPLER, self._on_record)
         try:
             while True:
                 await asyncio.sleep(BEAT_SECONDS)
-                heart.beat()
+                heartbeat.beat()
         finally:
-            heart.tell()
+            heartbeat.tell()
 
-    # -- LXC
-    # ----------------------------------------------------------------------------------------------------
+    # LXC
 
     async def _follow_states(self) -> None:
         while True:
             await asyncio.sleep(STATES_SECONDS)
-            self._look_at_states()
-            self._on_look()
+            self._poll_states()
+            self._on_poll()
 
-    def _look_at_states(self) -> None:
+    def _poll_states(self) -> None:
         now = time.monotonic()
         try:
             states = self._read_states()
@@ -174,63 +179,61 @@ class Sampler:
         for node, state in states.items():
             if state != self._states.get(node):
                 self._states[node] = cast(NodeState, state)
-                self._tell(NodeChange(now, node, cast(NodeState, state)))
-                self._judge(node, answers=None)
+                self._on_record(NodeChange(now, node, cast(NodeState, state)))
+                self._update_quorum(node, answers=None)
 
-    # -- etcd
-    # ---------------------------------------------------------------------------------------------------
+    # etcd
 
     def _key_changed(self, event: KeyEvent) -> None:
-        self._tell(event)
+        self._on_record(event)
         if event.state == "held" and event.holder is not None:
             self._promoting[event.holder] = event.at + PROMOTION_WATCHED_SECONDS
 
-    def _judge(self, node: str, answers: bool | None) -> None:
-        """After a change of an etcd node's state or answer, judge again whether there is a majority."""
+    def _update_quorum(self, node: str, answers: bool | None) -> None:
+        """Update the quorum after an etcd member's state or answer changed, and record its loss or return."""
         if node not in self._quorum.nodes:
             return
-        before = self._quorum.has_majority
-        self._quorum.note(node, gone=self._states.get(node) in GONE, answers=answers)
+        had_majority = self._quorum.has_majority
+        self._quorum.note(node, gone=self._states.get(node) in NOT_RUNNING, answers=answers)
         now = time.monotonic()
-        if before and not self._quorum.has_majority:
-            self._tell(KeyEvent(now, "unknown", via=node))
-        elif not before and self._quorum.has_majority and self.watch.known is not None:
-            known = self.watch.known
-            self._tell(replace(known, at=now, via=node, exact=False))
+        if had_majority and not self._quorum.has_majority:
+            self._on_record(KeyEvent(now, "unknown", via=node))
+        elif not had_majority and self._quorum.has_majority and self.watch.last_event is not None:
+            last_event = self.watch.last_event
+            self._on_record(replace(last_event, at=now, via=node, exact=False))
 
     async def _follow_etcd(self, name: str) -> None:
         etcd = etcd_service(self._topology, name)
         while True:
             sample = EtcdSample(time.monotonic(), name, answered=False)
-            if self._states.get(name) not in GONE and self._may_send():
+            if self._states.get(name) not in NOT_RUNNING and self._may_send():
                 with contextlib.suppress(httpx.HTTPError, OSError, ValueError, KeyError):  # recorded as not answered
                     body = await request_json(etcd, "POST", ETCD_STATUS, json={}, timeout=ANSWER_TIMEOUT_SECONDS)
                     sample = read_etcd_status(body, name, time.monotonic())
-            self._tell(sample)
-            self._judge(name, answers=sample.answered and sample.has_leader is not False)
+            self._on_record(sample)
+            self._update_quorum(name, answers=sample.answered and sample.has_leader is not False)
             await asyncio.sleep(ETCD_SECONDS)
 
-    # -- PostgreSQL, through Patroni or directly
-    # -----------------------------------------------------------------
+    # PostgreSQL, through Patroni or directly
 
     async def _follow_member(self, name: str) -> None:
         patroni = patroni_service(self._topology, name, self._topology.scope)
         due = time.monotonic()
         while True:
-            sample = self._with_lag(await self._look_at_member(patroni, name))
-            self._tell(sample)
+            sample = self._with_lag(await self._sample_member(patroni, name))
+            self._on_record(sample)
             self._note_promotion(sample)
-            every = PROMOTION_LOOK_SECONDS if name in self._promoting else self._every
+            every = PROMOTION_SAMPLE_SECONDS if name in self._promoting else self._every
             now = time.monotonic()
             due = max(due + every, now)
             await asyncio.sleep(max(due - now, 0.005))
 
-    async def _look_at_member(self, patroni: Service, name: str) -> MemberSample:
+    async def _sample_member(self, patroni: Service, name: str) -> MemberSample:
         state = self._states.get(name)
         begin = time.monotonic()
-        nothing = MemberSample(begin, name, node_state=state, answered=False)
-        if state in GONE or not self._may_send():
-            return nothing
+        unanswered = MemberSample(begin, name, node_state=state, answered=False)
+        if state in NOT_RUNNING or not self._may_send():
+            return unanswered
         try:
             body = await request_json(patroni, "GET", "patroni", timeout=ANSWER_TIMEOUT_SECONDS)
             now = time.monotonic()
@@ -239,18 +242,17 @@ class Sampler:
             pass  # ask PostgreSQL directly, or record that the member did not answer
         state = self._states.get(name)
         probe = self._probes.get(name)
-        direct = await probe.look(state) if probe is not None and state not in GONE else None
-        return direct or replace(nothing, at=time.monotonic(), node_state=state)
+        direct_sample = await probe.look(state) if probe is not None and state not in NOT_RUNNING else None
+        return direct_sample or replace(unanswered, at=time.monotonic(), node_state=state)
 
     def _with_lag(self, sample: MemberSample) -> MemberSample:
-        """The sample with the replica's lag behind the leader's last known position, if both are on the same
-        timeline."""
+        """Add a replica's lag to its sample, or remember the position in a leader's sample."""
         if sample.role == "leader" and sample.location is not None:
-            seen = self._leader_seen
-            if seen is None or (sample.timeline or 0) >= (seen[1] or 0):
-                self._leader_seen = (sample.at, sample.timeline, sample.location)
+            position = self._leader_position
+            if position is None or (sample.timeline or 0) >= (position[1] or 0):
+                self._leader_position = (sample.at, sample.timeline, sample.location)
             return sample
-        lag = lag_behind(self._leader_seen, sample)
+        lag = lag_behind(self._leader_position, sample)
         return sample if lag is None else replace(sample, lag_bytes=lag)
 
     def _note_promotion(self, sample: MemberSample) -> None:
@@ -259,7 +261,7 @@ class Sampler:
             return
         if sample.role == "leader":
             source = f"{sample.source} api" if sample.source == "patroni" else "postgres"
-            self._tell(NodeEvent(sample.at, sample.member, "leads", sample.timeline, source=source))
+            self._on_record(NodeEvent(sample.at, sample.member, "leads", sample.timeline, source=source))
         if sample.role == "leader" or sample.at > until:
             del self._promoting[sample.member]
 
@@ -291,9 +293,16 @@ async def request_json(service: Service, method: str, path: str, *, timeout: flo
 
 
 def lag_behind(leader: tuple[float, int | None, int] | None, sample: MemberSample) -> int | None:
-    """Bytes between the leader's last known position and what the replica has replayed; None if it is unknown.
+    """Return the lag of a replica behind the leader's last known position.
 
-    Positions on different timelines are not comparable: a forked leader is not "0 bytes behind".
+    Positions on different timelines are not comparable: a diverged leader is not "0 bytes behind".
+
+    Args:
+        leader: The time in monotonic seconds, the timeline and the WAL position in bytes of the leader's last sample.
+        sample: The replica's sample.
+
+    Returns:
+        The bytes not yet replayed; None if a position is unknown, stale or on another timeline.
     """
     if leader is None or sample.replayed is None or sample.role == "leader":
         return None
@@ -304,10 +313,21 @@ def lag_behind(leader: tuple[float, int | None, int] | None, sample: MemberSampl
 
 
 def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSample:
-    """The sample from the answer to ``POST /v3/maintenance/status``
-    (https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/, Maintenance), at ``at`` in monotonic seconds.
+    """Convert etcd's response to ``POST /v3/maintenance/status`` into a sample.
 
-    Raises ``KeyError`` and ``ValueError`` if the answer has another form.
+    Format: https://etcd.io/docs/v3.5/dev-guide/api_reference_v3/, Maintenance.
+
+    Args:
+        body: The decoded JSON response.
+        node: The etcd member that answered.
+        at: The time of the response, in monotonic seconds.
+
+    Returns:
+        The member's sample.
+
+    Raises:
+        KeyError: The response has no header.
+        ValueError: The header is malformed.
     """
     header = body["header"]
     if not isinstance(header, Mapping):
@@ -324,7 +344,11 @@ def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSa
 
 
 class QuorumJudge:
-    """Counts the etcd nodes that run and answer. A node without any sample counts as running."""
+    """A tracker of the etcd members that run and answer. A member without any sample counts as running.
+
+    Args:
+        nodes: The names of all etcd members.
+    """
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
@@ -332,16 +356,23 @@ class QuorumJudge:
         self._silent: dict[str, int] = dict.fromkeys(self.nodes, 0)
 
     def note(self, node: str, *, gone: bool, answers: bool | None) -> None:
-        """``gone``: frozen, stopped or absent according to LXC. ``answers``: None if it was not asked."""
+        """Record an observation of an etcd member.
+
+        Args:
+            node: The member's name.
+            gone: Whether LXC reports it as frozen, stopped or absent.
+            answers: Whether it answered; None if it was not queried.
+        """
         if gone:
             self._gone.add(node)
         elif node in self._gone:
             self._gone.discard(node)
-            self._silent[node] = SILENT_LOOKS  # back, but counted only when it answers
+            self._silent[node] = SILENT_SAMPLES  # back, but counted only when it answers
         if answers is not None:
             self._silent[node] = 0 if answers else self._silent[node] + 1
 
     @property
     def has_majority(self) -> bool:
-        well = [n for n in self.nodes if n not in self._gone and self._silent[n] < SILENT_LOOKS]
-        return len(well) > len(self.nodes) // 2
+        """True if more than half of the members run and answer."""
+        healthy = [node for node in self.nodes if node not in self._gone and self._silent[node] < SILENT_SAMPLES]
+        return len(healthy) > len(self.nodes) // 2

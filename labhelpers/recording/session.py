@@ -1,8 +1,8 @@
-"""A recording from its start to the audit of its commits.
+"""Runs one recording, from its start to the audit of its commits.
 
-Notebooks and scripts get a running :class:`Session` from :func:`labhelpers.recording.experiment.start`.
-A lab has only one recording at a time, in all processes; a second one is refused. ``stop`` may be called twice. When
-the process ends, for whatever reason, everything that the recording started ends too.
+Notebooks and scripts get a running ``Session`` from ``labhelpers.experiment.start``. A lab has only one recording at a
+time, across all processes; a second one is refused. When the process exits, for whatever reason, everything that the
+recording started exits too.
 """
 
 from __future__ import annotations
@@ -44,17 +44,32 @@ if TYPE_CHECKING:
     from labhelpers.lab.clients.patroni import Patroni
     from labhelpers.lab.lab import Lab
 
-FIRST_LOOK_SECONDS = 3.0
+WATCH_TIMEOUT_SECONDS = 3.0
 LOGS_BEFORE_SECONDS = 1.0
 LOGS_EVERY_SECONDS = 5.0
-"""During the recording, the nodes' logs are not read more often than this, because that takes a command on each
-node."""
+"""The minimum interval between reads of the nodes' logs while recording; a read runs a command on each node."""
 
 
 class Session:
     """A recording, while it runs and afterwards. As a context manager, it stops at the end of the block.
 
-    ``cluster`` is the scope whose leader key is followed, by default the course's. Raises :class:`BusyError`.
+    Args:
+        lab: The lab to record.
+        name: The recording's name in tables and in its file name. Unusual characters become hyphens.
+        clients: The clients that write during the recording.
+        directory: The directory of the recording's file; by default the lab's directory of recordings.
+        cluster: The scope whose leader key is watched; by default the course's cluster.
+
+    Attributes:
+        path: The recording's file.
+        header: The recording's first record.
+        settings: Patroni's settings when the recording began.
+        marks: The marks on the time axis.
+        accounts: The latest commit audit of each client; empty until the commits are counted.
+        stopped: Whether ``stop`` has been called.
+
+    Raises:
+        BusyError: Another recording of this lab is running.
     """
 
     def __init__(
@@ -67,10 +82,10 @@ class Session:
         cluster: str | None = None,
     ) -> None:
         self.lab = lab
-        recorded = lab.cluster(cluster)
+        recorded_cluster = lab.cluster(cluster)
         self.name = re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "recording"
-        self.settings = _settings(recorded.patroni)
-        before = replace(incidents.engine(lab).lab_state(), settings=self.settings, active=())
+        self.settings = _settings(recorded_cluster.patroni)
+        initial_state = replace(incidents.engine(lab).lab_state(), settings=self.settings, active=())
         topology, timing = lab.topology, self.settings.timing
         directory = directory or lab.paths.recordings
         directory.mkdir(parents=True, exist_ok=True)
@@ -80,32 +95,39 @@ class Session:
             on_failure.callback(self._lock.close)
             self._lab_changes = LabChangeWatch(lab.paths.recordings)
             on_failure.callback(leave_client_network, lab)
-            self.clients = [make_client(lab, each) for each in clients]
+            self.clients = [make_client(lab, spec) for spec in clients]
             self._writer = RecordingWriter(self.path)
             on_failure.callback(self._writer.close)
             at, wall = _both_clocks()
             self.header = Header(
-                at=at, wall=wall, name=self.name, lab=lab.name, scope=recorded.scope,
-                members=topology.postgres, etcd=topology.etcd, ttl_seconds=timing.ttl_seconds,
-                loop_wait_seconds=timing.loop_wait_seconds, retry_timeout_seconds=timing.retry_timeout_seconds,
-            )  # fmt: skip
+                at=at,
+                wall=wall,
+                name=self.name,
+                lab=lab.name,
+                scope=recorded_cluster.scope,
+                members=topology.postgres,
+                etcd=topology.etcd,
+                ttl_seconds=timing.ttl_seconds,
+                loop_wait_seconds=timing.loop_wait_seconds,
+                retry_timeout_seconds=timing.retry_timeout_seconds,
+            )
             self._writer.write(self.header)
             on_failure.pop_all()
         self._key_log = KeyLog(lab.paths.log)
         self.sampler = Sampler(
             topology,
-            recorded.scope,
-            self._seen,
+            recorded_cluster.scope,
+            self._on_record,
             states=StatesReader(lab.containers, topology.names),
             conninfo=lambda node: lab.postgres.conninfo([node]),
             may_send=lambda: bridge_is_up(topology),
-            on_look=self._look_around,
+            on_poll=self._poll_changes,
         )
-        self.marks = marks = Marks(lambda: self.recording, self._writer.write, partial(question_by_hand, before))
+        self.marks = marks = Marks(lambda: self.recording, self._writer.write, partial(question_by_hand, initial_state))
         self._incidents = IncidentFollower(lab.paths.journal, lambda: incidents.active(lab), marks.began, marks.ended)
         self.viewers: list[Callable[[Session], None]] = []
-        """Told of this recording when it has ended and was counted, and whenever it is counted again."""
-        self._was_told = False
+        """Called with this session once it has stopped and was audited, and after each later audit."""
+        self._viewers_notified = False
         self._recording = Recording()
         self._follower = Follower(self.path)
         self._reading = threading.Lock()
@@ -115,10 +137,14 @@ class Session:
         self._ending = threading.RLock()
         self._ended_by: LabChange | None = None
 
-    # Life
+    # Starting and stopping
 
     def start(self) -> Session:
-        """Start the recording; returns once the leader key was read, or after 3 s without an answer."""
+        """Start the sampler and the clients, and wait up to 3 seconds for the watch on the leader key.
+
+        Returns:
+            This session.
+        """
         atexit.register(self.stop)
         register(self)
         try:
@@ -130,7 +156,7 @@ class Session:
                 wait_until(
                     lambda: self.sampler.watch.live or not self.sampler.running,
                     what="the watch on the leader key",
-                    timeout=FIRST_LOOK_SECONDS,
+                    timeout=WATCH_TIMEOUT_SECONDS,
                     every=0.02,
                 )
         except BaseException:
@@ -139,7 +165,13 @@ class Session:
         return self
 
     def stop(self) -> Recording:
-        """End sampler and clients, read the nodes' own logs, and make the live figure static. May be called twice."""
+        """Stop the sampler and the clients, read the nodes' logs, audit the commits and make the chart static.
+
+        May be called twice.
+
+        Returns:
+            The complete recording.
+        """
         with self._ending:
             if not self.stopped:
                 self.stopped = True
@@ -148,7 +180,7 @@ class Session:
                     self._end()
                     with suppress_and_log(LabError):  # there is no leader: the chapter counts later
                         self.account()
-                    self._tell_viewers()
+                    self._notify_viewers()
                     note_outage(self)
                 finally:  # a command that changes the lab waits for this
                     self._lock.close()
@@ -187,17 +219,24 @@ class Session:
 
     # While it runs
 
-    def mark(self, what: str, *nodes: str) -> Mark:
-        """Write on the time axis what happens now to these nodes, such as ``switchover``. Incidents get there by
-        themselves."""
-        return self.marks.add(what, nodes)
+    def mark(self, kind: str, *nodes: str) -> Mark:
+        """Mark a manual operation on the time axis, at the current time. Incidents are marked automatically.
 
-    def _seen(self, record: Record) -> None:
+        Args:
+            kind: The operation, such as ``switchover``.
+            *nodes: The names of the affected nodes.
+
+        Returns:
+            The new mark.
+        """
+        return self.marks.add(kind, nodes)
+
+    def _on_record(self, record: Record) -> None:
         self._writer.write(record)
         if isinstance(record, KeyEvent):
             self._key_log.add(record)
 
-    def _look_around(self) -> None:
+    def _poll_changes(self) -> None:
         with suppress_and_log(LabError, OSError):
             self._incidents.look()
         if self._ended_by is None and not self.stopped:
@@ -206,8 +245,11 @@ class Session:
                 threading.Thread(target=self.stop, name="workshop-recording-end", daemon=True).start()
 
     def check(self) -> None:
-        """Raises :class:`LabError` if the lab was put into another state, or if a client has
-        stopped by itself, or the sampler."""
+        """Verify that the recording has not ended unexpectedly.
+
+        Raises:
+            LabError: A command has changed the lab, or a client or the sampler has exited by itself.
+        """
         if self._ended_by is not None:
             raise LabError(tr("{change} Run the chapter's cells again from the beginning.", change=self._ended_by))
         for client in self.clients:
@@ -217,7 +259,7 @@ class Session:
                 tr("The sampler stopped by itself ({error!r}). Start the recording again.", error=self.sampler.error)
             )
 
-    # What it says
+    # Results
 
     @property
     def recording(self) -> Recording:
@@ -228,17 +270,39 @@ class Session:
         return self._recording
 
     def question(self, mark: Mark | None = None) -> SimQuery | None:
-        """What the simulation was asked about ``mark`` (the latest incident, unless given)."""
+        """Return the query that was sent to the simulator for an incident.
+
+        Args:
+            mark: The incident's mark; by default the latest incident.
+
+        Returns:
+            The query; None if there is no incident or it has no query.
+        """
         mark = mark or find_fault(self.recording)
         return self.marks.questions.get(mark.id) if mark else None
 
     def prediction(self, mark: Mark | None = None) -> Prediction | None:
-        """Its answer."""
+        """Return the simulator's prediction for an incident.
+
+        Args:
+            mark: The incident's mark; by default the latest incident.
+
+        Returns:
+            The prediction; None if there is no incident or it has no query.
+        """
         question = self.question(mark)
         return predict(question) if question else None
 
     def outage(self, mark: Mark | None = None, client: str | None = None) -> Outage | None:
-        """The outage after an incident (the latest, unless given), split by layer; None if there was no fault."""
+        """Measure the outage after an incident.
+
+        Args:
+            mark: The incident's mark; by default the latest incident.
+            client: The name of the client to measure; by default the first one that is not pinned to a node.
+
+        Returns:
+            The outage with its phases; None if there was no fault.
+        """
         if not self.stopped and time.monotonic() - self._logs_read_at >= LOGS_EVERY_SECONDS:
             with suppress_and_log(LabError):
                 self._read_node_logs()
@@ -246,67 +310,82 @@ class Session:
         return measure_outage(recording, mark, prediction=self.prediction(mark), client=client)
 
     def account(self, nodes: Iterable[str] | None = None, leader: str | None = None) -> list[Account]:
-        """What became of every commit of every client: read on the leader, and on ``nodes`` (all that run).
+        """Audit the commits of every client against the table on the leader.
 
-        ``stop`` counts too; counting again later, once an old leader is back, brings a shown figure up to date. After
-        the lab was put into another state, the earlier count stays.
+        ``stop`` audits too. A later audit, for example once the old leader is back, updates the displayed figure. After
+        the lab was put into another state, the earlier audit is kept.
+
+        Args:
+            nodes: Further nodes on which to look for lost commits; by default all running PostgreSQL nodes.
+            leader: The node that decides whether a commit is lost; by default the current leader.
+
+        Returns:
+            One audit for each client, also stored in ``accounts``.
+
+        Raises:
+            LabError: There is no leader, or it does not answer.
         """
         names = [client.name for client in self.clients]
-        if not names or self._is_elsewhere():
+        if not names or self._lab_has_changed():
             return self.accounts
         if nodes is None:
             states = self.lab.containers.states()
             nodes = [name for name in self.lab.topology.postgres if states[name] == "running"]
-        counted = account_on(self.lab, self.recording, names, nodes, leader)
-        if self._is_elsewhere():
+        accounts = account_on(self.lab, self.recording, names, nodes, leader)
+        if self._lab_has_changed():
             return self.accounts
-        self.accounts = counted
-        if self._was_told:
-            self._tell_viewers()
+        self.accounts = accounts
+        if self._viewers_notified:
+            self._notify_viewers()
         return self.accounts
 
-    def _tell_viewers(self) -> None:
-        self._was_told = True
-        for tell in self.viewers:
-            tell(self)
+    def _notify_viewers(self) -> None:
+        self._viewers_notified = True
+        for viewer in self.viewers:
+            viewer(self)
 
-    def _is_elsewhere(self) -> bool:
+    def _lab_has_changed(self) -> bool:
         change = self._lab_changes.change()
         return (change is not None and change.done) or not self.path.exists()  # another lab may have its name now
 
     def finding(self) -> dict[str, Any] | None:
-        """The data for a batch's report; None if there was no fault."""
+        """Return the outage's data for the report of a batch run; None if there was no fault."""
         return outage_finding(self)
 
     def report(self) -> Report:
-        """The report of this recording: what must hold, judged, and what else was observed."""
+        """Return the report on this recording: the checked invariants and further observations."""
         recording = self.recording
         return report(recording.attempts, self.accounts, self.outage(), find_fault(recording))
 
     def summary(self) -> str:
-        """What happened, in words: the outage and the accounts."""
+        """Return a translated summary of the outage and of the commit audits."""
         outage, recording = self.outage(), self.recording
-        said = [outage.sentence()] if outage else []
-        said += [account.sentence() for account in self.accounts]
-        if idle := without_commit(recording):
-            said.append(idle)
-        elif not said:
-            said.append(tr("Nothing was disturbed."))
-        if unseen := sum(each.seconds for each in recording.stalls.unwatched(recording.end)):
-            said.append(tr("For {unseen}, nobody watched the nodes: the chart is empty there.", unseen=seconds(unseen)))
+        sentences = [outage.sentence()] if outage else []
+        sentences += [account.sentence() for account in self.accounts]
+        if no_commit_sentence := without_commit(recording):
+            sentences.append(no_commit_sentence)
+        elif not sentences:
+            sentences.append(tr("Nothing was disturbed."))
+        if unwatched_seconds := sum(stall.seconds for stall in recording.stalls.unwatched(recording.end)):
+            sentences.append(
+                tr(
+                    "For {unseen}, nobody watched the nodes: the chart is empty there.",
+                    unseen=seconds(unwatched_seconds),
+                )
+            )
         if self._ended_by is not None:
-            said.append(str(self._ended_by))
-        return " ".join([*said, self.header.sentence()])
+            sentences.append(str(self._ended_by))
+        return " ".join([*sentences, self.header.sentence()])
 
     def _read_node_logs(self) -> None:
         """Append the events in the nodes' own logs since the recording began, each once."""
         self._logs_read_at = time.monotonic()
         since = self.header.at - LOGS_BEFORE_SECONDS
         recording = self.recording
-        known = {(event.node, event.what, round(event.at, 2)) for event in recording.events}
-        for found in read_events(self.lab, self.lab.topology.postgres, self.header, since):
-            event = replace(found, at=recording.stalls.without_sleep(found.at))
-            if (event.node, event.what, round(event.at, 2)) not in known:
+        recorded_events = {(event.node, event.what, round(event.at, 2)) for event in recording.events}
+        for logged_event in read_events(self.lab, self.lab.topology.postgres, self.header, since):
+            event = replace(logged_event, at=recording.stalls.without_sleep(logged_event.at))
+            if (event.node, event.what, round(event.at, 2)) not in recorded_events:
                 self._writer.write(event)
 
 
@@ -314,18 +393,30 @@ _sessions: dict[str, Session] = {}
 
 
 def register(session: Session) -> None:
-    """Register the lab's latest recording, which it remains after its end."""
+    """Register a session as its lab's latest recording in this process.
+
+    Args:
+        session: The session. It stays registered after it has stopped.
+    """
     _sessions[session.lab.name] = session
 
 
 def latest_session(lab: str) -> Session | None:
-    """The lab's latest recording of this process, running or ended."""
+    """Look up a lab's latest recording in this process.
+
+    Args:
+        lab: The lab's name.
+
+    Returns:
+        The running or stopped session; None if there is none.
+    """
     return _sessions.get(lab)
 
 
 def _both_clocks() -> tuple[float, float]:
-    """The present time on the monotonic clock and on the wall clock (seconds). Of three readings the closest pair is
-    used, because a busy machine may pause between the two clocks.
+    """Return the current time on the monotonic clock and on the wall clock, in seconds.
+
+    The closest pair of three readings is used, because a busy machine may pause between the two clocks.
     """
     readings: list[tuple[float, float, float]] = []
     for _ in range(3):

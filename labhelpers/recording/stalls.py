@@ -1,11 +1,11 @@
-"""When the processes of a recording did not run themselves: suspended, in a machine that slept, or kept waiting by a
-busy one.
+"""Detects stalls: periods in which a recording's own process was suspended, starved of CPU, or asleep.
 
 The invariant: silence is an observation only while the observer runs. So each process (the sampler and every client)
-records when it ran, and the time in between is measured by nobody.
+records when it ran, and the time in between, including the machine's sleep, counts as not measured.
 
-    >>> heart = Heartbeat("app-1", tell); heart.beat()          # in the process, every BEAT_SECONDS
-    >>> recording.stalls.of("app-1", recording.end)        # from its records
+    heartbeat = Heartbeat("app-1", writer.write)
+    heartbeat.beat()  # in the process, every BEAT_SECONDS
+    recording.stalls.of("app-1", recording.end)  # later, from its records
 """
 
 from __future__ import annotations
@@ -18,49 +18,59 @@ from itertools import pairwise
 from labhelpers.recording.events import Awake
 
 SAMPLER = "sampler"
-"""The sampler's name in the records; a client has its own."""
+"""The sampler's process name in the records. A client uses its own name."""
 BEAT_SECONDS = 0.1
 LATE_SECONDS = 0.2
-"""A beat that is later than this ends the time during which the process ran."""
-TOLD_EVERY_SECONDS = 1.0
+"""A heartbeat that is late by more than this indicates a stall."""
+RECORD_EVERY_SECONDS = 1.0
 NOTABLE_SECONDS = 1.0
-"""A busy machine delays every process now and then. Only a longer standstill may hide an outage, or when the key
-changed."""
+"""Only a longer stall may hide an outage or the time of a leader change. Busy machines cause shorter ones."""
 HOLE_SECONDS = 3.0
-"""Nobody watched the nodes if the sampler stood still for longer than this. Imports alone may take the kernel a second
-or two."""
+"""The nodes count as unobserved during a longer stall of the sampler. Imports alone may take the kernel 1-2 s."""
 CATCH_UP_SECONDS = 0.5
-"""After a standstill, what happened meanwhile is seen within this time."""
+"""After a stall, the sampler reports the changes that it missed within this time."""
 SILENT_SECONDS = 3.0
-"""A process that has not written for so long that it runs stands still."""
+"""A process that has recorded no heartbeat for this long is stalled."""
 LEAST_SLEEP_SECONDS = 1.0
-"""Two clocks are not read at the same instant, so that a smaller difference means nothing."""
+"""A smaller difference between the two clocks is ignored, because they are not read at the same instant."""
 
 
 def slept_seconds() -> float:
-    """How long this machine has slept since its start: CLOCK_BOOTTIME counts that time, CLOCK_MONOTONIC does not
-    (https://man7.org/linux/man-pages/man2/clock_gettime.2.html)."""
+    """Return the seconds for which this machine has slept since it booted.
+
+    CLOCK_BOOTTIME counts that time and CLOCK_MONOTONIC does not
+    (https://man7.org/linux/man-pages/man2/clock_gettime.2.html).
+    """
     return time.clock_gettime(time.CLOCK_BOOTTIME) - time.monotonic()
 
 
 class Heartbeat:
-    """Records when its own process ran, about once a second, and at once after a standstill. Call ``beat`` every
-    ``BEAT_SECONDS``."""
+    """A recorder of the periods in which its own process ran.
+
+    Call ``beat`` every ``BEAT_SECONDS``. A record is emitted about once a second, and immediately after a stall.
+
+    Args:
+        process: A client's name, or ``SAMPLER``.
+        on_record: Receives each ``Awake`` record.
+        clock: Returns the time in monotonic seconds.
+        slept: Returns the total seconds for which the machine has slept.
+    """
 
     def __init__(
         self,
         process: str,
-        tell: Callable[[Awake], None],
+        on_record: Callable[[Awake], None],
         clock: Callable[[], float] = time.monotonic,
         slept: Callable[[], float] = slept_seconds,
     ) -> None:
-        self._process, self._tell, self._clock, self._slept = process, tell, clock, slept
+        self._process, self._on_record, self._clock, self._slept = process, on_record, clock, slept
         self._since = self._last = clock()
-        self._told = float("-inf")
+        self._recorded_at = float("-inf")
         self._slept_before = slept()
         self._slept_seconds: float | None = None
 
     def beat(self) -> None:
+        """Note that the process is running, and emit a record if one is due or a stall has just ended."""
         now, slept = self._clock(), self._slept() - self._slept_before
         slept = slept if slept > LEAST_SLEEP_SECONDS else 0.0
         if now - self._last + slept > BEAT_SECONDS + LATE_SECONDS:
@@ -68,97 +78,174 @@ class Heartbeat:
             self._since, self._slept_seconds = now, slept or None
             self._slept_before += slept
         self._last = now
-        if now - self._told >= TOLD_EVERY_SECONDS or now == self._since:
+        if now - self._recorded_at >= RECORD_EVERY_SECONDS or now == self._since:
             self.tell()
 
     def tell(self) -> None:
         """Record the time up to the last beat."""
-        self._told = self._last
-        self._tell(Awake(self._last, self._since, self._process, self._slept_seconds))
+        self._recorded_at = self._last
+        self._on_record(Awake(self._last, self._since, self._process, self._slept_seconds))
 
 
 @dataclass(frozen=True, slots=True)
 class Stall:
-    """From ``begin`` to ``end`` (monotonic seconds) a process did not run."""
+    """A period in which a process did not run.
+
+    Attributes:
+        begin: The start, in monotonic seconds.
+        end: The end, in monotonic seconds.
+        slept_seconds: The time for which the machine slept meanwhile, which the monotonic clock does not count.
+    """
 
     begin: float
     end: float
     slept_seconds: float = 0.0
-    """How long the machine slept meanwhile. The monotonic clock stood still too."""
 
     @property
     def seconds(self) -> float:
+        """The duration, including the machine's sleep."""
         return self.end - self.begin + self.slept_seconds
 
 
-def stalls_between(standstills: Iterable[Stall], begin: float, end: float) -> tuple[Stall, ...]:
-    """The parts of them that lie between two moments."""
+def stalls_between(stalls: Iterable[Stall], begin: float, end: float) -> tuple[Stall, ...]:
+    """Clip stalls to an interval.
+
+    Args:
+        stalls: The stalls of one process.
+        begin: The start of the interval, in monotonic seconds.
+        end: The end of the interval, in monotonic seconds.
+
+    Returns:
+        The parts of the stalls that lie in the interval.
+    """
     return tuple(
-        replace(each, begin=max(each.begin, begin), end=min(each.end, end))
-        for each in standstills
-        if each.end >= begin and each.begin <= end
+        replace(stall, begin=max(stall.begin, begin), end=min(stall.end, end))
+        for stall in stalls
+        if stall.end >= begin and stall.begin <= end
     )
 
 
-def running_seconds(standstills: Iterable[Stall], begin: float, end: float) -> float:
-    """For how much of the time between two moments the process ran."""
-    return end - begin - sum(each.end - each.begin for each in stalls_between(standstills, begin, end))
+def running_seconds(stalls: Iterable[Stall], begin: float, end: float) -> float:
+    """Return the time for which a process ran during an interval.
+
+    Args:
+        stalls: The stalls of the process.
+        begin: The start of the interval, in monotonic seconds.
+        end: The end of the interval, in monotonic seconds.
+
+    Returns:
+        The interval's length minus the stalls in it, in seconds.
+    """
+    return end - begin - sum(stall.end - stall.begin for stall in stalls_between(stalls, begin, end))
 
 
-def notable(standstills: Iterable[Stall], least: float = NOTABLE_SECONDS) -> list[Stall]:
-    """Those that lasted longer than ``least`` seconds."""
-    return [each for each in standstills if each.seconds > least]
+def notable(stalls: Iterable[Stall], least: float = NOTABLE_SECONDS) -> list[Stall]:
+    """Filter out short stalls.
+
+    Args:
+        stalls: The stalls to filter.
+        least: The threshold, in seconds.
+
+    Returns:
+        The stalls that lasted longer than ``least``.
+    """
+    return [stall for stall in stalls if stall.seconds > least]
 
 
-def parts_outside(standstills: Iterable[Stall], begin: float, end: float) -> Iterator[tuple[float, float]]:
-    """The parts of the time between two moments in which the process ran."""
+def parts_outside(stalls: Iterable[Stall], begin: float, end: float) -> Iterator[tuple[float, float]]:
+    """Split an interval into the periods in which a process ran.
+
+    Args:
+        stalls: The stalls of the process, in time order.
+        begin: The start of the interval, in monotonic seconds.
+        end: The end of the interval, in monotonic seconds.
+
+    Yields:
+        The start and end of each period.
+    """
     since = begin
-    for each in stalls_between(standstills, begin, end):
-        if each.begin > since:
-            yield since, each.begin
-        since = each.end
+    for stall in stalls_between(stalls, begin, end):
+        if stall.begin > since:
+            yield since, stall.begin
+        since = stall.end
     if end > since or since == begin:
         yield since, end
 
 
 class Stalls:
-    """The standstills of every process, from its records. Of each process the last ``kept`` are remembered."""
+    """The stalls of every process of a recording, derived from its ``Awake`` records.
 
-    def __init__(self, kept: int | None = None) -> None:
-        self._kept = kept
-        self._ran: dict[str, list[Awake]] = {}
+    Args:
+        limit: The number of latest stalls to keep for each process; None keeps all.
+    """
+
+    def __init__(self, limit: int | None = None) -> None:
+        self._limit = limit
+        self._awake_records: dict[str, list[Awake]] = {}
 
     def add(self, record: Awake) -> None:
-        ran = self._ran.setdefault(record.process, [])
-        if ran and ran[-1].since == record.since:
-            ran[-1] = record
+        """Add a heartbeat record.
+
+        Args:
+            record: A period in which a process ran. It replaces the process's last period if both have the same start.
+        """
+        records = self._awake_records.setdefault(record.process, [])
+        if records and records[-1].since == record.since:
+            records[-1] = record
         else:
-            ran.append(record)
-            if self._kept is not None:
-                del ran[: -self._kept - 1]
+            records.append(record)
+            if self._limit is not None:
+                del records[: -self._limit - 1]
 
     def of(self, process: str | None, until: float) -> list[Stall]:
-        """Those of one process, in order; also the one that lasts at ``until``. None for a process that never told (in
-        an old recording)."""
-        ran = self._ran.get(process or "", [])
-        found = [Stall(one.at, next_.since, next_.slept_seconds or 0.0) for one, next_ in pairwise(ran)]
-        if ran and until - ran[-1].at > SILENT_SECONDS:
-            found.append(Stall(ran[-1].at, until))
-        return found
+        """Return the stalls of one process.
+
+        Args:
+            process: A client's name, or ``SAMPLER``.
+            until: The current time, in monotonic seconds. A stall that still lasts then is included.
+
+        Returns:
+            The stalls in time order; empty for a process without heartbeats, as in old recordings.
+        """
+        records = self._awake_records.get(process or "", [])
+        stalls = [Stall(earlier.at, later.since, later.slept_seconds or 0.0) for earlier, later in pairwise(records)]
+        if records and until - records[-1].at > SILENT_SECONDS:
+            stalls.append(Stall(records[-1].at, until))
+        return stalls
 
     def unwatched(self, until: float) -> list[Stall]:
-        """When the sampler did not run, so that nobody watched the nodes."""
+        """Return the periods in which the nodes were not observed.
+
+        Args:
+            until: The current time, in monotonic seconds.
+
+        Returns:
+            The sampler's stalls that are longer than ``HOLE_SECONDS``.
+        """
         return notable(self.of(SAMPLER, until), HOLE_SECONDS)
 
     def hides(self, at: float) -> Stall | None:
-        """The sampler's standstill during which happened what it saw at that moment; None if it saw that at once."""
-        found = notable(self.of(SAMPLER, at))
-        return next((each for each in found if each.begin < at < each.end + CATCH_UP_SECONDS), None)
+        """Find the stall of the sampler that delayed an observation.
+
+        Args:
+            at: The time of the observation, in monotonic seconds.
+
+        Returns:
+            The stall during which the observed change happened; None if the sampler saw the change at once.
+        """
+        stalls = notable(self.of(SAMPLER, at))
+        return next((stall for stall in stalls if stall.begin < at < stall.end + CATCH_UP_SECONDS), None)
 
     def without_sleep(self, at: float) -> float:
-        """The monotonic stamp of a moment that was counted on the wall clock, which goes on while the machine
-        sleeps."""
-        for ran in self._ran.get(SAMPLER, ()):
-            if ran.slept_seconds and at > ran.since:
-                at = max(at - ran.slept_seconds, ran.since)
+        """Correct a time stamp that was derived from the wall clock, which advances while the machine sleeps.
+
+        Args:
+            at: A wall-clock time converted by ``Header.at_of``.
+
+        Returns:
+            The time in monotonic seconds.
+        """
+        for record in self._awake_records.get(SAMPLER, ()):
+            if record.slept_seconds and at > record.since:
+                at = max(at - record.slept_seconds, record.since)
         return at

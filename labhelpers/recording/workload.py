@@ -1,5 +1,4 @@
-"""A client that writes as an application does, in a process of its own: ``python -m
-labhelpers.recording.workload``.
+"""The client process that commits rows as an application does: ``python -m labhelpers.recording.workload``.
 
 It is a separate process so that a busy notebook does not disturb its pace, so that it can run in its own network
 namespace, and so that it can be killed without harm.
@@ -8,10 +7,10 @@ It reads its settings as one line of JSON from its standard input (so that the p
 writes a line of JSON for each attempt to its standard output, and ends when its standard input is closed, so it never
 outlives the process that started it.
 
-Two kinds. The ordinary one gives libpq all hosts and ``target_session_attrs=read-write`` and gives up an
-attempt on a silent server after a time-out, as applications are told to. The pinned one stays with one node,
-on one connection, without any time-out: after a freeze it is still connected, and believes what the thawed server
-acknowledges.
+There are two kinds of client. The ordinary one gives libpq all hosts and ``target_session_attrs=read-write``, and
+abandons an attempt on a silent server after a timeout, as is recommended for applications. The pinned one keeps one
+connection to one node, without any timeout: after a freeze it is still connected, and accepts the acknowledgements of
+the thawed server.
 
 An attempt is *refused* only if it is certain that nothing was committed; it is then tried again under the same number.
 If the statement was sent and no answer came, the attempt is *unknown*, and the next commit gets a new number.
@@ -42,10 +41,11 @@ CREATE_TABLE = (
     "at timestamptz not null default clock_timestamp(), primary key (client, sequence))"
 )
 GRACE_SECONDS = 2.5
-"""How long the current attempt may take after the order to stop."""
+"""Seconds that the current attempt may take after the request to stop."""
 IN_DOUBT = frozenset({"57P01", "57P02", "40003", "08006", "08007"})
-"""The server closed the connection: it may have committed before
-(https://www.postgresql.org/docs/17/errcodes-appendix.html).
+"""The SQLSTATEs with which the server closes the connection, possibly after it has committed.
+
+https://www.postgresql.org/docs/17/errcodes-appendix.html
 """
 UNDEFINED_TABLE = "42P01"
 NOT_REPLICATED = "might not have been replicated"
@@ -57,31 +57,55 @@ READ_EVERY_SECONDS = 0.1
 
 @dataclass(frozen=True, slots=True)
 class ClientSettings:
-    """What a client is told to do. ``statement_timeout_seconds`` None: wait forever (the pinned client)."""
+    """The settings that a client process reads from its standard input.
+
+    Attributes:
+        client: The client's name, which it writes into each row.
+        conninfo: The libpq connection string.
+        nodes: The names of the PostgreSQL nodes, by IP address.
+        pinned_to: The only node that the client connects to; None for an ordinary client.
+        rate: Commits a second; None for as many as possible.
+        statement_timeout_seconds: The time to wait for the response to a commit; None (a pinned client) waits forever.
+        retry_pause_seconds: The pause after a refused attempt, which equals the sampler's interval. Each refused
+            attempt is a login at every replica, which costs processor time.
+    """
 
     client: str
     conninfo: str
-    nodes: Mapping[str, str]  # address -> name
+    nodes: Mapping[str, str]
     pinned_to: str | None = None
     rate: float | None = 20.0
     statement_timeout_seconds: float | None = 1.5
     retry_pause_seconds: float = 0.25
-    """The pace of the sampler. A refused attempt is a login at each replica, which costs processor time."""
 
     def to_line(self) -> str:
+        """Return the settings as one line of JSON, with its newline."""
         return json.dumps(asdict(self)) + "\n"
 
     @classmethod
     def from_line(cls, line: str) -> ClientSettings:
+        """Parse settings from JSON.
+
+        Args:
+            line: The output of ``to_line``.
+
+        Returns:
+            The settings.
+        """
         return cls(**json.loads(line))
 
 
 class NoReplyError(Exception):
-    """The server did not answer in time, or the order to stop came first."""
+    """The server did not answer in time, or the client was asked to stop first."""
 
 
 class RefusedError(Exception):
-    """The server has certainly refused the commit."""
+    """The server has certainly refused the commit.
+
+    Args:
+        message: The server's error message.
+        sqlstate: The error's SQLSTATE.
+    """
 
     def __init__(self, message: str, sqlstate: str | None) -> None:
         super().__init__(message)
@@ -89,11 +113,16 @@ class RefusedError(Exception):
 
 
 class CommitCancelledError(Exception):
-    """Committed on the leader, but the wait for the standby was cancelled."""
+    """The leader has committed, but its wait for the synchronous standby was cancelled."""
 
 
 class InDoubtError(Exception):
-    """The server's answer does not tell whether it has committed."""
+    """The server's response does not show whether it has committed.
+
+    Args:
+        message: The error message.
+        sqlstate: The error's SQLSTATE; None if the server sent none.
+    """
 
     def __init__(self, message: str, sqlstate: str | None) -> None:
         super().__init__(message)
@@ -101,26 +130,47 @@ class InDoubtError(Exception):
 
 
 def one_line(error: BaseException | str, longest: int = 160) -> str:
-    """The last line that is not empty, shortened."""
+    """Shorten an error message to one line.
+
+    Args:
+        error: The exception or its text.
+        longest: The maximum length, in characters.
+
+    Returns:
+        The last line that is not empty, or else the name of the error's type.
+    """
     lines = [line.strip(" -\t") for line in str(error).splitlines() if line.strip(" -\t")]
     return (lines[-1] if lines else type(error).__name__)[:longest]
 
 
 def classify(sqlstate: str | None, message: str) -> Exception:
-    """The meaning of a server's error for the commit."""
+    """Decide what a server's error means for the commit.
+
+    Args:
+        sqlstate: The error's SQLSTATE; None if the server sent none.
+        message: The error message.
+
+    Returns:
+        An ``InDoubtError`` if the server may have committed, otherwise a ``RefusedError``.
+    """
     if sqlstate is None or sqlstate in IN_DOUBT:
         return InDoubtError(message, sqlstate)
     return RefusedError(message, sqlstate)
 
 
 class Pace:
-    """Determines when the next commit is due. After a delay there is no burst to catch up."""
+    """A schedule of commits at a fixed rate. After a delay there is no burst to catch up.
+
+    Args:
+        rate: Commits a second; None for no limit.
+    """
 
     def __init__(self, rate: float | None) -> None:
         self._period = 1 / rate if rate else 0.0
         self._due = time.monotonic()
 
     def wait_seconds(self) -> float:
+        """Return the seconds until the next commit is due, and advance the schedule by one commit."""
         now = time.monotonic()
         wait = self._due - now
         if wait < -self._period:
@@ -130,11 +180,17 @@ class Pace:
 
 
 class Writer:
-    """Commits rows, one after the other, until ``stopping`` is set."""
+    """The loop that commits one row after another.
 
-    def __init__(self, settings: ClientSettings, say: Callable[[Attempt], None], stopping: threading.Event) -> None:
+    Args:
+        settings: The client's connection string, rate and timeouts.
+        emit: Receives each finished attempt.
+        stopping: Ends the loop when it is set.
+    """
+
+    def __init__(self, settings: ClientSettings, emit: Callable[[Attempt], None], stopping: threading.Event) -> None:
         self.settings = settings
-        self._say = say
+        self._emit = emit
         self._stopping = stopping
         self._connection: psycopg.Connection[Any] | None = None
         self._warning: str | None = None
@@ -144,14 +200,15 @@ class Writer:
         ).encode()
 
     def run(self) -> None:
+        """Commit rows until ``stopping`` is set, retrying a refused commit under the same sequence number."""
         pace = Pace(self.settings.rate)
         sequence, attempt = 1, 1
         while not self._stopping.wait(pace.wait_seconds()):
-            done = self.attempt(sequence, attempt)
-            if done is None:
+            result = self.attempt(sequence, attempt)
+            if result is None:
                 break
-            self._say(done)
-            if done.outcome == "refused":
+            self._emit(result)
+            if result.outcome == "refused":
                 attempt += 1
                 self._stopping.wait(self.settings.retry_pause_seconds)
             else:
@@ -159,11 +216,19 @@ class Writer:
         self.drop()
 
     def attempt(self, sequence: int, attempt: int = 1) -> Attempt | None:
-        """Make one attempt; None if the order to stop came before anything was sent."""
+        """Try once to commit a row, and create the table if it does not exist.
+
+        Args:
+            sequence: The row's sequence number.
+            attempt: The number of this attempt for that row, from 1.
+
+        Returns:
+            The attempt with its outcome; None if the client was asked to stop before anything was sent.
+        """
         begin = time.monotonic()
 
-        def ended(outcome: Any, **more: Any) -> Attempt:
-            return Attempt(begin, time.monotonic(), self.settings.client, sequence, attempt, outcome, **more)
+        def ended(outcome: Any, **fields: Any) -> Attempt:
+            return Attempt(begin, time.monotonic(), self.settings.client, sequence, attempt, outcome, **fields)
 
         node = self.settings.pinned_to
         try:
@@ -200,16 +265,24 @@ class Writer:
         return ended("acknowledged", node=name, timeline=int(walfile[:8], 16))
 
     def is_connected(self) -> bool:
+        """Return whether the writer currently has a connection."""
         return self._connection is not None
 
     def connect(self) -> psycopg.Connection[Any]:
-        """The connection, opened if there is none. Raises :class:`psycopg.Error`."""
+        """Open a connection unless there is one.
+
+        Returns:
+            The connection, in autocommit mode.
+
+        Raises:
+            psycopg.Error: No suitable server accepted the connection.
+        """
         if self._connection is None:
             self._connection = psycopg.connect(self.settings.conninfo, autocommit=True)
-            self._connection.add_notice_handler(self._warned)
+            self._connection.add_notice_handler(self._on_notice)
         return self._connection
 
-    def _warned(self, notice: psycopg.errors.Diagnostic) -> None:
+    def _on_notice(self, notice: psycopg.errors.Diagnostic) -> None:
         if NOT_REPLICATED in (notice.message_detail or ""):
             self._warning = notice.message_primary or NOT_REPLICATED
 
@@ -221,19 +294,19 @@ class Writer:
 
     def _commit(self, connection: psycopg.Connection[Any], sequence: int) -> tuple[str, str]:
         """Commit one row in one transaction. Returns once the server has acknowledged it (ReadyForQuery)."""
-        link, self._warning = connection.pgconn, None
+        pgconn, self._warning = connection.pgconn, None
         timeout = self.settings.statement_timeout_seconds
         deadline = None if timeout is None else time.monotonic() + timeout
-        link.send_query_params(self._insert, [self.settings.client.encode(), str(sequence).encode()])
-        while link.flush():
-            self._wait(link, deadline, for_writing=True)
+        pgconn.send_query_params(self._insert, [self.settings.client.encode(), str(sequence).encode()])
+        while pgconn.flush():
+            self._wait(pgconn, deadline, for_writing=True)
         answer: tuple[str, str] | None = None
         problem: Exception | None = None
         while True:
-            while link.is_busy():
-                self._wait(link, deadline)
-                link.consume_input()
-            result = link.get_result()
+            while pgconn.is_busy():
+                self._wait(pgconn, deadline)
+                pgconn.consume_input()
+            result = pgconn.get_result()
             if result is None:
                 break
             if result.status == pq.ExecStatus.TUPLES_OK:
@@ -244,29 +317,37 @@ class Writer:
                 problem = classify(state, primary.decode("utf-8", "replace") or one_line(result.get_error_message()))
         if problem is not None:
             raise problem
-        if answer is None or link.status != pq.ConnStatus.OK:
+        if answer is None or pgconn.status != pq.ConnStatus.OK:
             raise InDoubtError("the connection broke before the answer", None)
         if self._warning is not None:
             raise CommitCancelledError(self._warning)
         return answer
 
-    def _wait(self, link: pq.abc.PGconn, deadline: float | None, *, for_writing: bool = False) -> None:
-        socket = link.socket
+    def _wait(self, pgconn: pq.abc.PGconn, deadline: float | None, *, for_writing: bool = False) -> None:
+        socket = pgconn.socket
         while not self._stopping.is_set():
-            left = 0.2 if deadline is None else max(min(0.2, deadline - time.monotonic()), 0.0)
+            wait_seconds = 0.2 if deadline is None else max(min(0.2, deadline - time.monotonic()), 0.0)
             reading, writing = ([], [socket]) if for_writing else ([socket], [])
-            if any(select.select(reading, writing, [], left)):  # also after the time-out: this process may be late
+            if any(
+                select.select(reading, writing, [], wait_seconds)
+            ):  # also after the time-out: this process may be late
                 return
-            if not left:
+            if not wait_seconds:
                 break
         raise NoReplyError
 
 
 class Reader:
-    """Reads what its client has committed, over a separate connection to the same server."""
+    """The loop that reads the client's latest committed row, over a separate connection to the same server.
 
-    def __init__(self, settings: ClientSettings, say: Callable[[Reading], None], stopping: threading.Event) -> None:
-        self._settings, self._say, self._stopping = settings, say, stopping
+    Args:
+        settings: The client's name and connection string.
+        emit: Receives each reading.
+        stopping: Ends the loop when it is set.
+    """
+
+    def __init__(self, settings: ClientSettings, emit: Callable[[Reading], None], stopping: threading.Event) -> None:
+        self._settings, self._emit, self._stopping = settings, emit, stopping
         self._query = (
             f"select sequence, host(inet_server_addr()) from {TABLE} where client = %s order by sequence desc limit 1"
         )
@@ -276,6 +357,9 @@ class Reader:
 
         The search for a server is left to the writer. A second search would double the logins at the replicas, just
         while one of them is promoted.
+
+        Args:
+            writer: The client's writer. The reader connects only while the writer is connected.
         """
         while not self._stopping.is_set():
             if writer.is_connected():
@@ -289,14 +373,19 @@ class Reader:
             row = connection.execute(self._query, [self._settings.client]).fetchone()
             if row is not None:
                 node = self._settings.nodes.get(row[1], row[1])
-                self._say(Reading(time.monotonic(), self._settings.client, row[0], node))
+                self._emit(Reading(time.monotonic(), self._settings.client, row[0], node))
 
 
-def keep_beating(heart: Heartbeat, stopping: threading.Event) -> None:
-    """Record when this process runs, until ``stopping`` is set."""
+def keep_beating(heartbeat: Heartbeat, stopping: threading.Event) -> None:
+    """Record that this process is running, until it is asked to stop.
+
+    Args:
+        heartbeat: The heartbeat of this process.
+        stopping: Ends the loop when it is set.
+    """
     while not stopping.wait(BEAT_SECONDS):
-        heart.beat()
-    heart.tell()
+        heartbeat.beat()
+    heartbeat.tell()
 
 
 def _watch_parent(stopping: threading.Event) -> None:
@@ -309,21 +398,28 @@ def _watch_parent(stopping: threading.Event) -> None:
 
 
 def main() -> int:
+    """Run a client until its standard input is closed or it receives SIGTERM.
+
+    Returns:
+        The exit status, always 0.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for the notebook
     settings = ClientSettings.from_line(_first_line())
     stopping = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     threading.Thread(target=_watch_parent, args=(stopping,), daemon=True).start()
 
-    def say(record: Record) -> None:
+    def emit(record: Record) -> None:
         os.write(1, (to_json(record) + "\n").encode())
 
-    writer = Writer(settings, say, stopping)
-    threading.Thread(target=Reader(settings, say, stopping).run, args=(writer,), daemon=True).start()
-    beating = threading.Thread(target=keep_beating, args=(Heartbeat(settings.client, say), stopping), daemon=True)
-    beating.start()
+    writer = Writer(settings, emit, stopping)
+    threading.Thread(target=Reader(settings, emit, stopping).run, args=(writer,), daemon=True).start()
+    heartbeat_thread = threading.Thread(
+        target=keep_beating, args=(Heartbeat(settings.client, emit), stopping), daemon=True
+    )
+    heartbeat_thread.start()
     writer.run()
-    beating.join()
+    heartbeat_thread.join()
     return 0
 
 

@@ -31,35 +31,57 @@ PINNED_RATE = 50.0
 """Commits a second of a client pinned to one node."""
 STATEMENT_TIMEOUT_SECONDS = 1.5
 CONNECT_TIMEOUT_SECONDS = 2
-"""libpq's minimum, for each host:
+"""The minimum that libpq accepts; it applies to each host.
+
 https://www.postgresql.org/docs/17/libpq-connect.html#LIBPQ-CONNECT-CONNECT-TIMEOUT
 """
 TIME_LIMITS = {
-    "connect_timeout": CONNECT_TIMEOUT_SECONDS, "tcp_user_timeout": 3000,
-    "keepalives_idle": 2, "keepalives_interval": 1, "keepalives_count": 2,
-}  # fmt: skip
-"""How long an ordinary client believes a silent server. Chapter 17 recommends the same."""
+    "connect_timeout": CONNECT_TIMEOUT_SECONDS,
+    "tcp_user_timeout": 3000,
+    "keepalives_idle": 2,
+    "keepalives_interval": 1,
+    "keepalives_count": 2,
+}
+"""The libpq timeouts after which an ordinary client abandons a silent server. Chapter 17 recommends the same."""
 
 
 @dataclass(frozen=True, slots=True)
 class ClientSpec:
-    """A client to start with the recording, ``rate`` commits a second. See :class:`Client`."""
+    """The specification of a client that starts with a recording.
+
+    Attributes:
+        pinned_to: The only node to connect to; None to connect to whichever node accepts writes.
+        name: The prefix of the client's name; by default ``app``, or ``at-NODE`` for a pinned client.
+        rate: Commits a second; by default 20, or 50 for a pinned client.
+        own_network: Whether to run in the lab's client network namespace, which can be partitioned from a node.
+        proxy: The node and port of a proxy that routes to the leader.
+    """
 
     pinned_to: str | None = None
     name: str | None = None
     rate: float | None = None
-    own_network: bool = False  # in the lab's client namespace, which can be cut off from a node
-    proxy: tuple[str, int] | None = None  # the node and port of a proxy that leads to the leader
+    own_network: bool = False
+    proxy: tuple[str, int] | None = None
 
 
 class Client:
-    """One client. ``pinned_to`` makes it stay with one node; ``namespace`` runs it in a network namespace of
-    its own; ``rate`` is in commits a second; ``proxy`` (node and port) is asked instead of the databases.
-    Raises :class:`UnknownNodeError`.
+    """The handle of one client process.
 
-    >>> client = Client(lab)            # libpq with all hosts, read-write, 20 commits a second
-    >>> client.start(path)              # appends its attempts there
-    >>> client.stop()
+        client = Client(lab)  # libpq with all hosts, read-write, 20 commits a second
+        client.start(path)  # appends its attempts to that file
+        client.stop()
+
+    Args:
+        lab: The lab to whose cluster the client writes.
+        pinned_to: The only node to connect to; None to connect to whichever node accepts writes.
+        name: The prefix of the client's name, to which a random suffix is added.
+        rate: Commits a second; by default ``RATE``, or ``PINNED_RATE`` for a pinned client.
+        namespace: The network namespace to run in, if any.
+        statement_timeout_seconds: The time to wait for the response to a commit. A pinned client has no timeout.
+        proxy: The node and port of a proxy to connect to instead of the PostgreSQL nodes.
+
+    Raises:
+        UnknownNodeError: The lab has no node named ``pinned_to``.
     """
 
     def __init__(
@@ -101,14 +123,22 @@ class Client:
         self._stopped = False
 
     def info(self) -> ClientInfo:
+        """Return the record that describes this client, stamped with the current time."""
         return ClientInfo(time.monotonic(), self.name, self.pinned_to, self.rate, self.namespace)
 
     def start(self, log: Path) -> None:
-        """Start writing, and append each attempt to ``log``. Raises ``HostError`` if a namespace needs root."""
+        """Start the client's process.
+
+        Args:
+            log: The recording's file, to which the process appends each attempt.
+
+        Raises:
+            HostError: Entering the network namespace requires root, which is not available.
+        """
         argv = python_argv("labhelpers.recording.workload")
         if self.namespace:
-            known = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
-            argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*known, *argv])])
+            env_argv = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
+            argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*env_argv, *argv])])
         descriptor = os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
             self._process = subprocess.Popen(
@@ -123,10 +153,15 @@ class Client:
 
     @property
     def running(self) -> bool:
+        """True while the client's process is alive."""
         return self._process is not None and self._process.poll() is None
 
     def check(self) -> None:
-        """Raises :class:`LabError` where the process has ended before ``stop``."""
+        """Verify that the client's process has not exited unexpectedly.
+
+        Raises:
+            LabError: The process exited before it was asked to stop.
+        """
         process = self._process
         if process is None or self._stopped or process.poll() is None:
             return
@@ -141,14 +176,14 @@ class Client:
         )
 
     def ask_to_stop(self) -> None:
-        """Close its standard input; it ends by itself. ``stop`` waits for that."""
+        """Close the process's standard input, which makes it exit. ``stop`` also waits for the exit."""
         self._stopped = True
         if self._process is not None and self._process.stdin is not None:
             with contextlib.suppress(OSError):
                 self._process.stdin.close()
 
     def stop(self) -> None:
-        """End it; the attempt under way is logged as unknown. May be called twice, and before ``start``."""
+        """Stop the process; an attempt in progress is logged as unknown. May be called twice, or before ``start``."""
         self.ask_to_stop()
         process = self._process
         if process is None:
@@ -165,14 +200,22 @@ class Client:
 
 
 def _as_this_user(argv: list[str]) -> list[str]:
-    """The command line for a program in a namespace: only root can enter it, but the program runs as this user."""
+    """Wrap a command so that it runs as this user after root has entered the network namespace."""
     if os.geteuid() == 0:
         return argv
     return ["setpriv", f"--reuid={os.getuid()}", f"--regid={os.getgid()}", "--init-groups", *argv]
 
 
 def make_client(lab: Lab, spec: ClientSpec | Client) -> Client:
-    """A client from its description."""
+    """Create a client from its specification, and the client network namespace if it needs one.
+
+    Args:
+        lab: The lab to whose cluster the client writes.
+        spec: The specification, or an existing client, which is returned unchanged.
+
+    Returns:
+        The client, which this function does not start.
+    """
     if isinstance(spec, Client):
         return spec
     namespace = ClientNetwork(lab.topology).ensure() if spec.own_network else None
@@ -180,7 +223,11 @@ def make_client(lab: Lab, spec: ClientSpec | Client) -> Client:
 
 
 def leave_client_network(lab: Lab) -> None:
-    """Remove the lab's client namespace, if it exists and contains no process."""
+    """Remove the client network namespace, if it exists and contains no process.
+
+    Args:
+        lab: The lab that owns the namespace.
+    """
     with suppress_and_log(LabError):  # heal finds and removes what is left
         network = ClientNetwork(lab.topology)
         if network.is_left_behind():

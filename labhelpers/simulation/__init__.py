@@ -18,19 +18,8 @@ A fault that is already present has a negative time: ``Fault("freeze", ("pg-3",)
 an end: ``Fault("power-cut", ("pg-1",), until=60)``. :func:`simulate` returns the trace of a single run.
 
 The names in ``__all__`` are the public API: the two functions, their arguments, their results and their errors.
-Patroni is imported at the first use of either function, as a separate copy (:mod:`.engine.patroni_loader`).
-
-Modules:
-
-- ``model``: a cluster, its state and its faults, as data.
-- ``named_incidents``: the target and the fault behind each incident's name.
-- ``run``: simulates one run or several.
-- ``trace``: the record of one run.
-- ``summary``: summarises several runs.
-- ``prediction``: a summary as the lab stores and words it.
-- ``config_allowlist``, ``patroni_settings``: the settings that are read, and the values that Patroni gives them.
-- ``engine``: the simulated world around Patroni.
-- ``report``: the report of ``workshop simulate``.
+Patroni is imported at the first use of either function, as a separate copy (see ``engine.patroni_loader``).
+To read the code, start with ``model`` (the input), then ``run`` and ``trace`` (the result).
 """
 
 from __future__ import annotations

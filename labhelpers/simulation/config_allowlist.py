@@ -1,4 +1,7 @@
-"""What is taken from a person's configuration. Everything else stays where it is: nobody prints, stores or sends it."""
+"""Selects the settings that a simulation may take from a user's configuration.
+
+Everything else is dropped, so it is never printed, stored or sent.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ SETTINGS = (
     "primary_start_timeout", "primary_stop_timeout", "master_start_timeout", "master_stop_timeout",
     "max_timelines_history", "member_slots_ttl",
 )  # fmt: skip
-"""Of the dynamic configuration (https://patroni.readthedocs.io/en/latest/dynamic_configuration.html)."""
+"""Allowed dynamic settings (https://patroni.readthedocs.io/en/latest/dynamic_configuration.html)."""
 OF_POSTGRESQL = (
     "use_pg_rewind", "use_slots", "remove_data_directory_on_rewind_failure",
     "remove_data_directory_on_diverged_timelines",
@@ -31,21 +34,31 @@ TAGS = (
 )  # fmt: skip
 WATCHDOG = ("mode", "safety_margin")
 LONGEST_VALUE = 64
-"""Characters. No setting that counts here is longer."""
+"""The maximum length of a value in characters. No allowed setting needs more."""
 
 _OTHER_DCS = ("consul", "zookeeper", "kubernetes", "exhibitor", "raft")
 _SCRIPTS = ("callbacks", "pre_promote", "before_stop", "create_replica_methods", "recovery_conf")
 
 
 def section(document: object, *path: str) -> Mapping[Any, Any]:
-    """The mapping at that place; empty if there is none."""
+    """Return a nested mapping of a document, or an empty one if there is none.
+
+    Args:
+        document: A parsed YAML or JSON document of any shape.
+        *path: The keys that lead to the mapping, outermost first.
+    """
     for name in path:
         document = document.get(name) if isinstance(document, Mapping) else None
     return document if isinstance(document, Mapping) else {}
 
 
 def chosen(document: Mapping[Any, Any], names: tuple[str, ...]) -> dict[str, Any]:
-    """Those of its values, if they are plain ones."""
+    """Return the named entries whose values are None, booleans, numbers or short strings.
+
+    Args:
+        document: One section of a configuration.
+        names: The allowed keys.
+    """
     return {name: document[name] for name in names if name in document and _is_plain(document[name])}
 
 
@@ -58,34 +71,47 @@ def _is_short(value: object) -> bool:
 
 
 def settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
-    """What counts of a dynamic configuration."""
-    kept = chosen(document, SETTINGS)
+    """Return the allowed part of a dynamic configuration.
+
+    Args:
+        document: The whole dynamic configuration.
+    """
+    settings = chosen(document, SETTINGS)
     postgresql = chosen(section(document, "postgresql"), OF_POSTGRESQL)
     parameters = chosen(section(document, "postgresql", "parameters"), PARAMETERS)
     if parameters:
         postgresql["parameters"] = parameters
     if postgresql:
-        kept["postgresql"] = postgresql
+        settings["postgresql"] = postgresql
     if section(document, "standby_cluster"):
-        kept["standby_cluster"] = True
-    return kept
+        settings["standby_cluster"] = True
+    return settings
 
 
 def own_settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
-    """What counts of a member's own configuration."""
-    kept = {
+    """Return the allowed part of a member's local configuration.
+
+    Args:
+        document: The contents of the member's configuration file.
+    """
+    sections = {
         "tags": chosen(section(document, "tags"), TAGS),
         "watchdog": chosen(section(document, "watchdog"), WATCHDOG),
         "postgresql": chosen(section(document, "postgresql"), OF_POSTGRESQL),
     }
-    return {name: values for name, values in kept.items() if values}
+    return {name: values for name, values in sections.items() if values}
 
 
 def not_simulated(document: Mapping[Any, Any], settings: Mapping[Any, Any]) -> Iterator[str]:
-    """What this configuration has and a simulation leaves out, in words."""
+    """Yield the name of each configured feature that the simulation leaves out.
+
+    Args:
+        document: A member's local configuration.
+        settings: The dynamic configuration.
+    """
     for name in _OTHER_DCS:
         if name in document:
             yield tr("{dcs} (the simulated cluster has etcd)", dcs=name)
-    for where in (document, settings):
-        yield from (name for name in _SCRIPTS if section(where, "postgresql").get(name))
-        yield from (name for name in ("citus", "slots", "permanent_slots") if where.get(name))
+    for config in (document, settings):
+        yield from (name for name in _SCRIPTS if section(config, "postgresql").get(name))
+        yield from (name for name in ("citus", "slots", "permanent_slots") if config.get(name))

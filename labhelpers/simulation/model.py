@@ -1,10 +1,10 @@
-"""What is simulated, as plain data: a cluster, the state that it is in, and what happens to it.
+"""The input of a simulation, as plain data: a cluster, its initial state and its faults.
 
 >>> cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})
 >>> frozen = Fault("freeze", ("pg-1",), at=-12)  # 12 seconds ago
->>> cut = Fault("partition", groups=(("pg-2",), ("e1", "e2", "e3")), until=60)  # now, and healed a minute later
+>>> partition = Fault("partition", groups=(("pg-2",), ("e1", "e2", "e3")), until=60)  # now, healed a minute later
 
-Seconds count from now: what has happened before is negative.
+Times are in seconds from now; past events have negative times.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.common.i18n import tr
 
 RUNS = 16
-"""So many runs make a forecast."""
+"""The default number of runs for one prediction."""
 MOST_NODES = 9
-"""Of each kind. etcd recommends no more than seven (https://etcd.io/docs/v3.5/faq/)."""
+"""The limit for members and for etcd nodes. etcd recommends at most seven (https://etcd.io/docs/v3.5/faq/)."""
 CLIENT = "client"
-"""In a partition, the machine of the clients."""
+"""The name of the clients' machine in a network partition."""
 COMMIT_EVERY_SECONDS = 0.25
 """Seconds between two commits of a simulated client. Each member has one client."""
 SLOW_BYTES_PER_SECOND = 32_000
@@ -33,13 +33,13 @@ Kind: TypeAlias = Literal[
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
     "switchover", "restart-patroni", "empty-etcd",
 ]  # fmt: skip
-"""What can happen. Most are named as the incidents' acts (:mod:`labhelpers.incidents.actions`).
+"""The kinds of fault. Most have the name of an action in ``labhelpers.incidents.actions``.
 
 freeze           the machine stops between two instructions, and keeps its connections
 power-cut        the machine loses its power
 shutdown         ``systemctl poweroff``
 crash-postgres   SIGKILL of the postmaster; its Patroni starts it again
-hang-postgres    PostgreSQL no longer answers, and does not end
+hang-postgres    PostgreSQL stops responding, but does not exit
 crash-patroni    SIGKILL of Patroni, which nobody starts again before ``until``
 stop-patroni     SIGSTOP of Patroni
 pause-replay     a replica receives WAL and does not replay it
@@ -47,87 +47,113 @@ slow-link        a replica receives only 256 kbit/s
 write-wal        16 MB of WAL a second
 small-disk       PostgreSQL is stopped cleanly behind Patroni's back, and may start again some seconds later
 copy             a replica's data is thrown away and copied (``patronictl reinit``), which takes as long as the fault
-partition        ``groups`` no longer hear each other; ``one_way``: what a group sends does not reach those after it
+partition        ``groups`` cannot reach each other; with ``one_way``, only packets to later groups are dropped
 switchover       ``patronictl switchover`` to that member
 restart-patroni  ``systemctl restart patroni``
-empty-etcd       etcd is founded again without its data, at the same addresses; it names no node
+empty-etcd       etcd is bootstrapped again without its data, at the same addresses; it names no node
 """
 
 
 class NotSimulatedError(LabError):
-    """What the simulation leaves out: it says so, and does not guess."""
+    """The request needs something that the simulation does not model, and it will not guess."""
 
 
 class ImpossibleStateError(LabError):
-    """No simulated cluster comes into the state that was given."""
+    """No simulated run reaches the given initial state."""
 
 
 @dataclass(frozen=True, slots=True)
 class SimulatedCluster:
-    """``members``: by name, what stands in each member's own configuration. ``settings``: the dynamic configuration in
-    the DCS, as it is: Patroni casts and corrects it itself.
+    """The nodes and settings of a cluster to simulate.
 
-    A name that is both a member's and an etcd node's is one machine. Raises :class:`UsageError` and
-    :class:`NotSimulatedError`.
+    A name that is both a member's and an etcd node's denotes one machine.
+
+    Attributes:
+        members: Each member's local configuration, by member name.
+        etcd: The names of the etcd nodes.
+        settings: The dynamic configuration as stored in the DCS. Patroni casts and corrects it itself.
+        watchdogs: The members whose machine has a watchdog device.
+        etcd_has_two_names: Whether etcd nodes advertise other names than those in Patroni's configuration, such as
+            their addresses. Patroni then tries each node twice before it gives up.
+        lets_members_in: Whether members can log in to each other's PostgreSQL, as Patroni does before a rewind.
+
+    Raises:
+        UsageError: There are too few or too many nodes, or a name is repeated, empty or ``client``.
+        NotSimulatedError: The settings describe a standby cluster.
     """
 
     members: Mapping[str, Mapping[str, Any]]
     etcd: tuple[str, ...] = ("e1", "e2", "e3")
     settings: Mapping[str, Any] = field(default_factory=dict)
     watchdogs: frozenset[str] = frozenset()
-    """The members whose machine has a watchdog device."""
     etcd_has_two_names: bool = False
-    """Whether etcd's nodes call themselves otherwise than Patroni's configuration does, such as by their addresses:
-    Patroni then tries each twice before it gives up."""
     lets_members_in: bool = True
-    """Whether members can log in at each other's PostgreSQL, as Patroni does before a rewind."""
 
     def __post_init__(self) -> None:
         for names in (tuple(self.members), self.etcd):
-            different = {name.lower() for name in names} - {"", CLIENT}
-            if not 0 < len(names) <= MOST_NODES or len(different) < len(names):
+            distinct_names = {name.lower() for name in names} - {"", CLIENT}
+            if not 0 < len(names) <= MOST_NODES or len(distinct_names) < len(names):
                 raise UsageError(
                     tr(
                         "A simulation needs 1 to {most} members and 1 to {most} etcd nodes, each with a name of its "
                         "own. Given: {names}.",
-                        most=MOST_NODES, names=", ".join(names) or "—",
+                        most=MOST_NODES,
+                        names=", ".join(names) or "—",
                     )
-                )  # fmt: skip
+                )
         if self.settings.get("standby_cluster"):
             raise NotSimulatedError(tr("A standby cluster is not simulated: take standby_cluster out of the settings."))
 
     @property
     def machines(self) -> tuple[str, ...]:
+        """The names of all machines, members first, without duplicates."""
         return tuple(dict.fromkeys((*self.members, *self.etcd)))
 
 
 @dataclass(frozen=True, slots=True)
 class InitialState:
-    """The state now, as far as it is known. What is wrong is not here: those are faults with a time before now."""
+    """The state of the cluster at time 0, as far as it is known.
+
+    Problems that are already present are not described here, but as faults with a negative time.
+
+    Attributes:
+        leader: The holder of the leader key, or None if nobody holds it.
+        timeline: The leader's timeline.
+        synchronous: The synchronous standbys. If empty, Patroni chooses them in synchronous mode.
+        lag_bytes: The constant lag behind the leader, by replica.
+        stuck: The timeline of each replica that has diverged and cannot be rewound.
+        led_before: The holder of the leader key before the past faults, if it was another member.
+        etcd_leader: The leader of etcd. If empty, it depends on the seed.
+    """
 
     leader: str | None
-    """Who holds the leader key; None: nobody does."""
     timeline: int = 1
     synchronous: tuple[str, ...] = ()
-    """The synchronous standbys; empty: Patroni chooses them, if it is to."""
     lag_bytes: Mapping[str, int] = field(default_factory=dict)
-    """How far replicas stay behind the leader."""
     stuck: Mapping[str, int] = field(default_factory=dict)
-    """Replicas that have diverged and can't be rewound, with their timeline."""
     led_before: str = ""
-    """Who held the key before the faults that are already there, if it was another member."""
     etcd_leader: str = ""
 
     @property
     def began_with(self) -> str | None:
+        """The leader before the past faults."""
         return self.led_before or self.leader
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """Something that happens to ``nodes`` at a time, and is undone at another (None: not at all).
+    """One fault, with the times at which it is injected and healed.
 
-    Raises :class:`UsageError` for an unknown kind.
+    Attributes:
+        kind: The kind of fault; see ``Kind``.
+        nodes: The nodes that it affects.
+        groups: The sides of a network partition.
+        one_way: Whether a partition drops only the packets from a group to the groups after it.
+        at: The time of injection in seconds from now; negative if the fault is already present.
+        until: The time of healing in seconds from now, or None if it is never healed.
+
+    Raises:
+        UsageError: The kind is unknown.
     """
 
     kind: Kind
@@ -145,29 +171,39 @@ class Fault:
 
     @property
     def struck(self) -> tuple[str, ...]:
-        """All that it names."""
+        """All nodes that the fault names, in ``nodes`` or in ``groups``."""
         return (*self.nodes, *(node for group in self.groups for node in group))
 
     @property
     def cuts(self) -> frozenset[tuple[str, str]]:
-        """The pairs (from, to) between which nothing arrives."""
-        ways = {way for one, other in combinations(self.groups, 2) for way in product(one, other)}
-        return frozenset(ways if self.one_way else ways | {(other, one) for one, other in ways})
+        """The (source, destination) pairs between which packets are dropped."""
+        pairs = {pair for first, second in combinations(self.groups, 2) for pair in product(first, second)}
+        return frozenset(pairs if self.one_way else pairs | {(second, first) for first, second in pairs})
 
 
-def refuse_unknown(cluster: SimulatedCluster, situation: InitialState, faults: Sequence[Fault]) -> None:
-    """Raise :class:`UnknownNodeError` for a name that the cluster does not have, and :class:`NotSimulatedError`."""
-    named = [name for fault in faults for name in fault.struck]
-    _refuse_others(named, (*cluster.machines, CLIENT))
+def refuse_unknown(cluster: SimulatedCluster, state: InitialState, faults: Sequence[Fault]) -> None:
+    """Check that the initial state and the faults can be simulated on this cluster.
+
+    Args:
+        cluster: The cluster whose node names are valid.
+        state: The state, which may name only members.
+        faults: The faults, whose nodes and combination are checked.
+
+    Raises:
+        UnknownNodeError: A name is not in the cluster, or is not a member where a member is required.
+        NotSimulatedError: ``write-wal`` and ``small-disk`` affect the same node.
+    """
+    fault_nodes = [name for fault in faults for name in fault.struck]
+    _refuse_others(fault_nodes, (*cluster.machines, CLIENT))
     only_members = [name for fault in faults if fault.kind not in _FOR_ANY_NODE for name in fault.nodes]
-    told = [situation.leader, situation.began_with, *situation.synchronous, *situation.lag_bytes, *situation.stuck]
-    _refuse_others((*only_members, *(name for name in told if name)), cluster.members)
-    for small in (fault for fault in faults if fault.kind == "small-disk"):
-        if any(fault.kind == "write-wal" and set(fault.nodes) & set(small.nodes) for fault in faults):
+    state_members = [state.leader, state.began_with, *state.synchronous, *state.lag_bytes, *state.stuck]
+    _refuse_others((*only_members, *(name for name in state_members if name)), cluster.members)
+    for disk_fault in (fault for fault in faults if fault.kind == "small-disk"):
+        if any(fault.kind == "write-wal" and set(fault.nodes) & set(disk_fault.nodes) for fault in faults):
             raise NotSimulatedError(
                 tr(
                     "The simulation does not know when a full disk stops PostgreSQL on {node}.",
-                    node=", ".join(small.nodes),
+                    node=", ".join(disk_fault.nodes),
                 )
             )
 
@@ -175,8 +211,8 @@ def refuse_unknown(cluster: SimulatedCluster, situation: InitialState, faults: S
 _FOR_ANY_NODE = ("freeze", "power-cut", "shutdown", "partition")
 
 
-def _refuse_others(names: Iterable[str], known: Iterable[str]) -> None:
-    known = tuple(known)
+def _refuse_others(names: Iterable[str], valid_names: Iterable[str]) -> None:
+    valid_names = tuple(valid_names)
     for name in names:
-        if name not in known:
-            raise UnknownNodeError(name, known)
+        if name not in valid_names:
+            raise UnknownNodeError(name, valid_names)

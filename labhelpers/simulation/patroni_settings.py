@@ -1,8 +1,10 @@
-"""Patroni's settings with the values that Patroni uses: it casts, clamps and falls back, so ``ttl: "5"`` means 20 s.
+"""Computes the values that Patroni really uses for its settings.
 
-**Invariant.** Patroni's own code reads them here (patroni/global_config.py, config.py and tags.py), so no rule of it is
-repeated. It is imported at the first use only, and the process stays as it is: its environment, its log, the mode of
-its new files.
+Patroni casts, clamps and falls back to defaults, so ``ttl: "5"`` means 20 s.
+
+**Invariant.** Patroni's own code reads the settings (patroni/global_config.py, config.py and tags.py), so none of its
+rules is repeated here. It is imported only at the first use, and leaves the process's environment, log and umask
+unchanged.
 
 https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
 """
@@ -24,18 +26,24 @@ if TYPE_CHECKING:
     from patroni.tags import Tags
 
 _UNREADABLE = (ValueError, OverflowError)
-"""What Patroni itself fails with at numbers such as ``"1e400"``. They count as missing here."""
+"""The errors that Patroni raises for numbers such as ``"1e400"``. Such values count as missing here."""
 
 
 TIMES = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
-"""The settings of a time in seconds that Patroni casts and clamps, with their defaults."""
+"""The durations that Patroni casts and clamps, with their defaults in seconds."""
 PROMOTION_SECONDS = 3.0
-"""The replicas give a silent leader 2 s to answer (ha.py, fetch_node_status); the rest was measured on the lab."""
+"""Replicas wait 2 s for an unresponsive leader (ha.py, fetch_node_status); the rest was measured on the lab."""
 
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """The three settings that determine the duration, in seconds; the defaults are Patroni's own."""
+    """The three settings that determine how long a failover takes, with Patroni's defaults.
+
+    Attributes:
+        ttl_seconds: ``ttl``, the lifetime of the leader's lease.
+        loop_wait_seconds: ``loop_wait``, the pause between two HA loop cycles.
+        retry_timeout_seconds: ``retry_timeout``, the time for which a request to the DCS is retried.
+    """
 
     ttl_seconds: float = 30
     loop_wait_seconds: float = 10
@@ -43,22 +51,28 @@ class Timing:
 
     @property
     def given_up_seconds(self) -> float:
-        """By then a leader without its DCS has given up: its next round tries two requests
-        (https://github.com/patroni/patroni/issues/1579)."""
+        """The time by which a leader that has lost the DCS has given up.
+
+        Its next HA loop cycle tries two requests (https://github.com/patroni/patroni/issues/1579).
+        """
         return self.loop_wait_seconds + 2 * self.retry_timeout_seconds
 
     @property
     def taken_over_seconds(self) -> float:
-        """By then the lease has ended, and whoever takes over has had a round and a promotion."""
+        """The time by which the lease has expired and a replica has run an HA loop cycle and been promoted."""
         return self.ttl_seconds + self.loop_wait_seconds + PROMOTION_SECONDS
 
     @classmethod
     def from_config(cls, config: Mapping[str, Any]) -> Timing:
-        """Read them from the answer to ``GET /config``. The defaults, if Patroni refuses this configuration."""
+        """Return the timing that Patroni uses, or the defaults if it rejects the configuration.
+
+        Args:
+            config: The dynamic configuration, as returned by ``GET /config``.
+        """
         if all(config.get(name, default) == default for name, default in TIMES.items()):
             return cls()  # the usual case does not need Patroni's code, which takes half a second to import
-        read = dynamic_configuration(config)
-        return cls(*(read[name] for name in TIMES)) if read else cls()
+        effective = dynamic_configuration(config)
+        return cls(*(effective[name] for name in TIMES)) if effective else cls()
 
 
 DEFAULT_TIMING = Timing()
@@ -66,21 +80,31 @@ DEFAULT_TIMING = Timing()
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """All settings that matter; the defaults are Patroni's own."""
+    """The dynamic settings that affect a failover, with Patroni's defaults.
+
+    Attributes:
+        timing: ``ttl``, ``loop_wait`` and ``retry_timeout``.
+        paused: ``pause``.
+        failsafe: ``failsafe_mode``.
+        synchronous: ``synchronous_mode``.
+        strict: ``synchronous_mode_strict``: without a standby, commits wait (True) or continue (False).
+        synchronous_nodes: ``synchronous_node_count``.
+        maximum_lag_bytes: ``maximum_lag_on_failover``.
+        primary_start_timeout_seconds: ``primary_start_timeout``.
+        check_timeline: ``check_timeline``, which Debian's configuration sets.
+        written: The whole configuration as stored in the DCS.
+    """
 
     timing: Timing = DEFAULT_TIMING
     paused: bool = False
     failsafe: bool = False
     synchronous: Literal["off", "on", "quorum"] = "off"
     strict: bool = False
-    """In synchronous mode without a standby, commits continue (False) or wait for one (True)."""
     synchronous_nodes: int = 1
     maximum_lag_bytes: int = 1_048_576
     primary_start_timeout_seconds: int = 300
     check_timeline: bool = False
-    """Debian's own configuration sets it."""
     written: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
-    """The whole configuration, as it stands in the DCS."""
 
     @property
     def by_name(self) -> dict[str, str]:
@@ -94,35 +118,43 @@ class Settings:
 
     @classmethod
     def from_config(cls, config: Mapping[str, Any]) -> Settings:
-        """Read them from the answer to ``GET /config``."""
+        """Return the settings that Patroni uses.
+
+        Args:
+            config: The dynamic configuration, as returned by ``GET /config``.
+        """
         from patroni import global_config
 
-        read, empty = type(global_config)(), type(global_config)()
-        read.update(None, dict(config))
+        effective, defaults = type(global_config)(), type(global_config)()
+        effective.update(None, dict(config))
 
         def value(name: str) -> Any:
             try:
-                return getattr(read, name)
+                return getattr(effective, name)
             except _UNREADABLE:
-                return getattr(empty, name)
+                return getattr(defaults, name)
 
-        synchronous: Literal["on", "quorum"] = "quorum" if read.is_quorum_commit_mode else "on"
+        synchronous: Literal["on", "quorum"] = "quorum" if effective.is_quorum_commit_mode else "on"
         return cls(
             timing=Timing.from_config(config),
-            paused=read.is_paused,
-            failsafe=read.check_mode("failsafe_mode"),
-            synchronous=synchronous if read.is_synchronous_mode else "off",
-            strict=read.is_synchronous_mode_strict,
+            paused=effective.is_paused,
+            failsafe=effective.check_mode("failsafe_mode"),
+            synchronous=synchronous if effective.is_synchronous_mode else "off",
+            strict=effective.is_synchronous_mode_strict,
             synchronous_nodes=value("synchronous_node_count"),
             maximum_lag_bytes=value("maximum_lag_on_failover"),
             primary_start_timeout_seconds=value("primary_start_timeout"),
-            check_timeline=read.check_mode("check_timeline"),
+            check_timeline=effective.check_mode("check_timeline"),
             written=config,
         )
 
 
 def may_lead(tags: Mapping[str, Any]) -> bool:
-    """Whether a member with these tags may be promoted."""
+    """Return whether a member may be promoted.
+
+    Args:
+        tags: The ``tags`` section of the member's configuration.
+    """
     if not tags:
         return True
     try:
@@ -132,43 +164,60 @@ def may_lead(tags: Mapping[str, Any]) -> bool:
 
 
 def streams(tags: Mapping[str, Any]) -> bool:
-    """Whether a replica with these tags streams; with ``nostream`` it only reads the archive."""
+    """Return whether a replica streams WAL; with ``nostream`` it only reads the archive.
+
+    Args:
+        tags: The ``tags`` section of the replica's configuration.
+    """
     return not tags or not _tags(tags).nostream
 
 
-def _tags(written: Mapping[str, Any]) -> Tags:
+def _tags(raw_tags: Mapping[str, Any]) -> Tags:
     from patroni.tags import Tags
 
-    class Written(Tags):
+    class RawTags(Tags):
         @property
         def tags(self) -> dict[str, Any]:
-            return dict(written)
+            return dict(raw_tags)
 
-    return Written()
+    return RawTags()
 
 
 def is_on(value: Any) -> bool:
-    """Whether a setting with this value is on."""
+    """Return whether Patroni reads a value as true.
+
+    Args:
+        value: The value of a boolean setting, such as ``"on"`` or ``1``.
+    """
     from patroni.utils import parse_bool
 
     return bool(parse_bool(value))
 
 
 def unreadable_times(config: Mapping[str, Any]) -> dict[str, Any]:
-    """The settings in :data:`TIMES` that Patroni can't read; it then refuses the whole configuration."""
-    doubtful = {name: config[name] for name in TIMES if not isinstance(config.get(name, 0), int)}
-    return {name: value for name, value in doubtful.items() if dynamic_configuration({name: value}) is None}
+    """Return the settings in ``TIMES`` that Patroni cannot parse, which make it reject the whole configuration.
+
+    Args:
+        config: The dynamic configuration.
+    """
+    non_integers = {name: config[name] for name in TIMES if not isinstance(config.get(name, 0), int)}
+    return {name: value for name, value in non_integers.items() if dynamic_configuration({name: value}) is None}
 
 
 def dynamic_configuration(config: Mapping[str, Any]) -> Config | None:
-    """The configuration of a Patroni that finds this one in the DCS, and has none of its own.
+    """Load a dynamic configuration as a Patroni without local configuration would.
 
-    None: Patroni refuses it as a whole, for example because ``ttl`` is no number. It goes on with the last one that it
-    accepted, or starts with its defaults. The settings in ``global_config.py``, such as ``pause``, count nevertheless.
+    Args:
+        config: The dynamic configuration as stored in the DCS.
+
+    Returns:
+        Patroni's ``Config``, or None if Patroni rejects the whole configuration, for example because ``ttl`` is not a
+        number. Patroni then keeps the last one that it accepted, or starts with its defaults. The settings in
+        ``global_config.py``, such as ``pause``, apply nevertheless.
     """
-    read = _config_class()("", validator=None)
+    effective = _config_class()("", validator=None)
     with _silence("patroni.config"):
-        return read if not config or read.set_dynamic_configuration(deepcopy(dict(config))) else None
+        return effective if not config or effective.set_dynamic_configuration(deepcopy(dict(config))) else None
 
 
 @cache
@@ -179,7 +228,7 @@ def _config_class() -> type[Config]:
     from patroni.config import Config
 
     class WithoutEnvironment(Config):
-        """Patroni's own class takes its variables out of the environment."""
+        """A ``Config`` that ignores the environment, from which Patroni's class would remove its variables."""
 
         PATRONI_CONFIG_VARIABLE = ""
 
@@ -192,11 +241,11 @@ def _config_class() -> type[Config]:
 
 @contextmanager
 def _silence(name: str) -> Iterator[None]:
-    """Leave out what this thread would write to that log: here nobody adjusts anything."""
-    this, logger = threading.get_ident(), logging.getLogger(name)
+    """Drop this thread's messages to the named logger: the adjustments that they report affect no cluster."""
+    thread_id, logger = threading.get_ident(), logging.getLogger(name)
 
     def from_elsewhere(record: logging.LogRecord) -> bool:
-        return record.thread != this
+        return record.thread != thread_id
 
     logger.addFilter(from_elsewhere)
     try:

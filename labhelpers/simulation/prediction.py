@@ -1,4 +1,4 @@
-"""A prediction: the next leader, who can write, whether commits may be lost, and the time interval."""
+"""The prediction for an incident: the next leader, who can write, whether commits may be lost, and when."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.common.i18n import seconds as written
+from labhelpers.common.i18n import seconds as seconds_text
 from labhelpers.simulation.trace import Line, Mechanism
 
 UNNOTICED_SECONDS = 1.0
@@ -18,7 +18,13 @@ Measure: TypeAlias = Literal["pause", "first commit", "last commit", "promotion"
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """What happens to the leader's writes. ``measure``: what a recording compares with the prediction, if anything."""
+    """The description of one mechanism in ``MECHANISMS``.
+
+    Attributes:
+        words: The sentence that says what happens to writes.
+        measure: The event that a recording compares with the prediction, if any.
+        another_leader: Whether the leader changes.
+    """
 
     words: LazyText
     measure: Measure | None = None
@@ -33,61 +39,69 @@ MECHANISMS: Mapping[Mechanism, Row] = {
     "read-only": Row(LazyText("Read-only after {after}; nobody takes over."), "last commit"),
     "two-leaders": Row(
         LazyText("{old} still writes. After {after} {leaders} leads too: from then on, what {old} writes is lost."),
-        "promotion", another_leader=True,
+        "promotion",
+        another_leader=True,
     ),
     "orphan-waits": Row(
         LazyText("{leaders} leads after {after}; from then on commits on {old} wait."), "promotion", another_leader=True
     ),
     "until-healed": Row(LazyText("Nobody can write until it is healed.")),
     "unknown": Row(LazyText("The outcome can't be predicted.")),
-}  # fmt: skip
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Prediction:
-    """What a fault will do, as long as nobody repairs it. Times count from the fault, in seconds."""
+    """The predicted effect of a fault, as long as nobody heals it. Times are in seconds from the fault.
+
+    Attributes:
+        mechanism: The cause of the outcome.
+        low_seconds: The start of the interval in which the change is expected.
+        high_seconds: The end of that interval.
+        leaders: The members that may be leader afterwards; empty if there is none.
+        loses: Whether acknowledged commits may be lost.
+        old_leader: The leader before the fault.
+        reason: The log line with Patroni's decision, or None if it had nothing to decide.
+        url: The address of that line in Patroni's source.
+        runs: The number of simulated runs with this outcome.
+        simulated: The time of the change in each of these runs.
+        seed: The seed of a typical run.
+        otherwise: The rarer outcomes, if chance decides.
+        failure: The error message, if the simulation itself failed.
+    """
 
     mechanism: Mechanism
     low_seconds: float = 0.0
     high_seconds: float = 0.0
     leaders: tuple[str, ...] = ()
-    """Who may lead afterwards; empty: nobody."""
     loses: bool = False
-    """Whether acknowledged commits may be lost."""
     old_leader: str = ""
     reason: Line | None = None
-    """What Patroni logged when it decided; None: it had nothing to decide."""
     url: str = ""
-    """Of that line in Patroni's source."""
     runs: int = 0
-    """How many simulated runs ended so."""
     simulated: tuple[float, ...] = ()
-    """When it happened in each of them."""
     seed: int = 0
-    """Of a typical one."""
     otherwise: tuple[Prediction, ...] = ()
-    """The rarer outcomes, where chance decides."""
     failure: str = ""
-    """An error of the simulation itself."""
 
     @property
     def measure(self) -> Measure | None:
-        """What a recording compares with it; None: nothing."""
+        """The event that a recording compares with the prediction, or None if there is none."""
         return MECHANISMS[self.mechanism].measure
 
     @property
     def has_interval(self) -> bool:
-        """Whether something will happen at a known time."""
+        """True if a change is expected within a known interval."""
         return self.measure not in (None, "pause")
 
     @property
     def another_leader(self) -> bool:
-        """Whether the leader changes."""
+        """True if the leader changes."""
         return MECHANISMS[self.mechanism].another_leader
 
     @property
     def all_runs(self) -> int:
-        """How many runs it is made from, however they ended."""
+        """The total number of runs, including those with other outcomes."""
         return self.runs + sum(other.runs for other in self.otherwise)
 
     @property
@@ -95,29 +109,35 @@ class Prediction:
         return (0.0, UNNOTICED_SECONDS) if self.measure == "pause" else (self.low_seconds, self.high_seconds)
 
     def contains(self, seconds: float) -> bool:
-        """Whether this time after the fault, in seconds, is inside the interval."""
+        """Return whether a measured time is inside the predicted interval.
+
+        Args:
+            seconds: The time after the fault.
+        """
         low, high = self._bounds
         return low <= seconds <= high
 
     @property
     def interval(self) -> str:
-        """``23–33 s``."""
+        """The predicted interval as text, such as ``23–33 s``."""
         return "{:g}–{:g} s".format(*self._bounds)
 
     def short(self) -> str:
-        """The outcome in a few words that fit on a card."""
-        said = MECHANISMS[self.mechanism].words.translate(
-            leaders=tr(" or ").join(sorted(self.leaders)), after=self.interval, old=self.old_leader,
+        """Return the outcome in a few words that fit on a card."""
+        sentence = MECHANISMS[self.mechanism].words.translate(
+            leaders=tr(" or ").join(sorted(self.leaders)),
+            after=self.interval,
+            old=self.old_leader,
             lost=tr("The last commits may be lost.") if self.loses else tr("No commit is lost."),
-        )  # fmt: skip
+        )
         rarer = (
             tr("But in {count} of {runs} runs: {outcome}", count=other.runs, runs=self.all_runs, outcome=other.short())
             for other in self.otherwise
         )
-        return " ".join([said, *rarer])
+        return " ".join([sentence, *rarer])
 
     def after_healing(self) -> str:
-        """The cluster's state after healing, if the incident has had its full effect."""
+        """Return a description of the cluster after healing, assuming that the incident has had its full effect."""
         if self.measure is None:
             return tr("as before, once a member can be leader")
         if not self.another_leader:
@@ -129,24 +149,30 @@ class Prediction:
         )
 
     def sentence(self) -> str:
-        """The outcome, and its reason in Patroni's own words."""
-        said = [self.short()]
+        """Return the outcome, followed by Patroni's log message that explains it."""
+        sentences = [self.short()]
         if self.failure:
-            said.append(tr("The simulation itself failed. Please report it: {failure}", failure=self.failure))
+            sentences.append(tr("The simulation itself failed. Please report it: {failure}", failure=self.failure))
         if line := self.reason:
-            said.append(
+            sentences.append(
                 tr(
                     "In the simulation, {member} says: “{said}” ({source}).",
-                    member=line.member, said=line.text, source=line.source,
+                    member=line.member,
+                    said=line.text,
+                    source=line.source,
                 )
-            )  # fmt: skip
-        return " ".join(said)
+            )
+        return " ".join(sentences)
 
     def verdict(self, seconds: float) -> str:
-        """A sentence that compares the measured seconds with the prediction."""
+        """Return a sentence that compares a measurement with the prediction.
+
+        Args:
+            seconds: The measured time after the fault.
+        """
         return tr(
             "{seconds} measured, {interval} predicted: {inside}.",
-            seconds=written(seconds),
+            seconds=seconds_text(seconds),
             interval=self.interval,
             inside=tr("inside") if self.contains(seconds) else tr("outside"),
         )

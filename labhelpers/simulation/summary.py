@@ -27,12 +27,16 @@ _Run = TypeVar("_Run", Outcome, Trace)
 
 
 def span(times: Sequence[float]) -> tuple[int, int]:
-    """Return the interval, in whole seconds, in which a real cluster does what simulated ones did at ``times``."""
+    """Return the interval, in whole seconds, in which a real cluster is expected to do what the simulated ones did.
+
+    Args:
+        times: The time of the event in each run, in seconds; at least one.
+    """
     return math.floor(round(min(times), 1)), math.ceil(round(max(times), 1) + LATER_SECONDS)
 
 
 def _grouped(runs: Iterable[_Run], key: Callable[[_Run], Hashable]) -> list[list[_Run]]:
-    """Group the runs by ``key``, the largest group first. Equally large groups keep their order of appearance."""
+    """Return the runs grouped by ``key``, the largest group first; equally large groups keep their order."""
     groups = defaultdict(list)
     for run in runs:
         groups[key(run)].append(run)
@@ -64,13 +68,21 @@ class OutcomeSummary:
     twice_seconds: float
 
     def is_bad(self, synchronous: bool) -> bool:
-        """Return whether no member writes, two do, or more commits are lost than the replication mode allows."""
-        allowed = 0.0 if synchronous else UNNOTICED_SECONDS
-        return self.outage is None or self.twice_seconds >= UNNOTICED_SECONDS or self.lost_seconds > allowed
+        """Return whether no member writes, two do, or more commits are lost than the replication mode allows.
+
+        Args:
+            synchronous: Whether the cluster is in synchronous mode, which allows no loss.
+        """
+        allowed_seconds = 0.0 if synchronous else UNNOTICED_SECONDS
+        return self.outage is None or self.twice_seconds >= UNNOTICED_SECONDS or self.lost_seconds > allowed_seconds
 
 
 def effects(outcomes: Sequence[Outcome]) -> tuple[OutcomeSummary, ...]:
-    """Return one summary for each kind among the outcomes of several runs, the most frequent first."""
+    """Return one summary for each kind of outcome, the most frequent first.
+
+    Args:
+        outcomes: The outcomes of several runs of the same faults.
+    """
     return tuple(_effect(group, len(group) / len(outcomes)) for group in _grouped(outcomes, attrgetter("kind")))
 
 
@@ -104,7 +116,11 @@ class SimulationSummary:
 
     @classmethod
     def of(cls, traces: Sequence[Trace]) -> SimulationSummary:
-        """Summarise one or more runs."""
+        """Return the summary of several runs.
+
+        Args:
+            traces: The traces of one or more runs of the same faults.
+        """
         majority = sorted(_grouped(traces, attrgetter("outcome.kind"))[0], key=lambda run: run.outcome.seconds or 0)
         return cls(tuple(trace.outcome for trace in traces), majority[len(majority) // 2])
 
@@ -142,7 +158,11 @@ class SimulationSummary:
 
 
 def prediction_from(traces: Sequence[Trace]) -> Prediction:
-    """Return the prediction for the most frequent mechanism in these runs, with the rarer ones in ``otherwise``."""
+    """Return the prediction for the most frequent mechanism, with the rarer ones in ``otherwise``.
+
+    Args:
+        traces: The traces of one or more runs of the same faults.
+    """
     most_frequent, *others = map(_prediction, _grouped(traces, attrgetter("mechanism")))
     return replace(most_frequent, otherwise=tuple(others))
 

@@ -1,6 +1,6 @@
-"""One run: what happened, and why, in Patroni's own words.
+"""The trace of one simulated run: its outcome, the members' states and Patroni's log.
 
-All times are seconds from now: the first new fault has 0.
+All times are in seconds from now, so the first new fault is at 0.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import Literal, TypeAlias
 
 PAUSE_SECONDS = 2.0
-"""A member that acknowledges nothing for so long does not write."""
+"""A member that acknowledges no commit for this long counts as not writing."""
 
 OutcomeKind: TypeAlias = Literal["steady", "resumed", "another", "both", "read-only", "nobody"]
-"""What became of the commits.
+"""The effect of the faults on the clients' commits.
 
-steady      the leader goes on
-resumed     the leader's commits wait, and then it goes on
+steady      the leader continues to write
+resumed     the leader's commits wait, and then continue
 another     another member writes, and the old leader no longer does
 both        another member writes too
 read-only   the leader writes for a while, and then nobody does
@@ -48,7 +48,14 @@ _USUAL_MECHANISM: Mapping[OutcomeKind, Mechanism] = {
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """What a member's Patroni logged. ``source``: the place in Patroni's source, such as ``ha.py:1331``."""
+    """One line of a member's Patroni log.
+
+    Attributes:
+        at: The time in seconds.
+        member: The member that logged it.
+        text: The message.
+        source: Its place in Patroni's source, such as ``ha.py:1331``.
+    """
 
     at: float
     member: str
@@ -58,19 +65,31 @@ class Line:
 
 @dataclass(frozen=True, slots=True)
 class State:
-    """A member's PostgreSQL from that time on. ``role`` None: it does not answer."""
+    """The state of a member's PostgreSQL from a given time on.
+
+    Attributes:
+        at: The time in seconds.
+        member: The member's name.
+        role: The server's role, or None if it does not respond.
+        timeline: The server's timeline.
+        lag_bytes: The lag behind the primary that is furthest ahead.
+    """
 
     at: float
     member: str
     role: Literal["primary", "replica"] | None
     timeline: int
     lag_bytes: int
-    """Behind the primary that is furthest ahead."""
 
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """Who holds the leader key from that time on; None: nobody."""
+    """The holder of the leader key from a given time on.
+
+    Attributes:
+        at: The time in seconds.
+        holder: The member that holds the key, or None if nobody does.
+    """
 
     at: float
     holder: str | None
@@ -78,35 +97,51 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """``seconds``: from the fault to the change; None: there is none. ``outage_seconds``: the longest time without any
-    commit; None: until the end."""
+    """The result of one run, as the clients see it.
+
+    Attributes:
+        kind: The kind of outcome; see ``OutcomeKind``.
+        writers: The members that acknowledge commits at the end.
+        seconds: The time from the fault to the change, or None if there is no change.
+        outage_seconds: The longest time without any commit, or None if the outage lasts until the end.
+        lost: The number of acknowledged commits that the final writer does not have.
+        twice_seconds: The time during which two members both acknowledged commits.
+    """
 
     kind: OutcomeKind
     writers: tuple[str, ...]
     seconds: float | None
     outage_seconds: float | None
     lost: int
-    """Acknowledged commits that whoever writes in the end does not have."""
     twice_seconds: float
-    """For how long two members acknowledged commits at the same time."""
 
 
 @dataclass(frozen=True, slots=True)
 class Trace:
-    """``acknowledged``: when each member acknowledged a commit."""
+    """The record of one simulated run.
+
+    Attributes:
+        seed: The seed that reproduces the run.
+        leader: The leader at time 0, or None if there was none.
+        outcome: The result for the clients.
+        acknowledged: The times at which each member acknowledged a commit.
+        keys: The holders of the leader key, in time order.
+        states: The changes of the members' states, in time order.
+        lines: The Patroni log of all members, in time order.
+        could_lead: The members that, at the end, run, reach the majority of etcd, may be promoted and have every
+            acknowledged commit.
+        seconds: The time for which the run was observed.
+    """
 
     seed: int
     leader: str | None
-    """Who led before."""
     outcome: Outcome
     acknowledged: Mapping[str, tuple[float, ...]]
     keys: tuple[Key, ...]
     states: tuple[State, ...]
     lines: tuple[Line, ...]
     could_lead: tuple[str, ...]
-    """Who runs in the end, reaches the majority of etcd, may be promoted, and has every acknowledged commit."""
     seconds: float
-    """For how long it was watched."""
 
     @property
     def change_seconds(self) -> float:
@@ -142,28 +177,28 @@ class Trace:
 
     @property
     def told(self) -> list[Line]:
-        """What Patroni has logged since the first fault, without what a member repeats."""
-        said: dict[str, str] = {}
-        found = []
+        """Patroni's log since the first fault, without ``Lock owner`` lines and a member's repeated lines."""
+        last_texts: dict[str, str] = {}
+        lines = []
         for line in self.lines:
-            if not line.text.startswith("Lock owner") and said.get(line.member) != line.text:
-                said[line.member] = line.text
-                found.append(line)
-        return found
+            if not line.text.startswith("Lock owner") and last_texts.get(line.member) != line.text:
+                last_texts[line.member] = line.text
+                lines.append(line)
+        return lines
 
     @property
     def decisions(self) -> list[Line]:
-        """Of :attr:`told`, what comes from Patroni's rounds from now on. The rest is about single requests."""
+        """The lines of ``told`` that the HA loop logged from time 0 on; the others concern single requests."""
         return [line for line in self.told if line.at >= 0 and line.source.startswith("ha.py")]
 
     @property
     def reason(self) -> Line | None:
-        """The line that tells the decision behind the outcome; None where Patroni had nothing to decide."""
-        told = [line for line in self.lines if line.at > 0]
+        """The log line with the decision behind the outcome, or None if Patroni had nothing to decide."""
+        lines = [line for line in self.lines if line.at > 0]
         if self.outcome.kind in ("another", "both"):
-            told = [line for line in told if line.member in self.outcome.writers]
-        decided = decision(self.outcome.kind, [line.text for line in told])
-        return next((line for line in told if line.text == decided), None)
+            lines = [line for line in lines if line.member in self.outcome.writers]
+        message = decision(self.outcome.kind, [line.text for line in lines])
+        return next((line for line in lines if line.text == message), None)
 
 
 _WITHOUT_DCS = ("demot.* because DCS is not accessible", "demot.* failed to update leader lock")
@@ -183,26 +218,35 @@ _DECISIONS: Mapping[OutcomeKind, tuple[str, ...]] = {
     "nobody": (*_NOT_PROMOTED, *_WITHOUT_DCS, "DCS is not accessible"),
     "steady": ("failsafe mode is enabled", "PAUSE: ", *_NOT_PROMOTED),
 }  # fmt: skip
-"""For each outcome, the decisions that lead to it, in Patroni's words; the first that was made counts."""
+"""For each outcome, patterns for the log messages that lead to it. The first pattern that matches counts."""
 
 
 def decision(kind: OutcomeKind, texts: Sequence[str]) -> str | None:
-    """What Patroni decided on the way to this outcome, as it said it; None: nothing."""
-    found = (text for words in _DECISIONS[kind] for text in texts if re.search(words, text))
-    return next(found, None)
+    """Return the log message in which Patroni made the decision behind an outcome, or None if there is none.
+
+    Args:
+        kind: The kind of outcome to explain.
+        texts: The log messages to search, in time order.
+    """
+    matches = (text for pattern in _DECISIONS[kind] for text in texts if re.search(pattern, text))
+    return next(matches, None)
 
 
 @cache
 def place_of(text: str) -> str | None:
-    """Where in ``ha.py`` a round's result stands: Patroni logs it elsewhere. None: it does not stand there."""
-    said = text.removeprefix("PAUSE: ")
-    found = [(len(words.pattern), -line) for words, line in _sentences() if words.fullmatch(said)]
-    return f"ha.py:{-max(found)[1]}" if found else None
+    """Return where a message is written in Patroni's ``ha.py``, as ``ha.py:LINE``, or None if it is not there.
+
+    Args:
+        text: The result of an HA loop cycle, which Patroni logs from another module.
+    """
+    message = text.removeprefix("PAUSE: ")
+    matches = [(len(pattern.pattern), -line) for pattern, line in _message_patterns() if pattern.fullmatch(message)]
+    return f"ha.py:{-max(matches)[1]}" if matches else None
 
 
 @cache
-def _sentences() -> tuple[tuple[re.Pattern[str], int], ...]:
-    """All texts in Patroni's decisions, with their lines."""
+def _message_patterns() -> tuple[tuple[re.Pattern[str], int], ...]:
+    """Return a pattern and a line number for each string in ``ha.py`` that contains a space."""
     patroni = find_spec("patroni")
     assert patroni is not None and patroni.origin is not None
     tree = ast.parse(Path(patroni.origin).with_name("ha.py").read_text(encoding="utf-8"))
@@ -216,11 +260,18 @@ def _sentences() -> tuple[tuple[re.Pattern[str], int], ...]:
 def judge(
     acknowledged: Mapping[str, Sequence[float]], leader: str | None, ends: float, lost: Mapping[str, int]
 ) -> Outcome:
-    """The outcome for the clients, ``ends`` seconds after the fault. ``lost``: by member that may be the new leader."""
+    """Return the outcome of a run, given the commits that the clients saw.
+
+    Args:
+        acknowledged: The times at which each member acknowledged a commit.
+        leader: The leader at time 0, if any.
+        ends: The time at which the run ended.
+        lost: For each member, the number of acknowledged commits that it does not have.
+    """
     writers = {name for name, times in acknowledged.items() if times and ends - times[-1] < PAUSE_SECONDS}
-    old = acknowledged.get(leader or "", ())
+    leader_times = acknowledged.get(leader or "", ())
     others = writers - {leader}
-    pause = _pause(old, ends)
+    pause = _pause(leader_times, ends)
     kind: OutcomeKind
     moment: float | None = None
     if others:
@@ -229,26 +280,30 @@ def judge(
     elif leader in writers:
         kind, moment = ("resumed", pause[1]) if pause else ("steady", None)
     else:
-        stopped = pause[0] if pause else 0.0
-        kind, moment = ("read-only", stopped) if stopped > 0.5 else ("nobody", None)
-    everybody = sorted({at for times in acknowledged.values() for at in times if at > 0} | {0.0})
-    gaps = [other - one for one, other in itertools.pairwise(everybody)]
-    twice = max((_together(*pair) for pair in itertools.combinations(acknowledged.values(), 2)), default=0.0)
+        stopped_at = pause[0] if pause else 0.0
+        kind, moment = ("read-only", stopped_at) if stopped_at > 0.5 else ("nobody", None)
+    all_times = sorted({at for times in acknowledged.values() for at in times if at > 0} | {0.0})
+    gaps = [later - earlier for earlier, later in itertools.pairwise(all_times)]
+    overlap = max((_overlap_seconds(*pair) for pair in itertools.combinations(acknowledged.values(), 2)), default=0.0)
     return Outcome(
-        kind, tuple(sorted(writers)), moment, max(gaps, default=0.0) if writers else None,
-        min((lost[name] for name in others or writers), default=0), twice,
-    )  # fmt: skip
+        kind,
+        tuple(sorted(writers)),
+        moment,
+        max(gaps, default=0.0) if writers else None,
+        min((lost[name] for name in others or writers), default=0),
+        overlap,
+    )
 
 
-def _together(one: Sequence[float], other: Sequence[float]) -> float:
-    """For how many seconds both acknowledged commits, which they do at the same times."""
-    both = sorted(set(one) & set(other))
-    return sum(later - at for at, later in itertools.pairwise(both) if later - at < PAUSE_SECONDS)
+def _overlap_seconds(first: Sequence[float], second: Sequence[float]) -> float:
+    """Return for how many seconds two members both acknowledged commits; all clients commit at the same instants."""
+    common_times = sorted(set(first) & set(second))
+    return sum(later - at for at, later in itertools.pairwise(common_times) if later - at < PAUSE_SECONDS)
 
 
 def _pause(times: Sequence[float], ends: float) -> tuple[float, float] | None:
-    """The first long pause after the fault: its beginning and its end."""
+    """Return the start and the end of the first long pause after the fault, if any."""
     before = [at for at in times if at <= 0]
     points = [before[-1] if before else 0.0, *(at for at in times if at > 0), ends]
-    pauses = ((max(one, 0.0), other) for one, other in itertools.pairwise(points) if other - one > PAUSE_SECONDS)
+    pauses = ((max(start, 0.0), end) for start, end in itertools.pairwise(points) if end - start > PAUSE_SECONDS)
     return next(pauses, None)

@@ -21,15 +21,21 @@ from labhelpers.common.child_environment import for_kernel
 CACHE = Path(sys.prefix, "share", "patroni-workshop", "npm")
 """Not in a home directory, so that a download by root or by the build of the container image serves every user."""
 REGISTRY = "https://registry.npmjs.org"
-NPM_SECONDS = 120
-SOCKET_SECONDS = 15
+NPM_TIMEOUT_SECONDS = 120
+SOCKET_TIMEOUT_SECONDS = 15
 
 logger = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
 class NpmPackage:
-    """One version of an npm package. ``sha512`` is in base64, as ``npm view NAME@VERSION dist.integrity`` prints it."""
+    """One pinned version of an npm package.
+
+    Attributes:
+        name: The package's name in the registry.
+        version: The exact version.
+        sha512: The archive's hash in base64, as ``npm view NAME@VERSION dist.integrity`` prints it.
+    """
 
     name: str
     version: str
@@ -63,12 +69,16 @@ class NpmPackage:
         options = ["--prefer-offline", "--ignore-scripts", "--fetch-retries=0"]
         argv = ["npm", "pack", *options, f"{self.name}@{self.version}"]
         with tempfile.TemporaryDirectory() as folder:
-            subprocess.run(argv, cwd=folder, env=for_kernel(), capture_output=True, timeout=NPM_SECONDS, check=True)
+            subprocess.run(
+                argv, cwd=folder, env=for_kernel(), capture_output=True, timeout=NPM_TIMEOUT_SECONDS, check=True
+            )
             return Path(folder, f"{self.name}-{self.version}.tgz").read_bytes()
 
     def _download(self) -> bytes:
         registry = os.environ.get("NPM_CONFIG_REGISTRY", REGISTRY).rstrip("/")
-        with urlopen(f"{registry}/{self.name}/-/{self.name}-{self.version}.tgz", timeout=SOCKET_SECONDS) as response:
+        with urlopen(
+            f"{registry}/{self.name}/-/{self.name}-{self.version}.tgz", timeout=SOCKET_TIMEOUT_SECONDS
+        ) as response:
             return response.read()
 
 

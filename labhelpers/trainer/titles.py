@@ -1,4 +1,4 @@
-"""The titles of the chapters and the texts of their questions, for pages that name them.
+"""Reads the titles of the chapters and the texts of their questions, for pages that name them.
 
 They come from the generated notebooks, which are read ten times faster than the chapters' sources.
 """
@@ -19,7 +19,12 @@ PREDICT = "%%predict "
 
 @dataclass(frozen=True, slots=True)
 class Titles:
-    """``chapters`` by number; ``questions`` by the chapter's number and the question's name."""
+    """The course's titles and questions in one language.
+
+    Attributes:
+        chapters: The title of each chapter, by its number.
+        questions: The text of each question, by the chapter's number and the question's name.
+    """
 
     chapters: dict[str, str]
     questions: dict[tuple[str, str], str]
@@ -27,7 +32,17 @@ class Titles:
 
 @cache
 def titles(language: Language) -> Titles:
-    """All titles in that language. Raises ``NotebooksMissingError`` if the package has no clone."""
+    """Read all titles and questions, once for each language.
+
+    Args:
+        language: The language of the notebooks to read.
+
+    Returns:
+        The texts of all chapters.
+
+    Raises:
+        NotebooksMissingError: The package is not in a clone with notebooks.
+    """
     chapters: dict[str, str] = {}
     questions: dict[tuple[str, str], str] = {}
     for file in chapter_files():

@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, Page, expect
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.trainer.classroom.inventory import Classroom
-from labhelpers.trainer.classroom.page import LOOK_AGAIN_SECONDS, cards_page, class_page
+from labhelpers.trainer.classroom.page import RELOAD_SECONDS, cards_page, class_page
 from tests.support.axe import serious_findings
 from tests.support.book_page import PHONE, reading
 from tests.support.example_class import NOW, example_class, seat
@@ -83,7 +83,7 @@ def test_a_single_look_in_between_does_not_end_the_renewal(browser: Browser, tmp
     file = tmp_path / "class.html"
     with opened(browser, file, size=1, every=None) as page:
         file.write_text(class_page(example_class(4), NOW, EVERY_SECONDS))
-        page.clock.run_for(1000 * LOOK_AGAIN_SECONDS)
+        page.clock.run_for(1000 * RELOAD_SECONDS)
         expect(page.locator(".everybody tbody tr")).to_have_count(4)
 
 

@@ -50,7 +50,7 @@ def overflowing(page: Page) -> list[str]:
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_nothing_overflows_a_slide(browser: Browser, decks: Decks, language: Language) -> None:
     found = {}
-    for deck in decks.made:
+    for deck in decks.editions:
         if deck.language == language:
             with reading(browser, f"{address(decks, language, deck.chapter.name)}?print-pdf", viewport=SLIDE) as page:
                 found[deck.chapter.number] = overflowing(page)

@@ -136,7 +136,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
 def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab) -> None:
     with recording.Session(lab, "watch").start() as session:
         wait_for_commits(session)
-        through = session.sampler.watch.known
+        through = session.sampler.watch.last_event
         assert through is not None
         assert through.via is not None
         lab.containers.freeze(through.via)

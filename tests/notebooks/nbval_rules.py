@@ -21,7 +21,7 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import chapter_files, notebooks_directory
-from labhelpers.course.execution.execute import OUTPUT_SECONDS
+from labhelpers.course.execution.execute import OUTPUT_TIMEOUT_SECONDS
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.labs import session_lab
 from tests.support.notebook_selection import selected_chapters
@@ -90,7 +90,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         progress.failed[item.path] = "what it builds on"
         pytest.skip(f"it builds on {', '.join(broken)}, which failed")
     # nbval's own 5 s are short where much else runs
-    item.output_timeout = OUTPUT_SECONDS  # type: ignore[attr-defined]
+    item.output_timeout = OUTPUT_TIMEOUT_SECONDS  # type: ignore[attr-defined]
     if item.path not in progress.begun:
         os.environ["WORKSHOP_LANGUAGE"] = language
         progress.begun.add(item.path)

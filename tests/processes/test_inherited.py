@@ -48,8 +48,8 @@ def hostile_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.parametrize("name", [name for name in HOSTILE if "proxy" not in name.lower() and name[:9] != "WORKSHOP_"])
 def test_a_child_process_inherits_nothing_that_changes_what_it_does(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(name, HOSTILE[name])
-    assert child_environment.for_child().get(name) == child_environment.SPOKEN.get(name)
-    assert child_environment.for_python().get(name) == {**child_environment.SPOKEN, **child_environment.PYTHON}.get(
+    assert child_environment.for_child().get(name) == child_environment.C_LOCALE.get(name)
+    assert child_environment.for_python().get(name) == {**child_environment.C_LOCALE, **child_environment.PYTHON}.get(
         name
     )
 
@@ -282,7 +282,7 @@ def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
 
 
 def test_a_stream_that_knows_few_letters_gets_question_marks_and_no_error() -> None:
-    script = "from labhelpers.cli.main import speak_in_any_locale as f; f(); print('état → ✓')"
+    script = "from labhelpers.cli.main import configure_output_encoding as f; f(); print('état → ✓')"
     environ = {**os.environ, "PYTHONIOENCODING": "latin-1"}
     done = subprocess.run([sys.executable, "-c", script], env=environ, capture_output=True, timeout=60, check=True)
     assert done.stdout == "état ? ?\n".encode("latin-1")

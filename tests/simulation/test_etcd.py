@@ -238,7 +238,7 @@ def test_waiting_write_is_served_when_the_majority_returns(bench: Bench) -> None
 def test_etcd_that_lost_its_data_starts_with_a_lower_term_and_the_same_id(bench: Bench) -> None:
     old_header = bench.call("kv/put", pair("/old", "value"))["header"]
     _, old_events = bench.watch(revision=3)
-    bench.etcd.found_again()
+    bench.etcd.recreate()
     header = bench.call("kv/put", pair("/new", "value"))["header"]
     assert bench.etcd.get("/old") is None
     assert (header["revision"], header["cluster_id"]) == ("2", old_header["cluster_id"])

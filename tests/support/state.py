@@ -14,5 +14,5 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An empty directory, instead of this machine's."""
     for module in ("labhelpers.common.paths", "labhelpers.lifecycle.list_labs"):
         monkeypatch.setattr(f"{module}.STATE", tmp_path)
-    state_files._named.clear()
+    state_files._reported.clear()
     return tmp_path

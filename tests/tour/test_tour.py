@@ -114,19 +114,19 @@ def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
     chance = dice()
     for number, chapter in enumerate(shuffled(VISITS), start=1):
         if start_states.starts_anywhere(chapter):
-            assert start_states.goto(lab, chapter).save is None
+            assert start_states.goto(lab, chapter).snapshot is None
             continue
         disturbed = disturb(lab, chance)
         arrival = start_states.goto(lab, chapter)
-        assert arrival.save is not None
+        assert arrival.snapshot is not None
         print(f"{number:3} {chapter}  {arrival.ready_seconds:5.1f} s  after {disturbed}  {arrival.parts}", flush=True)
         assert incidents.active(lab) == []
         results = start_results(lab, chapter)
         assert all(result.passed for result in results), [result.findings for result in results]
-        assert (arrival.save.expected.replicas == 2) == (
+        assert (arrival.snapshot.expected.replicas == 2) == (
             "start.healthy" in load_chapter(chapter).requires or chapter == "90"
         )
-        if arrival.save.expected.replicas is not None:
+        if arrival.snapshot.expected.replicas is not None:
             assert streaming_by_postgresql(lab) == len(lab.topology.postgres) - 1
 
 
@@ -138,7 +138,7 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
     lab.patroni.wait_for_leader("pg-2")
     lab.patroni.wait_for_healthy(timeout=120)
     lab.nodes["pg-2"].run('psql -Xc "create table if not exists there as select 1 as n"', user="postgres")
-    with removed(lab, operations.save(lab, "led-by-pg-2").save) as target:
+    with removed(lab, operations.save(lab, "led-by-pg-2").snapshot) as target:
         start_states.goto(lab, "05")
         lab.nodes["pg-1"].run("touch /root/before-the-goto")
         kill_goto(lab, target, switched=switched)

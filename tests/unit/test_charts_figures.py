@@ -317,7 +317,7 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
     with closing(RecordingWriter(path)) as writer:
         for record in scenes.frozen_primary(end=30, thaw=29):
             writer.write(record)
-    live = LiveFigure(path, scenes.MEMBERS, every=0.02, drawn_within=60)
+    live = LiveFigure(path, scenes.MEMBERS, every=0.02, draw_timeout=60)
     live.start()
     try:
         assert not live.drawing.is_drawn
@@ -350,13 +350,13 @@ def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None
     assert live.drawing.figure["data"] == before["data"]
     assert live.update()
     assert live.drawing.figure["layout"]["title"]["text"] == "Waiting for etcd"
-    live._tell(ValueError("<many>"))
+    live._show_error(ValueError("<many>"))
     assert "&lt;many&gt;" in live.drawing.figure["layout"]["title"]["text"]
 
 
 def test_live_figure_stops_at_once_where_nobody_draws(monkeypatch: pytest.MonkeyPatch) -> None:
     """Also where the stop falls between the thread's last look and its wait."""
-    live = LiveFigure(None, scenes.MEMBERS, drawn_within=60)
+    live = LiveFigure(None, scenes.MEMBERS, draw_timeout=60)
     clear, is_looking = live._awake.clear, threading.Event()
 
     def clear_late() -> None:

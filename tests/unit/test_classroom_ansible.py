@@ -42,7 +42,7 @@ def event(kind: str, **said: Any) -> dict[str, Any]:
 
 def test_seats_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path) -> None:
     classroom = read_class(inventory(tmp_path, TWO))
-    zoe, ada = classroom.seats
+    zoe, ada = classroom.hosts
     assert (zoe.name, zoe.trainee, zoe.language, zoe.port) == ("zoe", "Zoé", "fr", 22)
     assert (ada.trainee, ada.address, ada.user, ada.port) == ("ada", "10.9.0.1", "trainee", 2201)
     assert classroom.directory == tmp_path / "class"
@@ -51,7 +51,7 @@ def test_seats_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path)
 def test_templates_of_the_inventory_are_filled_in(tmp_path: Path) -> None:
     hosts = "{ada: {language: fr}, bob: {ansible_port: '{{ 2200 + 1 }}'}, eve: {ansible_host: 10.9.0.3}}"
     common = "{domain: example.org, ansible_host: '{{ inventory_hostname }}.{{ domain }}'}"
-    ada, bob, eve = read_class(inventory(tmp_path, f"all: {{vars: {common}, hosts: {hosts}}}")).seats
+    ada, bob, eve = read_class(inventory(tmp_path, f"all: {{vars: {common}, hosts: {hosts}}}")).hosts
     assert (ada.address, ada.language, bob.address, bob.port) == ("ada.example.org", "fr", "bob.example.org", 2201)
     assert eve.address == "10.9.0.3"
 

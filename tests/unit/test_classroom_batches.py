@@ -49,7 +49,7 @@ def report(seconds: float, reason: str | None = None) -> dict[str, Any]:
 
 def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> None:
     batch = new_batch(classroom, [], ["07"], 2, "en")
-    here = batch.here(classroom)
+    here = batch.local_directory(classroom)
     for place, its in {
         "ada/run-1": report(31.0), "ada/run-2": report(33.0, "Waited 45 s"), "bob/run-1": report(43.0, "Waited 46 s"),
     }.items():  # fmt: skip
@@ -70,7 +70,7 @@ def test_the_last_batch_is_the_one_that_resume_means(classroom: Classroom) -> No
         last_batch(classroom)
     batch = new_batch(classroom, ["bob"], ["06"], 3, "fr")
     assert last_batch(classroom) == batch and batch.seats == ("bob",)
-    (batch.here(classroom) / BATCH).write_text("{", encoding="utf-8")
+    (batch.local_directory(classroom) / BATCH).write_text("{", encoding="utf-8")
     with pytest.raises(StateFileDamagedError, match=BATCH):
         last_batch(classroom)
 
@@ -105,8 +105,8 @@ def test_a_missed_answer_does_not_end_the_batch(
 ) -> None:
     looks = iter(seen)
     monkeypatch.setattr(batches, "states", lambda *_: dict(zip(("ada", "bob"), next(looks), strict=True)))
-    monkeypatch.setattr(class_run, "LOOK_SECONDS", 0)
-    monkeypatch.setattr(class_run, "SILENT_SECONDS", patience)
+    monkeypatch.setattr(class_run, "POLL_SECONDS", 0)
+    monkeypatch.setattr(class_run, "UNREACHABLE_TIMEOUT_SECONDS", patience)
     assert class_run._follow(classroom, new_batch(classroom, [], ["07"], 1, "en"), ["ada", "bob"]) == problems
     assert next(looks, None) is None
 
@@ -216,7 +216,7 @@ def test_a_machines_report_links_only_to_logs_beside_it(
 def test_a_report_that_cannot_be_read_spoils_no_summary(classroom: Classroom, tmp_path: Path, written: str) -> None:
     batch = new_batch(classroom, [], ["07"], 1, "en")
     archive = packed(tmp_path / "ada.tar.gz", **{"report.json": written})
-    assert "ada.tar.gz can't be read" in take_in(batch, archive, batch.here(classroom) / "ada")
+    assert "ada.tar.gz can't be read" in take_in(batch, archive, batch.local_directory(classroom) / "ada")
     assert class_summary(classroom, batch).runs == ()
 
 

@@ -116,10 +116,10 @@ def paths(state: Path) -> LabPaths:
 
 
 def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
-    said = lab_commands._what_is_lost(paths.lab, purge=False)
+    said = lab_commands._data_loss_warning(paths.lab, purge=False)
     assert "2 snapshots that the workshop made" in said
     assert said.endswith("Your own snapshots stay: mine.")
-    assert lab_commands._what_is_lost(paths.lab, purge=True).endswith("Your own snapshots too: mine.")
+    assert lab_commands._data_loss_warning(paths.lab, purge=True).endswith("Your own snapshots too: mine.")
 
 
 def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> None:

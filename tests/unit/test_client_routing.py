@@ -13,7 +13,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
 from labhelpers.course.chapters.ch17 import client_routing
-from labhelpers.course.chapters.ch17.client_routing import WAYS, RoutingExperiment, compare, state_of
+from labhelpers.course.chapters.ch17.client_routing import ROUTES, RoutingExperiment, compare, state_of
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.recording.events import Attempt, ClientInfo, Mark
 from labhelpers.recording.history import Recording
@@ -21,7 +21,7 @@ from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.workload_process import TIME_LIMITS, Client
 from tests.support.scripted_lab import topology
 
-NAMES = {"libpq": "app-1", **{way.name: f"{way.name}-at-1" for way in WAYS if way.port}}
+NAMES = {"libpq": "app-1", **{way.name: f"{way.name}-at-1" for way in ROUTES if way.port}}
 
 
 def idle(outcome: Any, seconds: float = 0.0) -> Attempt:

@@ -13,7 +13,7 @@ import pytest
 from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.authoring.prerequisites import all_chapter_code, digest, required_chapters
-from labhelpers.course.execution.start_states import _Haste, other_start
+from labhelpers.course.execution.start_states import _ShortLoopWait, other_start
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, write_position
 
 
@@ -57,7 +57,7 @@ def test_a_chapter_that_starts_from_nothing_says_nothing(lab: Any, chapter: str)
 def test_rounds_are_shortened_once_the_leader_has_written_its_configuration() -> None:
     lab = Mock()
     lab.patroni.config.side_effect = [PatroniUnreachableError("pg-1", "502"), {"loop_wait": 10}]
-    haste = _Haste(lab)
+    haste = _ShortLoopWait(lab)
     for _ in range(3):
         haste.begin()
     haste.end()

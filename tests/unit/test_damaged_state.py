@@ -140,7 +140,7 @@ CHALLENGE = UnderWay("1a2b3c4d", "noon-reboot", 7, {"arbiter": "e2"}, "0a1b2c3d"
 def change_seen(paths: LabPaths) -> LabChange | None:
     """By a recording that began before there was such a file."""
     watch = LabChangeWatch(paths.recordings)
-    watch._began_with = None
+    watch._initial_version = None
     return watch.change()
 
 

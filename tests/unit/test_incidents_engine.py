@@ -62,7 +62,7 @@ def test_undoing_twice_is_undoing_once(kind: str, engine: Engine, driver: Script
 def test_undoing_what_was_never_done_changes_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     declared = CATALOGUE[kind]
     targets = engine.targets(declared, (), engine.lab_state())
-    declared.act(driver.topology, *targets).undo(driver, "never")
+    declared.action(driver.topology, *targets).undo(driver, "never")
     assert set(driver.containers.states().values()) == {"running"}
     assert not driver.network.table_exists()
 

@@ -160,7 +160,7 @@ def test_a_cluster_that_its_members_do_not_confirm_is_not_healthy_yet(engine: En
     driver.cluster.confirmed_after = 1
     assert heal(engine).healthy and driver.cluster.confirmed_after == -1
     driver.cluster.confirmed_after = 1000
-    assert heal(engine, within_seconds=1).healthy is False
+    assert heal(engine, timeout=1).healthy is False
 
 
 def test_healing_after_a_reboot_finds_the_rules_gone_and_starts_the_nodes(
@@ -295,7 +295,7 @@ def test_member_that_recovered_and_falls_ill_again_has_its_time_again(
     began = clock.now
     driver.cluster.diverged = {"pg-1"}
     driver.cluster.look = lambda: other if 5 < clock.now - began < 8 else ill  # type: ignore[method-assign]
-    heal(engine, within_seconds=16)
+    heal(engine, timeout=16)
     assert driver.cluster.reinitialised == []
 
 
@@ -340,7 +340,7 @@ def test_member_that_diverged_is_made_again(engine: Engine, driver: ScriptedDriv
     members = (Member("pg-1", "replica", "running", 2), *led_by_pg_2())
     driver.cluster.seen = Cluster("17-main", members)
     driver.cluster.diverged = {"pg-1"}
-    report = heal(engine, within_seconds=14)
+    report = heal(engine, timeout=14)
     assert driver.cluster.reinitialised == ["pg-1"]
     assert report.healthy is False and not report.ok
     assert report.repaired == [] and ["pg-1" in line for line in report.unresolved] == [True]
@@ -368,7 +368,7 @@ def test_rewind_gets_its_time_once_postgresql_has_started(
 
     driver.cluster.look = look  # type: ignore[method-assign]
     driver.cluster.diverged = {"pg-1"}
-    heal(engine, within_seconds=timeout)
+    heal(engine, timeout=timeout)
     assert driver.cluster.reinitialised == made_again
 
 
@@ -391,7 +391,7 @@ def test_member_that_keeps_starting_and_stopping_is_made_again(
 ) -> None:
     driver.cluster.look = changing(clock, *[seconds] * 20)  # type: ignore[method-assign]
     driver.cluster.diverged = {"pg-1"}
-    heal(engine, within_seconds=60)
+    heal(engine, timeout=60)
     assert driver.cluster.reinitialised == ["pg-1"]
 
 
@@ -402,7 +402,7 @@ def test_slow_repair_is_left_to_patroni(
     """A start, the search for the divergence, the rewind, another start: each takes nearly all its time."""
     driver.cluster.look = changing(clock, *before, 30, 10, 30, 10)  # type: ignore[method-assign]
     driver.cluster.diverged = {"pg-1"}
-    heal(engine, within_seconds=95)
+    heal(engine, timeout=95)
     assert driver.cluster.reinitialised == []
 
 
@@ -411,14 +411,14 @@ def test_member_that_refuses_to_be_made_again_is_asked_again(
 ) -> None:
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
     driver.cluster.diverged, driver.cluster.refusals = {"pg-1"}, 2
-    heal(engine, within_seconds=19)
+    heal(engine, timeout=19)
     assert driver.cluster.reinitialised == ["pg-1"] * 3
 
 
 def test_member_that_is_slow_to_follow_is_left_in_peace(engine: Engine, driver: ScriptedDriver, clock: Clock) -> None:
     """On a busy machine it comes to the new timeline late; made again it would come much later."""
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "running", 2), *led_by_pg_2()))
-    assert heal(engine, within_seconds=14).healthy is False
+    assert heal(engine, timeout=14).healthy is False
     assert driver.cluster.reinitialised == []
 
 
@@ -432,7 +432,7 @@ def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data
         Problem("start-failed", "pg-1", "its PostgreSQL does not start", "the log", line, lasts=True)
     ]
     began = clock.now
-    report = heal(engine, within_seconds=90)
+    report = heal(engine, timeout=90)
     assert driver.cluster.reinitialised == [] and not report.ok
     assert any("pg-1" in said and line in said for said in report.unresolved), report
     assert clock.now - began < 60 * timeout_factor(), "it waited for what does not come"
@@ -441,7 +441,7 @@ def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data
 def test_reason_for_which_nobody_leads_is_said(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = Cluster("17-main", tuple(Member(f"pg-{n}", "replica", "running", 3) for n in (1, 2, 3)))
     driver.cluster.ails = [Problem("no-leader-nofailover", None, "the tag nofailover forbids it: pg-1, pg-2 and pg-3")]
-    report = heal(engine, within_seconds=1)
+    report = heal(engine, timeout=1)
     assert not report.ok and any("nofailover" in said for said in report.unresolved)
 
 
@@ -477,7 +477,7 @@ def test_pause_of_a_healthy_cluster_is_a_note(engine: Engine, driver: ScriptedDr
 def test_api_that_refuses_is_told_in_its_words(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = None
     driver.cluster.refusal = "Patroni on pg-1 refuses the request (401 no auth header received)."
-    report = heal(engine, within_seconds=1)
+    report = heal(engine, timeout=1)
     assert not report.ok and "401" in report.cluster
 
 
@@ -651,7 +651,7 @@ def test_without_an_auto_undo_on_duty_there_is_a_sentence(tmp_path: Path) -> Non
     """One that dies as it starts: its lab is not there."""
     lab: Any = SimpleNamespace(name="test-absent", paths=SimpleNamespace(journal=tmp_path / "j", log=tmp_path / "log"))
     with pytest.raises(AutoUndoNotRunningError, match="did not start"):
-        ensure_running(lab, within_seconds=0.2)
+        ensure_running(lab, timeout=0.2)
 
 
 def test_auto_undo_adopts_nothing_without_a_notebook(

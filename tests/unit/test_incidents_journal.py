@@ -140,7 +140,7 @@ def test_undoing_waits_for_a_bounded_time(journal: Journal) -> None:
     with (
         journal.locked("first"),
         pytest.raises(BusyError, match="has held the incident journal"),
-        journal.locked("second", within_seconds=0.2),
+        journal.locked("second", timeout=0.2),
     ):
         pytest.fail("both hold the journal")
 
@@ -160,7 +160,7 @@ def test_lock_dies_with_its_process(journal: Journal) -> None:
     assert is_locked(journal.directory / "journal.lock")
     process.kill()
     process.join()
-    with journal.locked("the next", within_seconds=5):
+    with journal.locked("the next", timeout=5):
         pass
 
 

@@ -15,7 +15,7 @@ from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.prediction import cache
 from labhelpers.jupyter.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
-from labhelpers.jupyter.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, told
+from labhelpers.jupyter.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, with_outage
 from labhelpers.jupyter.widgets.panel_result import LatestOutage
 from labhelpers.jupyter.widgets.panel_view import PanelView
 from labhelpers.lab.lab import Lab
@@ -121,7 +121,7 @@ def test_result_says_how_long_the_recordings_client_waited_and_stays(engine: Eng
     counting = clock(engine.lab_state(), [])
     assert counting is not None and counting.counts
     sentence = "Clients waited <b>32.2 s</b>, now served by <b>pg-2</b>. " + PREDICTED
-    assert clock_sentence(told(counting, outage)) == sentence
+    assert clock_sentence(with_outage(counting, outage)) == sentence
     assert clock_sentence(ended(counting, outage)) == sentence
 
 

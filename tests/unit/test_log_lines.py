@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.lab.diagnosis.log_lines import KNOWN, why_it_fails
+from labhelpers.lab.diagnosis.log_lines import LOG_PATTERNS, why_it_fails
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport, read
 from labhelpers.lab.diagnosis.problem import Problem, listed
 from labhelpers.lab.nodes.topology import load_topology
@@ -83,7 +83,7 @@ def test_each_known_line_is_tried_here() -> None:
         for mark in test.pytestmark  # type: ignore[attr-defined]
         for place in range(len(mark.args[1]))
     }
-    assert tried == {known.kind for known in KNOWN}
+    assert tried == {known.kind for known in LOG_PATTERNS}
 
 
 def test_client_that_may_not_log_in_is_no_reason() -> None:

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError, UsageError, WaitTimeoutError
-from labhelpers.jupyter.magics.conditions import Seen, condition
+from labhelpers.jupyter.magics.conditions import Observation, condition
 from labhelpers.jupyter.magics.watch import watch
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster, Member
@@ -57,8 +57,8 @@ class ScriptedPatroni(Patroni):
         return self.confirms
 
 
-def seen(state: Cluster | None, *, failed: bool = False, **parts: Any) -> Seen:
-    return Seen(state, "silent", failed, lab(**parts))
+def seen(state: Cluster | None, *, failed: bool = False, **parts: Any) -> Observation:
+    return Observation(state, "silent", failed, lab(**parts))
 
 
 @pytest.mark.parametrize(

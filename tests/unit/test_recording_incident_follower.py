@@ -73,7 +73,7 @@ def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) ->
     scene.follower.look()
     os.utime(tmp_path, ns=(1, 1))
     scene.follower.look()
-    scene.follower._changed_seen -= 10
+    scene.follower._change_noticed_at -= 10
     reads = scene.reads
     for _ in range(100):
         scene.follower.look()

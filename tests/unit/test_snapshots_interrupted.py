@@ -45,7 +45,7 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
-    assert operations.save(lab, "mine").save == SNAPSHOT
+    assert operations.save(lab, "mine").snapshot == SNAPSHOT
     assert read_snapshots(lab.paths) == [SNAPSHOT]
 
 

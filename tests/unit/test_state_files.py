@@ -66,7 +66,7 @@ DAMAGE: dict[str, bytes] = {
 
 @pytest.fixture
 def path(tmp_path: Path) -> Path:
-    state_files._named.clear()
+    state_files._reported.clear()
     return tmp_path / "thing.json"
 
 

@@ -18,7 +18,7 @@ from labhelpers.lab.cluster_state import Member
 from labhelpers.lab.diagnosis.members import why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem
-from labhelpers.lab.diagnosis.replayed_wal import Passed, present_end, strayed
+from labhelpers.lab.diagnosis.replayed_wal import ReplayedPosition, present_end, strayed
 from labhelpers.lab.nodes.topology import load_topology
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -236,7 +236,7 @@ def wal_record(lsn: str, description: str = "INSERT off: 1") -> str:
 def test_leader_must_have_a_matching_record_at_the_replicas_position(
     position: int, redo: int | None, record: str, is_missing: bool
 ) -> None:
-    assert Passed("pg-3", position, SEGMENT_BYTES, redo).is_missing(record) is is_missing
+    assert ReplayedPosition("pg-3", position, SEGMENT_BYTES, redo).is_missing(record) is is_missing
 
 
 def test_leaders_position_is_the_end_of_its_timeline_so_far() -> None:

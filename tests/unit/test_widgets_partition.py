@@ -13,9 +13,9 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing
 from labhelpers.jupyter.widgets.partition import (
-    Cut,
     Explorer,
     PartitionOutcome,
+    PartitionRun,
     _incident,
     _Map,
     _picture,
@@ -136,22 +136,22 @@ def recorded(until: float, *, in_recovery: bool, new_leader: str | None = None) 
 def test_a_recording_shows_the_effect(recording: Recording, effect: PartitionOutcome) -> None:
     outage = measure_outage(recording)
     assert outage is not None
-    assert PartitionOutcome.seen(outage, recording) == effect
+    assert PartitionOutcome.measured(outage, recording) == effect
 
 
 @pytest.mark.parametrize(("last_commit", "certain"), [(40, True), (39, False), (20, True)])
 def test_a_client_that_has_only_just_paused_is_not_cut_off(last_commit: float, certain: bool) -> None:
     outage = measure_outage(recorded(last_commit, in_recovery=False))
     assert outage is not None and outage.interrupted is (last_commit < 40)
-    assert is_certain(outage, lasts=25) is certain
-    assert not is_certain(outage, lasts=35)
+    assert is_certain(outage, watch_for_seconds=25) is certain
+    assert not is_certain(outage, watch_for_seconds=35)
 
 
 def test_client_that_writes_proves_that_the_leader_is_the_same() -> None:
     """A busy machine may have missed the latest sample."""
     recording = Recording([*recorded(40, in_recovery=False).records, MemberSample(scenes.ZERO + 40, "pg-1")])
     outage = measure_outage(recording)
-    assert outage is not None and PartitionOutcome.seen(outage, recording) == PartitionOutcome("same", True)
+    assert outage is not None and PartitionOutcome.measured(outage, recording) == PartitionOutcome("same", True)
 
 
 def test_the_picture_reads_without_a_kernel_and_marks_sides_by_letters() -> None:
@@ -179,13 +179,13 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
     for node, clicks in (("pg-1", 1), ("e1", 2), ("e2", 2), ("e3", 4)):
         for _ in range(clicks):
             shown._buttons[node].click()
-    wait_until(lambda: "Writes go on." in shown._said.value, what="the prediction", timeout=10)
+    wait_until(lambda: "Writes go on." in shown._message.value, what="the prediction", timeout=10)
     assert shown.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
-    assert shown._buttons["e1"].description == "e1 · B" and not shown._cut.disabled
-    assert "Writes go on." in shown._said.value and "Leader: pg-2" in shown._leader.value
+    assert shown._buttons["e1"].description == "e1 · B" and not shown._run_button.disabled
+    assert "Writes go on." in shown._message.value and "Leader: pg-2" in shown._leader.value
 
 
 def test_commits_that_were_not_counted_are_not_called_kept() -> None:
     session = SimpleNamespace(accounts=[], outage=lambda: None)
-    cut = Cut("leader | etcd", "asynchronous", None, PartitionOutcome("nobody", False), cast(Session, session))
+    cut = PartitionRun("leader | etcd", "asynchronous", None, PartitionOutcome("nobody", False), cast(Session, session))
     assert cut.lost is None and cut.row()["commits lost"] == "—"

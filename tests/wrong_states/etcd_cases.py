@@ -62,7 +62,7 @@ CASES: tuple[Case, ...] = (
         "systemctl start etcd"),
           fast=True),
     wrong("an arbiter runs and does not answer", "03.cluster", "etcd-unreachable", "e2",
-          faulty(shared_faults.ASLEEP, arbiter="e2")),
+          faulty(shared_faults.FROZEN_ETCD_MEMBER, arbiter="e2")),
     wrong("etcd was started alone", "03.cluster", "cluster-old-data", "e3",
           faulty(ch03.FOUNDED_ALONE, node="e3", token="etcd-cluster")),
     wrong("one arbiter is started, and waits for a majority", "03.cluster", "etcd-stopped", "e1",

@@ -1,1 +1,1 @@
-"""Reads the chapters' sources, and generates and installs their notebooks."""
+"""Reads the chapters' sources, and generates and installs their notebooks. ``source`` describes the format."""

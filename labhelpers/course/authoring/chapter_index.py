@@ -19,8 +19,7 @@ from labhelpers.course.authoring.errors import (
 from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter
 
 OWN = "WORKSHOP_NOTEBOOKS"
-"""The variable with the person's own folder, where the course is not in a clone of theirs: the container image has
-it."""
+"""The environment variable that names the user's folder when they have no clone. The container image sets it."""
 
 PATHS: Mapping[str, tuple[str, ...]] = {
     "two-hours": ("05", "07", "11"),
@@ -29,24 +28,24 @@ PATHS: Mapping[str, tuple[str, ...]] = {
     "three-days": (*(f"{number:02}" for number in range(18)), "90"),
     "second-year": ("07", *map(str, range(18, 25))),
 }
-"""Which chapters to take, by how much time there is. ``docs/trainers.md`` has their timetables."""
+"""The chapters to take, by the time available. ``docs/trainers.md`` has the timetables."""
 
 
 def clone_root() -> Path:
-    """The directory of the clone that this package runs from."""
+    """Return the directory of the clone that this package runs from."""
     return Path(__file__).resolve().parents[3]
 
 
 def own_folder() -> Path:
-    """Where commands put what they make for the person: :data:`OWN`, else the clone."""
+    """Return the folder in which commands create files for the user: ``$WORKSHOP_NOTEBOOKS``, or else the clone."""
     return Path(os.environ.get(OWN) or clone_root())
 
 
 def notebooks_directory() -> Path:
-    """``notebooks/`` of the clone.
+    """Return the clone's ``notebooks/`` directory.
 
     Raises:
-        NotebooksMissingError: the package was installed without its clone.
+        NotebooksMissingError: The package was installed without its clone.
     """
     directory = clone_root() / "notebooks"
     if not (directory / "src").is_dir():
@@ -56,34 +55,52 @@ def notebooks_directory() -> Path:
 
 @dataclass(frozen=True, slots=True)
 class ChapterFile:
-    """A chapter, known by its file's name; the contents are read when needed."""
+    """A chapter as identified by its file name, without its contents.
+
+    Attributes:
+        number: The two-digit number, such as ``05``.
+        name: The file's stem, such as ``05_switchover``.
+        source: The path of the source file.
+    """
 
     number: str
     name: str
     source: Path
 
     def notebook(self, language: Language) -> Path:
+        """Return the path of the chapter's generated notebook.
+
+        Args:
+            language: The language of the notebook.
+        """
         return self.source.parent.parent / language / f"{self.name}.ipynb"
 
 
 def chapter_files(directory: Path | None = None) -> list[ChapterFile]:
-    """All chapters in order; ``directory`` is another ``notebooks/`` than the clone's."""
+    """Return the files of all chapters, in order.
+
+    Args:
+        directory: A ``notebooks/`` directory to use instead of the clone's.
+
+    Raises:
+        NotebooksMissingError: No directory is given, and the package has no clone.
+    """
     directory = directory or notebooks_directory()
-    found = []
+    files = []
     for path in sorted((directory / "src").glob("*.md")):
         match = FILE_NAME.fullmatch(path.name)
         if match:
-            found.append(ChapterFile(match["number"], path.stem, path))
-    return found
+            files.append(ChapterFile(match["number"], path.stem, path))
+    return files
 
 
 def chapter_numbers() -> list[str]:
-    """The numbers of all chapters; none if the package has no clone."""
+    """Return the numbers of all chapters, or an empty list if the package has no clone."""
     return [name[:2] for name in chapter_names()]
 
 
 def chapter_names() -> list[str]:
-    """The full names of all chapters, such as ``05_switchover``; none if the package has no clone."""
+    """Return the names of all chapters, such as ``05_switchover``, or an empty list if the package has no clone."""
     try:
         return [file.name for file in chapter_files()]
     except NotebooksMissingError:
@@ -91,26 +108,36 @@ def chapter_names() -> list[str]:
 
 
 def choose(names: Iterable[str], files: Sequence[ChapterFile]) -> list[ChapterFile]:
-    """The chapters of those numbers (``5``, ``05``) or names (``05_switchover``), in order; all if none.
+    """Return the requested chapters in the course's order, or all of them if none is requested.
+
+    Args:
+        names: Chapter numbers (``5``, ``05``) or names (``05_switchover``).
+        files: All chapters, in order.
 
     Raises:
-        UnknownChapterError: with the existing numbers.
+        UnknownChapterError: A name matches no chapter.
     """
-    chosen: set[str] = set()
+    selected_names: set[str] = set()
     for name in names:
         number = f"{int(name):02d}" if re.fullmatch(r"[0-9]{1,2}", name) else None
-        matching = [file for file in files if file.name == name or file.number == number]
-        if not matching:
+        matches = [file for file in files if file.name == name or file.number == number]
+        if not matches:
             raise UnknownChapterError(name, [file.number for file in files], [file.name for file in files])
-        chosen.update(file.name for file in matching)
-    return [file for file in files if not chosen or file.name in chosen]
+        selected_names.update(file.name for file in matches)
+    return [file for file in files if not selected_names or file.name in selected_names]
 
 
 def read_course(directory: Path | None = None) -> list[Chapter]:
-    """All chapters in order, read and checked.
+    """Read and validate all chapters.
+
+    Args:
+        directory: A ``notebooks/`` directory to use instead of the clone's.
+
+    Returns:
+        The chapters, in order.
 
     Raises:
-        InvalidSourcesError: all errors in all of them.
+        InvalidSourcesError: The sources have errors; it lists those of all chapters.
     """
     directory = directory or notebooks_directory()
     chapters: list[Chapter] = []
@@ -118,8 +145,8 @@ def read_course(directory: Path | None = None) -> list[Chapter]:
     for path in sorted((directory / "src").glob("*.md")):
         try:
             chapters.append(read_chapter(path))
-        except InvalidSourcesError as wrong:
-            errors += wrong.errors
+        except InvalidSourcesError as error:
+            errors += error.errors
     errors += _order_errors(chapters)
     if errors:
         raise InvalidSourcesError(errors)
@@ -127,14 +154,16 @@ def read_course(directory: Path | None = None) -> list[Chapter]:
 
 
 def _order_errors(chapters: Sequence[Chapter]) -> Iterable[SourceError]:
-    before: list[str] = []
+    earlier_numbers: list[str] = []
     for chapter in chapters:
-        if chapter.number in before:
+        if chapter.number in earlier_numbers:
             yield SourceError(chapter.path, 1, f"the number {chapter.number} is another chapter's already")
-        for needed in chapter.builds_on or ():
-            if needed not in before:
-                yield SourceError(chapter.path, 1, f"builds_on names {needed}, which is no chapter before this one")
-        before.append(chapter.number)
+        for prerequisite in chapter.builds_on or ():
+            if prerequisite not in earlier_numbers:
+                yield SourceError(
+                    chapter.path, 1, f"builds_on names {prerequisite}, which is no chapter before this one"
+                )
+        earlier_numbers.append(chapter.number)
 
 
 class _Numbered(Protocol):
@@ -145,7 +174,11 @@ class _Numbered(Protocol):
 
 
 def foundations(chapters: Sequence[_Numbered]) -> dict[str, frozenset[str]]:
-    """For each chapter's number, those of all chapters that it builds on, directly or indirectly."""
+    """Return a map from each chapter's number to those of all chapters that it builds on, even indirectly.
+
+    Args:
+        chapters: All chapters, in order.
+    """
     result: dict[str, frozenset[str]] = {}
     previous: str | None = None
     for chapter in chapters:
@@ -153,7 +186,7 @@ def foundations(chapters: Sequence[_Numbered]) -> dict[str, frozenset[str]]:
             direct: tuple[str, ...] = chapter.builds_on
         else:
             direct = (previous,) if previous else ()
-        far = [result.get(number, frozenset()) for number in direct]
-        result[chapter.number] = frozenset(direct).union(*far)
+        indirect = [result.get(number, frozenset()) for number in direct]
+        result[chapter.number] = frozenset(direct).union(*indirect)
         previous = chapter.number
     return result

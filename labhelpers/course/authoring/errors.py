@@ -1,4 +1,4 @@
-"""The errors of the course: its sources, chapters' names, notebooks and runs."""
+"""The errors about the course's sources, chapter names, notebooks and runs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,13 @@ from labhelpers.common.i18n import tr
 
 
 class SourceError(LabError):
-    """An error in a chapter's source: file, line, and what is wrong there."""
+    """An error in a chapter's source.
+
+    Attributes:
+        path: The source file.
+        line: The line number, from 1.
+        why: The description of the error.
+    """
 
     def __init__(self, path: Path, line: int, why: str) -> None:
         self.path, self.line, self.why = path, line, why
@@ -19,7 +25,11 @@ class SourceError(LabError):
 
 
 class InvalidSourcesError(LabError):
-    """All errors in a course's sources, one a line."""
+    """One or more errors in the course's sources; the message has one line for each.
+
+    Attributes:
+        errors: The individual errors.
+    """
 
     def __init__(self, errors: Iterable[SourceError]) -> None:
         self.errors = tuple(errors)
@@ -27,7 +37,13 @@ class InvalidSourcesError(LabError):
 
 
 class UnknownChapterError(UsageError):
-    """There is no such chapter. The most similar of ``names`` is proposed."""
+    """There is no chapter with the requested number or name.
+
+    Args:
+        name: The number or name that was requested.
+        known: The numbers of the existing chapters, which the message lists.
+        names: The chapters' full names, of which the message suggests the most similar.
+    """
 
     def __init__(self, name: str, known: Iterable[str], names: Iterable[str] = ()) -> None:
         self.name, self.known = name, tuple(known)
@@ -39,7 +55,12 @@ class UnknownChapterError(UsageError):
 
 
 class NothingToResumeError(UsageError):
-    """There is no interrupted run in ``directory``."""
+    """There is no interrupted run to resume.
+
+    Args:
+        directory: The directory in which the run was expected.
+        why: The reason, as a translated clause.
+    """
 
     def __init__(self, directory: Path, why: str) -> None:
         self.directory = directory
@@ -50,7 +71,11 @@ class NothingToResumeError(UsageError):
 
 
 class NotebooksMissingError(LabError):
-    """The package was installed without its clone, or the notebooks were not generated."""
+    """The package was installed without its clone, or the notebooks were not generated.
+
+    Attributes:
+        path: The missing file or directory.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path

@@ -2,7 +2,7 @@
 
 ``notebooks/en/05_switchover.ipynb`` and ``notebooks/fr/05_switchover.ipynb`` are generated and committed; a
 check generates them again and names those that differ. A link at each section, and the navigation at the end,
-lead to the same place in the other language: both notebooks give the same identity to the same cell, and
+lead to the same place in the other language: both notebooks give the same ID to the same cell, and
 JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here (:mod:`labhelpers.common.typography`).
 """
 
@@ -23,11 +23,22 @@ PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")
 
 
 def other(language: Language) -> Language:
+    """Return the course's other language.
+
+    Args:
+        language: ``en`` or ``fr``.
+    """
     return "fr" if language == "en" else "en"
 
 
 def notebook_json(chapter: Chapter, language: Language, course: Sequence[Chapter]) -> str:
-    """The chapter's notebook in that language; ``course`` is all chapters in order, for the links."""
+    """Return the text of a chapter's ``.ipynb`` file.
+
+    Args:
+        chapter: The chapter to convert.
+        language: The language of the notebook.
+        course: All chapters in order, for the links to the previous and the next one.
+    """
     import nbformat
 
     cells = [_notebook_cell(chapter, cell, language) for cell in chapter.cells_in(language)]
@@ -70,8 +81,8 @@ def _notebook_cell(chapter: Chapter, cell: Cell, language: Language) -> dict[str
     return _markdown(cell.id, text, metadata)
 
 
-def _markdown(identity: str, text: str, metadata: dict[str, Any]) -> dict[str, Any]:
-    return {"cell_type": "markdown", "id": identity, "metadata": metadata, "source": text}
+def _markdown(cell_id: str, text: str, metadata: dict[str, Any]) -> dict[str, Any]:
+    return {"cell_type": "markdown", "id": cell_id, "metadata": metadata, "source": text}
 
 
 def _link(chapter: Chapter, language: Language, cell_id: str) -> str:
@@ -79,50 +90,65 @@ def _link(chapter: Chapter, language: Language, cell_id: str) -> str:
 
 
 def _language_switch(chapter: Chapter, cell: Cell, language: Language) -> str:
-    """The link to the other language, above a section's heading so that it is not in the table of contents."""
-    there = other(language)
+    """Return the link to the other language. It goes above a heading, to stay out of the table of contents."""
+    other_language = other(language)
     return (
-        f'<div align="right"><small><a href="{_link(chapter, there, cell.id)}">'
-        f"{KERNELS[there].display_name}</a></small></div>"
+        f'<div align="right"><small><a href="{_link(chapter, other_language, cell.id)}">'
+        f"{KERNELS[other_language].display_name}</a></small></div>"
     )
 
 
 def _navigation(chapter: Chapter, language: Language, course: Sequence[Chapter]) -> str:
-    names = [one.name for one in course]
-    here = names.index(chapter.name)
-    there = other(language)
+    names = [entry.name for entry in course]
+    position = names.index(chapter.name)
+    other_language = other(language)
     links = []
-    if here > 0:
-        before = course[here - 1]
+    if position > 0:
+        previous = course[position - 1]
         links.append(
-            f"← {PREVIOUS.translate(language)}: [{before.number} {before.title[language]}]({before.name}.ipynb)"
+            f"← {PREVIOUS.translate(language)}: [{previous.number} {previous.title[language]}]({previous.name}.ipynb)"
         )
-    links.append(f"[{KERNELS[there].display_name}]({_link(chapter, there, NAVIGATION_ID)})")
-    if here + 1 < len(course):
-        after = course[here + 1]
-        links.append(f"{NEXT.translate(language)}: [{after.number} {after.title[language]}]({after.name}.ipynb) →")
+    links.append(f"[{KERNELS[other_language].display_name}]({_link(chapter, other_language, NAVIGATION_ID)})")
+    if position + 1 < len(course):
+        following = course[position + 1]
+        links.append(
+            f"{NEXT.translate(language)}: [{following.number} {following.title[language]}]({following.name}.ipynb) →"
+        )
     text = "---\n\n" + " &nbsp;·&nbsp; ".join(links)
     return french(text.replace(": [", " : [")) if language == "fr" else text
 
 
 def generate(course: Sequence[Chapter], directory: Path) -> list[Path]:
-    """Writes all notebooks, removes those whose source is gone, and returns the paths that changed."""
-    wanted = _wanted(course, directory)
-    changed = _differing(wanted, directory)
-    for path in changed:
-        if path in wanted:
-            write_text(path, wanted[path])
+    """Write the notebooks that are missing or outdated, and remove those whose source is gone.
+
+    Args:
+        course: All chapters, in order.
+        directory: The ``notebooks/`` directory, which has a subdirectory for each language.
+
+    Returns:
+        The paths that were written or removed.
+    """
+    texts = _expected_texts(course, directory)
+    paths = _outdated_paths(texts, directory)
+    for path in paths:
+        if path in texts:
+            write_text(path, texts[path])
         else:
             path.unlink()
-    return changed
+    return paths
 
 
 def differences(course: Sequence[Chapter], directory: Path) -> list[Path]:
-    """The notebooks that :func:`generate` would write or remove."""
-    return _differing(_wanted(course, directory), directory)
+    """Return the paths of the notebooks that ``generate`` would write or remove.
+
+    Args:
+        course: All chapters, in order.
+        directory: The ``notebooks/`` directory, which has a subdirectory for each language.
+    """
+    return _outdated_paths(_expected_texts(course, directory), directory)
 
 
-def _wanted(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
+def _expected_texts(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
     return {
         directory / language / f"{chapter.name}.ipynb": notebook_json(chapter, language, course)
         for chapter in course
@@ -130,7 +156,7 @@ def _wanted(course: Sequence[Chapter], directory: Path) -> dict[Path, str]:
     }
 
 
-def _differing(wanted: dict[Path, str], directory: Path) -> list[Path]:
-    present = {path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")}
-    same = {path for path in present & wanted.keys() if path.read_text(encoding="utf-8") == wanted[path]}
-    return sorted((present | wanted.keys()) - same)
+def _outdated_paths(texts: dict[Path, str], directory: Path) -> list[Path]:
+    existing_paths = {path for language in LANGUAGES for path in (directory / language).glob("*.ipynb")}
+    current_paths = {path for path in existing_paths & texts.keys() if path.read_text(encoding="utf-8") == texts[path]}
+    return sorted((existing_paths | texts.keys()) - current_paths)

@@ -1,7 +1,7 @@
-"""Delivers the notebooks into a folder of the person's own, and later their newer versions.
+"""Copies the notebooks into a user's own folder, and later updates them.
 
-**Invariant.** What somebody has edited is never written over. Beside the notebooks, ``.delivered`` keeps each as it was
-delivered; one that still equals its copy there was not edited.
+**Invariant.** A notebook that the user has edited is never overwritten. The subfolder ``.delivered`` keeps each
+notebook as it was delivered; a notebook that still equals that copy has not been edited.
 """
 
 from __future__ import annotations
@@ -16,32 +16,39 @@ DELIVERED = ".delivered"
 
 
 def deliver(notebooks: Path, own: Path) -> list[str]:
-    """Bring the notebooks of both languages into ``own``. A deleted one comes back.
+    """Install or update the notebooks of both languages. A notebook that the user has deleted is restored.
 
-    Returns the edited ones that stay although there is a newer version, such as ``en/05_switchover.ipynb``. Raises
-    ``OSError``.
+    Args:
+        notebooks: The course's ``notebooks/`` directory.
+        own: The user's folder.
+
+    Returns:
+        The edited notebooks that were kept although there is a newer version, such as ``en/05_switchover.ipynb``.
+
+    Raises:
+        OSError: A file cannot be read or written.
     """
-    stay = []
-    for new in sorted(path for language in LANGUAGES for path in (notebooks / language).glob("*.ipynb")):
-        name = new.relative_to(notebooks)
-        mine, delivered = own / name, own / DELIVERED / name
-        if not mine.exists() or _equal(mine, delivered):
-            _put(new, mine)
-        elif not _equal(new, delivered) and not _equal(new, mine):
-            stay.append(str(name))
-        _put(new, delivered)
-    return stay
+    outdated_names = []
+    for source in sorted(path for language in LANGUAGES for path in (notebooks / language).glob("*.ipynb")):
+        name = source.relative_to(notebooks)
+        user_copy, delivered_copy = own / name, own / DELIVERED / name
+        if not user_copy.exists() or _equal(user_copy, delivered_copy):
+            _put(source, user_copy)
+        elif not _equal(source, delivered_copy) and not _equal(source, user_copy):
+            outdated_names.append(str(name))
+        _put(source, delivered_copy)
+    return outdated_names
 
 
-def _equal(one: Path, other: Path) -> bool:
-    return other.exists() and filecmp.cmp(one, other, shallow=False)
+def _equal(path: Path, other: Path) -> bool:
+    return other.exists() and filecmp.cmp(path, other, shallow=False)
 
 
-def _put(new: Path, place: Path) -> None:
-    """Copy the file there unless it is there already; a cut-off copy leaves the old file."""
-    if _equal(new, place):
+def _put(source: Path, destination: Path) -> None:
+    """Copy a file unless the destination already equals it. An interrupted copy leaves the old file."""
+    if _equal(source, destination):
         return
-    place.parent.mkdir(parents=True, exist_ok=True)
-    half = place.with_name(f".{place.name}.new")
-    shutil.copyfile(new, half)
-    half.replace(place)
+    destination.parent.mkdir(parents=True, exist_ok=True)
+    temporary = destination.with_name(f".{destination.name}.new")
+    shutil.copyfile(source, temporary)
+    temporary.replace(destination)

@@ -1,4 +1,4 @@
-"""The two kernelspecs, English and français, that the notebooks name."""
+"""Defines the two Jupyter kernelspecs, English and French, that the notebooks name."""
 
 from __future__ import annotations
 
@@ -11,24 +11,31 @@ from labhelpers.common.i18n import Language
 
 @dataclass(frozen=True, slots=True)
 class KernelSpec:
-    """One language's kernelspec."""
+    """The kernelspec for one language.
+
+    Attributes:
+        language: The language of the kernel's messages.
+        name: The identifier by which notebooks name the kernel.
+        display_name: The name that JupyterLab shows.
+    """
 
     language: Language
     name: str
     display_name: str
 
     def in_notebook(self) -> dict[str, str]:
-        """How a notebook's metadata names it."""
+        """Return the ``kernelspec`` entry for a notebook's metadata."""
         return {"name": self.name, "display_name": self.display_name, "language": "python"}
 
     def spec(self) -> dict[str, Any]:
+        """Return the contents of ``kernel.json``, for the running Python interpreter."""
         python = sys.executable
         return {
-            # Silent about TCP without encryption: JupyterLab's kernels listen on loopback, their messages are signed.
+            # The log level hides a warning about unencrypted TCP: kernels listen on loopback and sign their messages.
             "argv": [python, "-m", "ipykernel_launcher", "-f", "{connection_file}", "--IPKernelApp.log_level=40"],
             "display_name": self.display_name,
             "language": "python",
-            # The second silences a warning that the debugger prints at every start.
+            # The second variable silences a warning that the debugger prints at every start.
             "env": {"WORKSHOP_LANGUAGE": self.language, "PYDEVD_DISABLE_FILE_VALIDATION": "1"},
             "metadata": {"debugger": False},
         }

@@ -18,7 +18,7 @@ from labhelpers.course.authoring.chapter_index import ChapterFile, chapter_files
 from labhelpers.course.authoring.source import read_builds_on
 
 FIRST_THAT_CHANGES = "03"
-"""Earlier chapters change nothing; they and this one start from fresh nodes."""
+"""The first chapter that changes the lab. It and the earlier ones start from fresh nodes."""
 
 CODE_CELL = re.compile(
     r"^(?P<fence>`{3,})\{code-cell\}[^\n]*\n(?P<options>(?::[^\n]*\n)*)(?P<code>.*?)^(?P=fence)[ \t]*$", re.M | re.S
@@ -28,31 +28,46 @@ BUILDS = re.compile(r"^:tags:.*\bbuilds\b", re.M)
 
 @dataclass(frozen=True, slots=True)
 class ChapterCode:
-    """What a chapter needs, and what it builds for later ones."""
+    """A chapter's prerequisites, and the cells with which it builds the state for later chapters.
+
+    Attributes:
+        file: The chapter's source file.
+        builds_on: The numbers of the chapters that it builds on, or None for the previous chapter.
+        builds: The code of the cells tagged ``builds``; empty if later chapters need nothing from this one.
+    """
 
     file: ChapterFile
     builds_on: tuple[str, ...] | None
     builds: tuple[str, ...]
-    """The cells that build; none: the chapter leaves nothing that a later one needs."""
 
     @property
     def number(self) -> str:
+        """The chapter's two-digit number."""
         return self.file.number
 
     @property
     def needs_nothing(self) -> bool:
-        """Whether the chapter needs no particular state of the lab, such as the glossary."""
+        """True if the chapter, such as the glossary, needs no particular state of the lab."""
         return self.builds_on == () and self.number > FIRST_THAT_CHANGES
 
 
 def all_chapter_code(directory: Path | None = None) -> list[ChapterCode]:
-    """All chapters in order."""
+    """Return the prerequisites and building cells of all chapters, in order.
+
+    Args:
+        directory: A ``notebooks/`` directory to use instead of the clone's.
+    """
     return [read_chapter_code(file) for file in chapter_files(directory)]
 
 
 def read_chapter_code(file: ChapterFile) -> ChapterCode:
-    about = file.source.stat()
-    return _read(file, about.st_mtime_ns, about.st_size)
+    """Return a chapter's prerequisites and building cells, cached until its source changes.
+
+    Args:
+        file: The chapter's source file.
+    """
+    stat = file.source.stat()
+    return _read(file, stat.st_mtime_ns, stat.st_size)
 
 
 @lru_cache
@@ -67,18 +82,36 @@ def _read(file: ChapterFile, changed_ns: int, size: int) -> ChapterCode:
 
 
 def required_chapters(number: str, course: Sequence[ChapterCode]) -> tuple[ChapterCode, ...]:
-    """The chapters that build the state from which this one starts, in order; none: fresh nodes."""
-    needed = foundations(course).get(number, frozenset())
-    return tuple(c for c in course if c.number in needed and c.builds)
+    """Return the chapters that build a chapter's start state, in order; empty if it starts from fresh nodes.
+
+    Args:
+        number: The chapter's two-digit number.
+        course: All chapters, in order.
+    """
+    prerequisites = foundations(course).get(number, frozenset())
+    return tuple(chapter for chapter in course if chapter.number in prerequisites and chapter.builds)
 
 
 def left_out(number: str, course: Sequence[ChapterCode]) -> tuple[ChapterCode, ...]:
-    """The earlier chapters that change the lab but are not needed for this one."""
-    needed = foundations(course).get(number, frozenset())
-    return tuple(c for c in course if FIRST_THAT_CHANGES <= c.number < number and c.number not in needed)
+    """Return the earlier chapters that change the lab but that a chapter does not build on.
+
+    Args:
+        number: The chapter's two-digit number.
+        course: All chapters, in order.
+    """
+    prerequisites = foundations(course).get(number, frozenset())
+    return tuple(
+        chapter
+        for chapter in course
+        if FIRST_THAT_CHANGES <= chapter.number < number and chapter.number not in prerequisites
+    )
 
 
 def digest(chain: Sequence[ChapterCode]) -> str:
-    """A name for the state that these chapters build. It changes with the cells that build it."""
+    """Return a hash that identifies a start state, and changes with the cells that build it.
+
+    Args:
+        chain: The chapters that build the state, in order.
+    """
     text = "\0\0".join("\0".join((chapter.number, *chapter.builds)) for chapter in chain)
     return hashlib.sha256(text.encode()).hexdigest()[:16]

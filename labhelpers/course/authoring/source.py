@@ -1,5 +1,7 @@
 """Reads a chapter's source: a MyST text file with prose in two languages side by side, and the code once.
 
+For example::
+
     ---
     title: {en: Switchover, fr: Bascule}
     minutes: 30
@@ -14,17 +16,17 @@
     %chapter 05
     ```
 
-The file is jupytext's (MyST), so that it opens in JupyterLab too. On top of that, a chapter keeps these
-rules, so that both languages run the same code by construction; each is an error with file and line:
+The file is jupytext's (MyST), so that it opens in JupyterLab too. On top of that, a chapter follows these
+rules, so that both languages run the same code by construction. A violation is reported with file and line:
 
-* every prose cell says its language, by ``+++ {"lang": …}`` (a line ``lang: en`` of its own would be prose);
-* an English cell is followed by its French neighbour, at once;
+* every prose cell declares its language, by ``+++ {"lang": …}`` (a line ``lang: en`` of its own would be prose);
+* an English cell is immediately followed by its French neighbour;
 * a code cell has a language only where it is all text (``%%predict``, ``%%markdown``, ``%%html``), and then
   has its neighbour too;
 * prose is plain Markdown and HTML: MyST's other directives show raw in JupyterLab;
 * a slide's text is marked ``+++ {"lang": "en", "slide": "text"}``, and is not in the notebooks. With ``"output"`` or
-  ``"question"``, the slide also shows what the next code cell puts out, or asks;
-* an anchor is there once in each language, and in both.
+  ``"question"``, the slide also shows the output or the question of the next code cell;
+* an anchor occurs exactly once in each language.
 """
 
 from __future__ import annotations
@@ -56,27 +58,45 @@ CellKind = Literal["markdown", "code"]
 
 @dataclass(frozen=True, slots=True)
 class Cell:
-    """One cell of a chapter: shared code (``lang`` is None), or one language's text."""
+    """One cell of a chapter: code for both languages, or text in one language.
+
+    Attributes:
+        id: The cell's ID, the same in both notebooks. An English cell shares it with its French neighbour.
+        kind: ``markdown`` or ``code``.
+        lang: The language, or None for shared code.
+        text: The cell's source.
+        metadata: The cell's metadata, without ``lang``.
+        line: The line at which the cell begins in the source, from 1.
+    """
 
     id: str
-    """The cell's id, the same in both notebooks, also for an English cell and its French neighbour."""
     kind: CellKind
     lang: Language | None
     text: str
     metadata: dict[str, Any]
     line: int
-    """Where it begins in the source, from 1."""
 
     @property
     def heading_level(self) -> int | None:
-        """1 for ``# Title``, 2 for ``## Section``; None when the cell does not begin with a heading."""
+        """The level of the heading with which the cell begins (2 for ``## Section``), or None if there is none."""
         match = HEADING.match(self.text)
         return len(match["level"]) if match and self.kind == "markdown" else None
 
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """One chapter, read from its source without errors."""
+    """One chapter, parsed and validated.
+
+    Attributes:
+        path: The source file.
+        number: The two-digit number, such as ``05``.
+        slug: The part of the file's stem after the number, such as ``switchover``.
+        title: The title in each language.
+        minutes: The duration that the header states, if any.
+        builds_on: The chapters whose final state this one starts from, or None for the previous chapter.
+        cells: The cells of both notebooks.
+        slides: The texts of the slides. Their line numbers give their position among the cells.
+    """
 
     path: Path
     number: str
@@ -84,47 +104,62 @@ class Chapter:
     title: dict[Language, str]
     minutes: int | None
     builds_on: tuple[str, ...] | None
-    """The chapters whose end this one starts from; None: the chapter before it."""
     cells: tuple[Cell, ...]
-    """What the notebooks have."""
     slides: tuple[Cell, ...] = ()
-    """The texts of the slides. Their lines say where among the cells they stand."""
 
     @property
     def name(self) -> str:
-        """``05_switchover``: the stem of the source and of both notebooks."""
+        """The stem of the source and of both notebooks, such as ``05_switchover``."""
         return f"{self.number}_{self.slug}"
 
     def cells_in(self, language: Language) -> Iterator[Cell]:
+        """Return the cells of one notebook: the shared code and the text in its language.
+
+        Args:
+            language: The language of the notebook.
+        """
         return (cell for cell in self.cells if cell.lang in (None, language))
 
 
 def read_chapter(path: Path) -> Chapter:
-    """The chapter in that file.
+    """Read and validate a chapter's source.
+
+    Args:
+        path: The source file, named ``NN_slug.md``.
+
+    Returns:
+        The chapter.
 
     Raises:
-        InvalidSourcesError: all errors in it, each with file and line.
+        InvalidSourcesError: The source has errors; it lists each with its file and line.
     """
     return parse_chapter(path, path.read_text(encoding="utf-8"))
 
 
 @lru_cache(maxsize=64)  # parsing the whole course takes more than a second
 def parse_chapter(path: Path, text: str) -> Chapter:
-    """The chapter in that text; ``path`` gives its number and the place of its errors.
+    """Parse and validate a chapter's source.
+
+    Args:
+        path: The file's path, which supplies the chapter's number and slug and appears in errors. It is not read.
+        text: The file's contents.
+
+    Returns:
+        The chapter.
 
     Raises:
-        InvalidSourcesError: all that is wrong with it.
+        InvalidSourcesError: The source has errors; it lists each with its file and line.
     """
-    named = FILE_NAME.fullmatch(path.name)
-    if not named:
+    name_match = FILE_NAME.fullmatch(path.name)
+    if not name_match:
         raise InvalidSourcesError(
             [SourceError(path, 1, "a chapter's file is named NN_slug.md, such as 05_switchover.md")]
         )
     errors: list[SourceError] = []
     metadata, raw_cells = _split(path, text)
-    title, minutes, builds_on = _header(path, metadata, errors)
-    cells = _with_ids(named["number"], [cell for cell in raw_cells if "slide" not in cell.metadata])
-    slides = _with_ids(named["number"], [cell for cell in raw_cells if "slide" in cell.metadata])
+    title, minutes, builds_on = _check_header(path, metadata, errors)
+    cells = _with_ids(name_match["number"], [cell for cell in raw_cells if "slide" not in cell.metadata])
+    slides = _with_ids(name_match["number"], [cell for cell in raw_cells if "slide" in cell.metadata])
     errors += _language_errors(path, cells)
     errors += _prose_errors(path, text, cells)
     errors += _anchor_errors(path, cells)
@@ -134,8 +169,8 @@ def parse_chapter(path: Path, text: str) -> Chapter:
         raise InvalidSourcesError(sorted(errors, key=lambda error: error.line))
     return Chapter(
         path=path,
-        number=named["number"],
-        slug=named["slug"],
+        number=name_match["number"],
+        slug=name_match["slug"],
         title=title,
         minutes=minutes,
         builds_on=builds_on,
@@ -153,7 +188,7 @@ class _RawCell:
 
 
 def _split(path: Path, text: str) -> tuple[dict[str, Any], list[_RawCell]]:
-    """The header and the cells, parsed by jupytext."""
+    """Return the header, and the cells as parsed by jupytext."""
     from jupytext.myst import MystMetadataParsingError, myst_to_notebook
 
     header, body = _take_header(path, text)
@@ -171,7 +206,7 @@ def _split(path: Path, text: str) -> tuple[dict[str, Any], list[_RawCell]]:
 
 
 def _take_header(path: Path, text: str) -> tuple[dict[str, Any], str]:
-    """The YAML between the first two lines ``---``, and the text with that many empty lines in its place."""
+    """Return the parsed YAML header, and the text with empty lines in its place so that line numbers stay valid."""
     import yaml
 
     lines = text.splitlines()
@@ -183,16 +218,16 @@ def _take_header(path: Path, text: str) -> tuple[dict[str, Any], str]:
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         line = mark.line + 2 if mark else 1
-        why = getattr(error, "problem", None) or "it can't be read"
-        raise InvalidSourcesError([SourceError(path, line, f"the header is not YAML: {why}")]) from None
+        reason = getattr(error, "problem", None) or "it can't be read"
+        raise InvalidSourcesError([SourceError(path, line, f"the header is not YAML: {reason}")]) from None
     if not isinstance(header, dict):
         raise InvalidSourcesError([SourceError(path, 1, "the header is a mapping, such as title: {en: …, fr: …}")])
     return header, "\n".join([""] * (end + 1) + lines[end + 1 :])
 
 
 def _line_of(message: str) -> int:
-    found = re.search(r"line (\d+)", message)
-    return int(found[1]) if found else 1
+    match = re.search(r"line (\d+)", message)
+    return int(match[1]) if match else 1
 
 
 def _first_text_line(lines: Sequence[str], start: int) -> int:
@@ -202,68 +237,79 @@ def _first_text_line(lines: Sequence[str], start: int) -> int:
 
 
 def read_builds_on(builds_on: Any) -> tuple[str, ...] | None:
-    """The chapters that a header's ``builds_on`` names; None if it has none. Raises ``ValueError``."""
+    """Return the two-digit chapter numbers in a header's ``builds_on``, or None if the header has none.
+
+    Args:
+        builds_on: The value from YAML: a number, a list of numbers, or None.
+
+    Raises:
+        ValueError: An item is not a chapter number.
+    """
     if builds_on is None:
         return None
-    listed = list(builds_on) if isinstance(builds_on, list | tuple) else [builds_on]
-    if not all(re.fullmatch(r"\d{1,2}", str(item)) for item in listed):
+    items = list(builds_on) if isinstance(builds_on, list | tuple) else [builds_on]
+    if not all(re.fullmatch(r"\d{1,2}", str(item)) for item in items):
         raise ValueError(f'builds_on is a list of chapter numbers, such as ["04"], not {builds_on!r}')
-    return tuple(f"{int(item):02d}" for item in listed)  # YAML reads 04 without quotes as the number 4
+    return tuple(f"{int(item):02d}" for item in items)  # YAML reads 04 without quotes as the number 4
 
 
-def _header(
+def _check_header(
     path: Path, metadata: dict[str, Any], errors: list[SourceError]
 ) -> tuple[dict[Language, str], int | None, tuple[str, ...] | None]:
-    def wrong(why: str) -> None:
-        errors.append(SourceError(path, 1, why))
+    def report(reason: str) -> None:
+        errors.append(SourceError(path, 1, reason))
 
     title = metadata.get("title")
     titles: dict[Language, str] = {}
-    if isinstance(title, dict) and set(title) == set(LANGUAGES) and all(isinstance(t, str) for t in title.values()):
+    if (
+        isinstance(title, dict)
+        and set(title) == set(LANGUAGES)
+        and all(isinstance(text, str) for text in title.values())
+    ):
         titles = {language: title[language] for language in LANGUAGES}
     else:
-        wrong("the header needs a title in each language: title: {en: …, fr: …}")
+        report("the header needs a title in each language: title: {en: …, fr: …}")
     minutes = metadata.get("minutes")
     if minutes is not None and (not isinstance(minutes, int) or minutes <= 0):
-        wrong(f"minutes is a whole number of minutes, not {minutes!r}")
+        report(f"minutes is a whole number of minutes, not {minutes!r}")
     for key in sorted(set(metadata) - KNOWN_KEYS):
-        wrong(f"the header has an unknown key {key!r}; it may have title, minutes and builds_on")
+        report(f"the header has an unknown key {key!r}; it may have title, minutes and builds_on")
     builds_on = None
     try:
         builds_on = read_builds_on(metadata.get("builds_on"))
     except ValueError as error:
-        wrong(str(error))
+        report(str(error))
     return titles, minutes if isinstance(minutes, int) else None, builds_on
 
 
 def _with_ids(number: str, cells: Sequence[_RawCell]) -> list[Cell]:
-    """Give the cells ids made from their contents, so that a new paragraph does not change the cells below it.
+    """Give the cells IDs derived from their contents, so that a new paragraph does not change the cells below it.
 
-    A French cell has the id of the English one before it: a link to it then leads to the same place
-    in both languages."""
-    named: list[Cell] = []
-    seen: dict[str, int] = {}
+    A French cell gets the ID of the English one before it, so that a link leads to the same place in both languages.
+    """
+    result: list[Cell] = []
+    occurrences: dict[str, int] = {}
     for cell in cells:
         language = cell.metadata.get("lang")
-        before = named[-1] if named else None
-        if language == "fr" and before and before.lang == "en" and before.kind == cell.kind:
-            identity = before.id
+        previous = result[-1] if result else None
+        if language == "fr" and previous and previous.lang == "en" and previous.kind == cell.kind:
+            cell_id = previous.id
         else:
             key = f"{number}\0{cell.kind}\0{cell.text}"
-            seen[key] = seen.get(key, 0) + 1
-            digest = hashlib.sha256(f"{key}\0{seen[key]}".encode()).hexdigest()[:12]
-            identity = str(cell.metadata.get("anchor") or digest)
+            occurrences[key] = occurrences.get(key, 0) + 1
+            digest = hashlib.sha256(f"{key}\0{occurrences[key]}".encode()).hexdigest()[:12]
+            cell_id = str(cell.metadata.get("anchor") or digest)
         metadata = {name: value for name, value in cell.metadata.items() if name != "lang"}
         if not FOLDED_TAGS.isdisjoint(metadata.get("tags", [])):
             metadata["jupyter"] = {**metadata.get("jupyter", {}), "source_hidden": True}
-        named.append(Cell(identity, cell.kind, language, cell.text, metadata, cell.line))
-    return named
+        result.append(Cell(cell_id, cell.kind, language, cell.text, metadata, cell.line))
+    return result
 
 
 def _language_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:
     for index, cell in enumerate(cells):
-        before = cells[index - 1] if index else None
-        after = cells[index + 1] if index + 1 < len(cells) else None
+        previous = cells[index - 1] if index else None
+        following = cells[index + 1] if index + 1 < len(cells) else None
         if cell.lang is None:
             if cell.kind != "code":
                 yield SourceError(
@@ -279,9 +325,9 @@ def _language_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]
                 cell.line,
                 f"code is the same in both languages; only a cell of {', '.join(TEXT_MAGICS)} may have one",
             )
-        elif cell.lang == "en" and not (after and after.lang == "fr" and after.kind == cell.kind):
+        elif cell.lang == "en" and not (following and following.lang == "fr" and following.kind == cell.kind):
             yield SourceError(path, cell.line, "this English cell is not followed by its French neighbour")
-        elif cell.lang == "fr" and not (before and before.lang == "en" and before.kind == cell.kind):
+        elif cell.lang == "fr" and not (previous and previous.lang == "en" and previous.kind == cell.kind):
             yield SourceError(path, cell.line, "this French cell does not follow its English neighbour")
 
 
@@ -291,43 +337,43 @@ def _prose_errors(path: Path, text: str, cells: Sequence[Cell]) -> Iterator[Sour
         if cell.kind == "code":
             continue
         for offset in range(len(cell.text.splitlines())):
-            at = cell.line - 1 + offset
-            found = DIRECTIVE.match(lines[at]) if at < len(lines) else None
-            if found:
+            index = cell.line - 1 + offset
+            directive = DIRECTIVE.match(lines[index]) if index < len(lines) else None
+            if directive:
                 yield SourceError(
                     path,
-                    at + 1,
-                    f"the directive {{{found['name']}}} shows raw in JupyterLab: use plain Markdown or"
+                    index + 1,
+                    f"the directive {{{directive['name']}}} shows raw in JupyterLab: use plain Markdown or"
                     " <details> (and a code-cell begins at the margin)",
                 )
 
 
 def _anchor_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:
-    seen: dict[tuple[str, Language], int] = {}
+    anchor_lines: dict[tuple[str, Language], int] = {}
     for cell in cells:
         anchors = ANCHOR.findall(cell.text) if cell.kind == "markdown" else []
-        explicit = cell.metadata.get("anchor")
-        if explicit is not None:
-            if not isinstance(explicit, str) or not ANCHOR_RULE.fullmatch(explicit):
+        metadata_anchor = cell.metadata.get("anchor")
+        if metadata_anchor is not None:
+            if not isinstance(metadata_anchor, str) or not ANCHOR_RULE.fullmatch(metadata_anchor):
                 yield SourceError(
                     path,
                     cell.line,
-                    f"an anchor is made of lower-case letters, digits, - and _, not {explicit!r}",
+                    f"an anchor is made of lower-case letters, digits, - and _, not {metadata_anchor!r}",
                 )
                 continue
-            anchors.append(explicit)
+            anchors.append(metadata_anchor)
         for anchor in anchors:
             for language in [cell.lang] if cell.lang else LANGUAGES:
-                if (anchor, language) in seen:
-                    first = seen[anchor, language]
-                    yield SourceError(path, cell.line, f"the anchor {anchor!r} is already at line {first}")
+                if (anchor, language) in anchor_lines:
+                    first_line = anchor_lines[anchor, language]
+                    yield SourceError(path, cell.line, f"the anchor {anchor!r} is already at line {first_line}")
                 else:
-                    seen[anchor, language] = cell.line
-    named = {cell.metadata["anchor"] for cell in cells if isinstance(cell.metadata.get("anchor"), str)}
-    for (anchor, language), line in seen.items():
+                    anchor_lines[anchor, language] = cell.line
+    metadata_anchors = {cell.metadata["anchor"] for cell in cells if isinstance(cell.metadata.get("anchor"), str)}
+    for (anchor, language), line in anchor_lines.items():
         other: Language = "fr" if language == "en" else "en"
         # An anchor in the metadata is the id of both neighbours, so the English one is enough.
-        if anchor not in named and (anchor, other) not in seen:
+        if anchor not in metadata_anchors and (anchor, other) not in anchor_lines:
             yield SourceError(path, line, f"the anchor {anchor!r} is not in the other language's cell")
 
 
@@ -335,12 +381,12 @@ def _slide_errors(path: Path, cells: Sequence[Cell], slides: Sequence[Cell]) -> 
     for slide in slides:
         kind = slide.metadata["slide"]
         following = next((cell for cell in cells if cell.kind == "code" and cell.line > slide.line), None)
-        asks = following is not None and following.text.startswith("%%predict")
+        is_question = following is not None and following.text.startswith("%%predict")
         if kind not in SLIDES:
             yield SourceError(path, slide.line, f"a slide is one of {', '.join(SLIDES)}, not {kind!r}")
         elif slide.heading_level not in (1, 2):
             yield SourceError(path, slide.line, "a slide is prose that begins with a heading, # or ##")
-        elif kind == "question" and not asks:
+        elif kind == "question" and not is_question:
             yield SourceError(path, slide.line, "the code cell after this slide is not a question (%%predict)")
-        elif kind == "output" and (following is None or asks):
+        elif kind == "output" and (following is None or is_question):
             yield SourceError(path, slide.line, "the code cell after this slide has no output to show")

@@ -1,13 +1,15 @@
-"""Challenges: the lab gets a fault, and the trainee, who knows only the symptom, repairs it in a terminal.
+"""Runs the challenges and case studies that the chapters declare in ``labhelpers.course.chapters``.
 
-**Invariants.** A challenge begins only if all its checks pass, and the lab's state is saved first, so that giving up is
-a ``goto``. It is solved only if the same checks pass again *and* the lab passes a test, such as a switchover to each
-node.
+In a challenge, the lab gets a fault, and the trainee, who knows only the symptom, repairs it in a terminal. Start
+with ``engine`` for challenges, and with ``acceptance`` for case studies.
 
-    engine.begin(lab, "sleeping-arbiter")    # save, draw, break; the lab's challenge.json has the state
-    engine.await_solution(lab, print)        # until the repair is done and holds
+**Invariants.** A challenge begins only if all its checks pass, and a snapshot of the lab is taken first, so that
+giving up is a ``goto``. It is solved only if the same checks pass again *and* the lab passes a test, such as a
+switchover to each node.
 
-The chapters declare the challenges and case studies (:mod:`labhelpers.course.chapters`); this package runs them.
+Examples:
+    under_way = engine.begin(lab, name)            # the lab's challenge.json now has the state
+    engine.await_solution(lab, under_way, print)   # until the repair is done and holds
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Tests the cluster against a commission. It is judged by the account of a client's commits, never by its settings."""
+"""Runs the acceptance tests of a case study, which judge a client's commits and never the cluster's settings."""
 
 from __future__ import annotations
 
@@ -30,40 +30,56 @@ if TYPE_CHECKING:
 
 Say = Callable[[str], None]
 
-READY_SECONDS = 90.0
+READY_TIMEOUT_SECONDS = 90.0
 FOR_EVER_SECONDS = 3600.0
 CHOICES = (
-    "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "primary_start_timeout",
+    "synchronous_mode",
+    "synchronous_mode_strict",
+    "synchronous_node_count",
+    "failsafe_mode",
+    "primary_start_timeout",
     "pause",
-)  # fmt: skip
-"""What a commission may make one set, besides the lease. The chapters expect none of it."""
+)
+"""The settings that a trainee may change for a case study, besides the lease. The chapters expect them unset."""
 
 
 def answer(
-    open_it: Callable[[], Lab], say: Say, chapter: str | None, *, test: bool, reset: bool, seed: int | None
+    open_lab: Callable[[], Lab], say: Say, chapter: str | None, *, test: bool, reset: bool, seed: int | None
 ) -> bool:
-    """The common part of the command and the magic; False if the customer refuses the work.
+    """Carry out ``workshop case-study`` or its magic: list, show, test or reset.
 
-    Raises :class:`LabError`.
+    Args:
+        open_lab: Opens the lab; called only to test or to reset.
+        say: Shows a message to the trainee.
+        chapter: The number of the case study's chapter; None to list all case studies.
+        test: Run the acceptance tests.
+        reset: Only restore the course's settings.
+        seed: The seed that selects the tests; None for a random seed.
+
+    Returns:
+        False if an acceptance test failed, otherwise True.
+
+    Raises:
+        LabError: The chapter has no case study, or the lab is not fit for the request.
     """
     if reset:
-        back_to_the_course(open_it())
+        back_to_the_course(open_lab())
         say(tr("Patroni has the course's settings again."))
         return True
     if chapter is None:
-        say("\n".join(f"{number}  {each.wish}" for number, each in CASE_STUDIES.items()))
+        say("\n".join(f"{number}  {study.wish}" for number, study in CASE_STUDIES.items()))
         return True
-    commission = find(chapter)
-    say(tr("The customer: “{wish}”", wish=commission.wish))
+    case_study = find(chapter)
+    say(tr("The customer: “{wish}”", wish=case_study.wish))
     passed = True
     if test:
         seed = secrets.randbelow(10_000) if seed is None else seed
-        passed = accept(open_it(), commission, seed, say)
-        again = command_hint(f"case-study {chapter} --test --seed {seed}")
+        passed = accept(open_lab(), case_study, seed, say)
+        retry_command = command_hint(f"case-study {chapter} --test --seed {seed}")
         say(
             tr("The customer accepts your work.")
             if passed
-            else tr("Not yet. Change your settings, then: {again}", again=again)
+            else tr("Not yet. Change your settings, then: {again}", again=retry_command)
         )
     else:
         say(
@@ -73,88 +89,125 @@ def answer(
     return passed
 
 
-def accept(lab: Lab, commission: CaseStudy, seed: int, say: Say) -> bool:
-    """Run the drawn trials, up to the first that fails. Raises :class:`LabError` if the lab is not fit for them."""
+def accept(lab: Lab, case_study: CaseStudy, seed: int, say: Say) -> bool:
+    """Run the drawn acceptance tests, up to the first that fails.
+
+    Args:
+        lab: The lab with the trainee's settings.
+        case_study: The customer's requirement.
+        seed: The seed that selects the tests and their order.
+        say: Shows each test and its verdict.
+
+    Returns:
+        True if all tests passed.
+
+    Raises:
+        LabError: The lab is not fit for the tests.
+    """
     require_no_challenge(lab)
-    lab.patroni.wait_for_healthy(timeout=READY_SECONDS)
-    if lacking := [result for result in check_in_order(lab, commission.needs) if not result.passed]:
-        raise CheckFailedError(lacking)
-    for number, trial in enumerate(commission.draw(seed), start=1):
+    lab.patroni.wait_for_healthy(timeout=READY_TIMEOUT_SECONDS)
+    if failures := [result for result in check_in_order(lab, case_study.needs) if not result.passed]:
+        raise CheckFailedError(failures)
+    for number, trial in enumerate(case_study.draw(seed), start=1):
         say(f"{number}/{TRIALS} {incidents.kind_of(trial.incident).title} …")
-        verdict = judge(lab, commission, trial)
+        verdict = judge(lab, case_study, trial)
         say(f"    {verdict}")
         if not verdict.passed:
             return False
     return True
 
 
-def judge(lab: Lab, commission: CaseStudy, trial: AcceptanceTest) -> Verdict:
-    """Inject the trial's incident while a client writes, heal the lab, and count. Raises :class:`LabError`."""
-    roles = wait_until(lambda: _roles(lab), what=tr("the settings to take effect"), timeout=READY_SECONDS, every=1.0)
-    proxy = (lab.topology.backup[0], commission.proxy_port) if commission.proxy_port else None
+def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
+    """Inject a test's incident while a client writes, heal the lab, and count the lost commits.
+
+    Args:
+        lab: The lab with the trainee's settings.
+        case_study: The customer's requirement.
+        trial: The test to run.
+
+    Returns:
+        The measured outage and loss.
+
+    Raises:
+        LabError: The cluster does not become ready, or cannot be healed.
+    """
+    roles = wait_until(
+        lambda: _roles(lab), what=tr("the settings to take effect"), timeout=READY_TIMEOUT_SECONDS, every=1.0
+    )
+    proxy = (lab.topology.backup[0], case_study.proxy_port) if case_study.proxy_port else None
     client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
     with recording.Session(lab, "commission", [client]).start() as session:
         await_commit(session)
         _await_renewal(lab)
-        price = statistics.median(each.seconds for each in _commits(session))
+        commit_seconds = statistics.median(attempt.seconds for attempt in _commits(session))
         with incidents.incident(lab, trial.incident, *trial.nodes.format(**roles).split()):
             outage = _longest_outage(session, trial)
     report = incidents.heal(lab)
     if not report.ok:
         raise LabError(str(report))
     lost = set(session.account()[0].lost)
-    orders = tuple(each for each in _commits(session) if each.sequence in lost)
-    return Verdict(trial, outage, orders, price, commission.may_lose)
+    lost_commits = tuple(attempt for attempt in _commits(session) if attempt.sequence in lost)
+    return Verdict(trial, outage, lost_commits, commit_seconds, case_study.may_lose)
 
 
 def back_to_the_course(lab: Lab) -> None:
-    """Undo the trainee's choices in the shared configuration. Raises :class:`LabError`."""
+    """Undo the trainee's choices in the dynamic configuration.
+
+    Args:
+        lab: The lab whose settings are reset.
+
+    Raises:
+        LabError: A challenge is in the lab, or Patroni cannot be reconfigured.
+    """
     require_no_challenge(lab)
     lab.patroni.patch_config(dict.fromkeys(CHOICES))
     set_lease(lab, DEFAULT_TTL_SECONDS)
 
 
 def _commits(session: Session) -> list[Attempt]:
-    return [each for each in session.recording.attempts if each.outcome == "acknowledged"]
+    return [attempt for attempt in session.recording.attempts if attempt.outcome == "acknowledged"]
 
 
 def _roles(lab: Lab) -> dict[str, str] | None:
-    """None while Patroni has not yet chosen the standbys that its settings ask for."""
-    cluster = lab.patroni.wait_for_healthy(*lab.topology.postgres, timeout=READY_SECONDS)
+    """Return the node of each role, or None until Patroni has chosen the standbys that its settings require."""
+    cluster = lab.patroni.wait_for_healthy(*lab.topology.postgres, timeout=READY_TIMEOUT_SECONDS)
     settings = Settings.from_config(lab.patroni.config())
     replicas = sorted(cluster.replicas, key=lambda member: not member.is_synchronous)
-    able = sum(not member.tags.get("nosync") for member in replicas)
-    wanted = {"off": 0, "quorum": able}.get(settings.synchronous, min(able, settings.synchronous_nodes))
-    if cluster.leader is None or sum(member.is_synchronous for member in replicas) < wanted:
+    eligible = sum(not member.tags.get("nosync") for member in replicas)
+    required = {"off": 0, "quorum": eligible}.get(settings.synchronous, min(eligible, settings.synchronous_nodes))
+    if cluster.leader is None or sum(member.is_synchronous for member in replicas) < required:
         return None
     return {"leader": cluster.leader.node, "replica": replicas[0].node, "other": replicas[1].node}
 
 
 def _await_renewal(lab: Lab) -> None:
-    """The worst moment for a fault is just after the leader's round. At another one, wrong settings may be lucky."""
+    """Wait for the leader's next HA loop cycle: the worst moment for a fault, so wrong settings cannot be lucky."""
     leader = lab.patroni.wait_for_leader()
 
-    def last_round() -> object:
+    def last_cycle() -> object:
         return (lab.patroni.node_status(leader) or {}).get("dcs_last_seen")
 
-    before = last_round()
+    before = last_cycle()
     wait_until(
-        lambda: last_round() != before, what=tr("the leader's next HA loop cycle"), timeout=READY_SECONDS, every=0.2
+        lambda: last_cycle() != before,
+        what=tr("the leader's next HA loop cycle"),
+        timeout=READY_TIMEOUT_SECONDS,
+        every=0.2,
     )
 
 
 def _longest_outage(session: Session, trial: AcceptanceTest) -> float:
-    """Wait until the outage is over, or too long, or has not come."""
-    began, longest = time.monotonic(), 0.0
+    """Wait until the outage is over, too long, or has not begun in time, and return its seconds."""
+    fault_at, longest = time.monotonic(), 0.0
 
     def is_decided() -> bool:
         nonlocal longest
         session.check()
         now = time.monotonic()
         pauses = pauses_of(session, now)
-        longest = longest_pause(pauses, began)
-        return is_trial_over(trial, pauses, began, now)
+        longest = longest_pause(pauses, fault_at)
+        return is_trial_over(trial, pauses, fault_at, now)
 
-    timeout = trial.shows_within + trial.longest_seconds + READY_SECONDS
+    timeout = trial.shows_within + trial.longest_seconds + READY_TIMEOUT_SECONDS
     wait_until(is_decided, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
     return longest

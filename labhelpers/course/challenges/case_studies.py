@@ -11,10 +11,23 @@ CASE_STUDIES = {chapter.number: chapter.case_study for chapter in all_chapters()
 
 
 def find(chapter: str) -> CaseStudy:
-    """The commission of that chapter. Raises :class:`UsageError`."""
-    if (found := CASE_STUDIES.get(f"{chapter:0>2}")) is None:
+    """Return the case study of a chapter.
+
+    Args:
+        chapter: The chapter's number, with or without a leading zero.
+
+    Returns:
+        The case study that the chapter declares.
+
+    Raises:
+        UsageError: The chapter has no case study.
+    """
+    if (case_study := CASE_STUDIES.get(f"{chapter:0>2}")) is None:
         raise UsageError(
-            tr("Chapter {chapter!r} has no case study. These have one: {listed}.", chapter=chapter,
-               listed=", ".join(CASE_STUDIES))
-        )  # fmt: skip
-    return found
+            tr(
+                "Chapter {chapter!r} has no case study. These have one: {listed}.",
+                chapter=chapter,
+                listed=", ".join(CASE_STUDIES),
+            )
+        )
+    return case_study

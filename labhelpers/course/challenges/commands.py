@@ -1,4 +1,4 @@
-"""The common part of ``workshop challenge`` and ``%challenge``: carries out what the trainee asks for."""
+"""The code shared by the command ``workshop challenge`` and the magic ``%challenge``."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ if TYPE_CHECKING:
 
 
 def listing() -> str:
-    """All challenges by chapter, each with an example of its symptom, and how to start one."""
+    """Return a list of all challenges by chapter, each with an example of its symptom, and how to start one."""
     topology, width = load_topology("main"), max(map(len, CHALLENGES))
     lines = [
-        f"{each.chapter}  {each.name:{width}}  {each.symptom(each.draw(0, topology, topology.postgres[0]))}"
-        for each in CHALLENGES.values()
+        f"{item.chapter}  {item.name:{width}}  {item.symptom(item.draw(0, topology, topology.postgres[0]))}"
+        for item in CHALLENGES.values()
     ]
-    one = command_hint(f"challenge {next(iter(CHALLENGES))}")
-    return "\n".join([*lines, "", tr("Start one: {one}", one=one)])
+    start_command = command_hint(f"challenge {next(iter(CHALLENGES))}")
+    return "\n".join([*lines, "", tr("Start one: {one}", one=start_command)])
 
 
 def answer(
     lab_name: str,
-    open_it: Callable[[], Lab],
+    open_lab: Callable[[], Lab],
     say: Callable[[str], None],
     *,
     name: str | None = None,
@@ -43,33 +43,50 @@ def answer(
     give_up: bool = False,
     steps: Callable[[], AbstractContextManager[ProgressCallback]] = lambda: nullcontext(no_progress),
 ) -> bool:
-    """Do what is asked and ``say`` the result; False if a challenge ended without a solution.
+    """Carry out the trainee's request and report the result.
 
-    Without ``wait``, a challenge is begun and not awaited: whoever continues it will notice the solution. The list
-    needs no lab: ``open_it`` is called for everything else. ``steps`` shows long work while it lasts. Raises what
-    :mod:`labhelpers.course.challenges.engine` does.
+    Without a name or an option, continue the challenge that is in the lab, or list all challenges if there is none.
+
+    Args:
+        lab_name: The name of the selected lab.
+        open_lab: Opens that lab. It is not called for the list, which needs no lab.
+        say: Shows a message to the trainee.
+        name: The challenge to begin or continue.
+        seed: The seed for the challenge's random values; None for a random seed.
+        wait: If false, begin the challenge without waiting for its solution. Whoever continues it notices the
+            solution.
+        hint: Show the next hint.
+        status: Show the state of the challenge.
+        give_up: Restore the lab's state from before the challenge.
+        steps: Returns a context manager that shows the progress of a long operation.
+
+    Returns:
+        False if a challenge ended without a solution, otherwise True.
+
+    Raises:
+        LabError: A function of ``engine`` failed or refused the request.
     """
     if name is not None:
         engine.find(name)
     elif not (hint or status or give_up) and read_under_way(LabPaths(lab_name)) is None:
         say(listing())
         return True
-    lab = open_it()
+    lab = open_lab()
     if hint:
         say(engine.hint(lab))
     elif status:
         say(engine.status(lab))
     elif give_up:
         with steps() as progress:
-            arrival = engine.give_up(lab, progress=progress)
-        say(arrival.describe())
+            result = engine.give_up(lab, progress=progress)
+        say(result.describe())
     else:
         with steps() as progress:
-            this = engine.begin_or_continue(lab, name, seed=seed, progress=progress)
+            under_way = engine.begin_or_continue(lab, name, seed=seed, progress=progress)
         if not wait:
             say(engine.status(lab))
             return True
-        solved = engine.await_solution(lab, this, say)
-        say(str(solved) if solved else engine.gone())
-        return solved is not None
+        solution = engine.await_solution(lab, under_way, say)
+        say(str(solution) if solution else engine.gone())
+        return solution is not None
     return True

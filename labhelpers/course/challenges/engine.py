@@ -32,17 +32,27 @@ if TYPE_CHECKING:
 
 Say = Callable[[str], None]
 
-WELL_SECONDS = 20.0
-"""How long a healthy lab may need until all checks pass."""
-SHOWS_SECONDS = 60.0
-"""How long a fault may need to show: Patroni's loop takes ten seconds, and a faulty service retries for a while."""
-LOOK_EVERY_SECONDS = 3.0
-PROVE_AGAIN_SECONDS = 60.0
-"""After a failed test, the next one starts no earlier than this, so that the trainee can work."""
+HEALTHY_TIMEOUT_SECONDS = 20.0
+"""Seconds that a healthy lab may need until all checks pass."""
+EFFECT_TIMEOUT_SECONDS = 60.0
+"""Seconds that a fault may need to show: an HA loop cycle takes 10 s, and a faulty service retries for a while."""
+POLL_SECONDS = 3.0
+RETEST_DELAY_SECONDS = 60.0
+"""Minimum seconds between a failed test and the next one, so that the trainee can work."""
 
 
 def find(name: str) -> Challenge:
-    """The challenge of that name. Raises :class:`UsageError`."""
+    """Return a challenge by name.
+
+    Args:
+        name: A key of ``CHALLENGES``.
+
+    Returns:
+        The challenge, as its chapter declares it.
+
+    Raises:
+        UsageError: There is no such challenge.
+    """
     if name not in CHALLENGES:
         listing = command_hint("challenge")
         raise UsageError(
@@ -53,7 +63,15 @@ def find(name: str) -> Challenge:
 
 
 def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
-    """The first of the challenge's checks that does not pass; None: all pass."""
+    """Run the challenge's checks until one fails.
+
+    Args:
+        lab: The lab to inspect.
+        challenge: The challenge whose checks are run, in order.
+
+    Returns:
+        The result of the first failing check, or None if all pass.
+    """
     for name in challenge.checks:
         result = run_check(lab, name)
         if not result.passed:
@@ -65,69 +83,85 @@ def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
 
 
 def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCallback = no_progress) -> UnderWay:
-    """Save the lab's state, then put the fault into the lab. After any failure, the lab is restored.
+    """Take a snapshot of the lab, then inject the challenge's faults. If that fails, restore the lab.
 
-    Raises :class:`UsageError`, :class:`BusyError`, :class:`LabError`, and what a save
-    raises.
+    Args:
+        lab: A healthy lab, in which all of the challenge's checks pass.
+        name: The challenge's name.
+        seed: The seed for the challenge's random values; None for a random seed.
+        progress: Receives each step.
+
+    Returns:
+        The record of the challenge, which is also written to the lab's directory.
+
+    Raises:
+        UsageError: There is no such challenge.
+        BusyError: Another challenge is in the lab.
+        LabError: The lab is in exam mode, a check fails beforehand, the snapshot fails, or the faults have no
+            effect.
     """
-    challenge, before = find(name), current(lab)
+    challenge, previous = find(name), current(lab)
     if exam_mode.holder(lab.paths):
         raise LabError(exam_mode.reminder())
-    if before is not None:
-        raise _still_there(before.name, lab.name)
-    wrong = _wrong_for_long(lab, challenge)
-    if wrong is not None:
-        finding, run = wrong.findings[0], command_hint(f"run {challenge.chapter}", lab.name)
+    if previous is not None:
+        raise _busy_error(previous.name, lab.name)
+    failure = _persistent_failure(lab, challenge)
+    if failure is not None:
+        finding, run_command = failure.findings[0], command_hint(f"run {challenge.chapter}", lab.name)
         raise LabError(
             tr(
                 "This challenge needs a healthy lab after chapter {chapter}, but {check} does not pass: {node}: "
                 "{found}. Do the chapter, or let the workshop execute it: {run}",
                 chapter=challenge.chapter,
-                check=wrong.check.name,
+                check=failure.check.name,
                 node=finding.node,
                 found=finding.found,
-                run=run,
+                run=run_command,
             )
         )
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
-    back = operations.keep_to_return(lab, progress=progress)
-    this = UnderWay(
-        id=secrets.token_hex(4), name=name, seed=seed, values=challenge.draw(seed, lab.topology, leader),
-        back=back.id, kept_as=back.name, application=leader is not None and run_check(lab, "04.client").passed,
-    )  # fmt: skip
-    note(lab.paths, this)
+    snapshot = operations.keep_to_return(lab, progress=progress)
+    under_way = UnderWay(
+        id=secrets.token_hex(4),
+        name=name,
+        seed=seed,
+        values=challenge.draw(seed, lab.topology, leader),
+        back=snapshot.id,
+        kept_as=snapshot.name,
+        application=leader is not None and run_check(lab, "04.client").passed,
+    )
+    note(lab.paths, under_way)
     progress(tr("Preparing the challenge"), lab.containers.states())
     try:
-        mark(lab, this)
-        carry_out(lab, challenge.wrong, this.values)
-        _await_its_effect(lab, challenge)
+        mark(lab, under_way)
+        carry_out(lab, challenge.wrong, under_way.values)
+        _await_effect(lab, challenge)
     except LabError:
         give_up(lab, progress=progress)
         raise
-    this = replace(this, began_at=time.time())
-    note(lab.paths, this)
-    return this
+    under_way = replace(under_way, began_at=time.time())
+    note(lab.paths, under_way)
+    return under_way
 
 
-def _wrong_for_long(lab: Lab, challenge: Challenge) -> CheckResult | None:
-    """The check that still fails after the lab had time to settle, or at once if a node does not run. None: all
-    pass."""
-    wrong: CheckResult | None = None
+def _persistent_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
+    """Return the check that still fails after the lab had time to settle (at once if a node is down), or None."""
+    failure: CheckResult | None = None
 
-    def decided() -> bool:
-        nonlocal wrong
-        wrong = first_wrong(lab, challenge)
-        return wrong is None or wrong.findings[0].key in NODE_AWAY
+    def is_decided() -> bool:
+        nonlocal failure
+        failure = first_wrong(lab, challenge)
+        return failure is None or failure.findings[0].key in NODE_AWAY
 
     with suppress_and_log(WaitTimeoutError):
-        wait_until(decided, what=challenge.name, timeout=WELL_SECONDS, every=1.0)
-    return wrong
+        wait_until(is_decided, what=challenge.name, timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0)
+    return failure
 
 
-def _await_its_effect(lab: Lab, challenge: Challenge) -> None:
+def _await_effect(lab: Lab, challenge: Challenge) -> None:
     try:
-        wait_until(lambda: first_wrong(lab, challenge), what=challenge.name, timeout=SHOWS_SECONDS, every=1.0)
+        wait_until(lambda: first_wrong(lab, challenge), what=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
     except WaitTimeoutError:
         raise LabError(
             tr(
@@ -140,68 +174,111 @@ def _await_its_effect(lab: Lab, challenge: Challenge) -> None:
 # --- while it lasts ---------------------------------------------------------------------------------------------------
 
 
-def _required(lab: Lab) -> UnderWay:
-    this = current(lab)
-    if this is None:
-        raise _no_challenge(lab.name)
-    if this.began_at is None:
-        back = command_hint("challenge --give-up", lab.name)
+def _require_challenge(lab: Lab) -> UnderWay:
+    under_way = current(lab)
+    if under_way is None:
+        raise _no_challenge_error(lab.name)
+    if under_way.began_at is None:
+        give_up_command = command_hint("challenge --give-up", lab.name)
         raise LabError(
             tr(
                 "The challenge {name!r} was interrupted before it could begin. Restore the lab: {back}",
-                name=this.name,
-                back=back,
+                name=under_way.name,
+                back=give_up_command,
             )
         )
-    return this
+    return under_way
 
 
 def status(lab: Lab) -> str:
-    """The present challenge, in words. Raises :class:`LabError`."""
-    this = _required(lab)
-    return f"{this.name} ({this.told(time.time())})\n{find(this.name).symptom(this.values)}"
+    """Describe the challenge that is in the lab.
+
+    Args:
+        lab: The lab with the challenge.
+
+    Returns:
+        The challenge's name, its duration so far, the number of hints and the symptom.
+
+    Raises:
+        LabError: No challenge is in the lab, or it was interrupted before it began.
+    """
+    under_way = _require_challenge(lab)
+    return f"{under_way.name} ({under_way.summary(time.time())})\n{find(under_way.name).symptom(under_way.values)}"
 
 
 def hint(lab: Lab) -> str:
-    """The next hint for what is wrong now: where to look, then what to do, then what to type.
+    """Return the next hint for the first problem that the checks find now, and count it.
 
-    Raises :class:`LabError`.
+    Args:
+        lab: The lab with the challenge.
+
+    Returns:
+        Where to look; at the next call, what to do; then what to type.
+
+    Raises:
+        LabError: No challenge is in the lab, or it was interrupted before it began.
     """
-    this = _required(lab)
-    result = first_wrong(lab, find(this.name))
+    under_way = _require_challenge(lab)
+    result = first_wrong(lab, find(under_way.name))
     if result is None:
         return tr("Everything looks right now. The challenge goes on to test that it lasts.")
     finding = result.findings[0]
-    given = this.hints.get(finding.key, 0)
-    note(lab.paths, replace(this, hints={**this.hints, finding.key: given + 1}))
-    return next_hint(finding, given)
+    hint_count = under_way.hints.get(finding.key, 0)
+    note(lab.paths, replace(under_way, hints={**under_way.hints, finding.key: hint_count + 1}))
+    return next_hint(finding, hint_count)
 
 
-def next_hint(finding: Finding, given: int) -> str:
-    """The hint for somebody who has had so many on that finding. The last one is repeated."""
+def next_hint(finding: Finding, hint_count: int) -> str:
+    """Return the next of a finding's three hints. The last one is repeated.
+
+    Args:
+        finding: The problem to give a hint for.
+        hint_count: The number of hints already given for it.
+
+    Returns:
+        The hint, after the name of the node.
+    """
     steps = (finding.hint, finding.second, f"{finding.found}\n{finding.command}")
-    return f"{finding.node}: {steps[min(given, len(steps) - 1)]}"
+    return f"{finding.node}: {steps[min(hint_count, len(steps) - 1)]}"
 
 
 def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
-    """Return the lab to its state before the challenge. Raises :class:`LabError`, and what ``goto`` raises."""
-    this = current(lab)
-    if this is None:
-        raise _no_challenge(lab.name)
-    arrival = operations.goto(lab, this.back, progress=progress, keep=False)
+    """Restore the lab's state from before the challenge.
+
+    Args:
+        lab: The lab with the challenge.
+        progress: Receives each step.
+
+    Returns:
+        The result of restoring the snapshot.
+
+    Raises:
+        LabError: No challenge is in the lab, or the snapshot cannot be restored.
+    """
+    under_way = current(lab)
+    if under_way is None:
+        raise _no_challenge_error(lab.name)
+    result = operations.goto(lab, under_way.back, progress=progress, keep=False)
     forget(lab.paths)
-    if this.began_at is not None and this.name in CHALLENGES:  # another version of the workshop may have begun it
-        progress_log.write(lab.paths, _line(this, time.time(), solved=False))
-    return arrival
+    if (
+        under_way.began_at is not None and under_way.name in CHALLENGES
+    ):  # another version of the workshop may have begun it
+        progress_log.write(lab.paths, _log_entry(under_way, time.time(), solved=False))
+    return result
 
 
-def _line(this: UnderWay, until: float, *, solved: bool) -> progress_log.ChallengeEntry:
-    """The entry for the trainee's ledger."""
-    cost = this.cost if this.application else None
+def _log_entry(under_way: UnderWay, until: float, *, solved: bool) -> progress_log.ChallengeEntry:
+    """Return the entry for the trainee's progress log."""
+    cost = under_way.cost if under_way.application else None
     return progress_log.ChallengeEntry(
-        this.name, solved, until - (this.began_at or until), sum(this.hints.values()),
-        cost.waited_seconds if cost else None, cost.lost if cost else None, chapter=find(this.name).chapter,
-    )  # fmt: skip
+        under_way.name,
+        solved,
+        until - (under_way.began_at or until),
+        sum(under_way.hints.values()),
+        cost.waited_seconds if cost else None,
+        cost.lost if cost else None,
+        chapter=find(under_way.name).chapter,
+    )
 
 
 # --- the end ----------------------------------------------------------------------------------------------------------
@@ -209,20 +286,26 @@ def _line(this: UnderWay, until: float, *, solved: bool) -> progress_log.Challen
 
 @dataclass(frozen=True, slots=True)
 class Solved:
-    """The result of a solved challenge. ``at`` is the time of the repair (seconds since 1970), before the test."""
+    """The result of a solved challenge.
+
+    Attributes:
+        under_way: The challenge's final record, with its hints and cost.
+        at: The time of the repair, before the test, in seconds since 1970.
+        lab: The lab's name.
+    """
 
     under_way: UnderWay
     at: float
     lab: str
 
     def __str__(self) -> str:
-        back = command_hint(f"goto {self.under_way.kept_as}", self.lab)
-        took = self.under_way.told(self.at)
+        goto_command = command_hint(f"goto {self.under_way.kept_as}", self.lab)
+        summary = self.under_way.summary(self.at)
         return "\n".join(
             (
-                tr("Solved in {took}, and the repair holds.", took=took),
+                tr("Solved in {took}, and the repair holds.", took=summary),
                 *([str(self.under_way.cost)] if self.under_way.application else ()),
-                tr("Return the lab to its state before the challenge: {back}", back=back),
+                tr("Return the lab to its state before the challenge: {back}", back=goto_command),
             )
         )
 
@@ -230,37 +313,62 @@ class Solved:
 def begin_or_continue(
     lab: Lab, name: str | None, *, seed: int | None = None, progress: ProgressCallback = no_progress
 ) -> UnderWay:
-    """Begin the challenge, or continue the one that is in the lab.
+    """Begin a challenge, or continue the one that is in the lab.
 
-    Raises what :func:`begin` raises, and :class:`LabError` where none is named.
+    Args:
+        lab: The lab to break, or the lab with the challenge.
+        name: The challenge's name; None to continue the one in the lab.
+        seed: The seed for a new challenge's random values; None for a random seed.
+        progress: Receives each step.
+
+    Returns:
+        The record of the challenge.
+
+    Raises:
+        BusyError: Another challenge is in the lab.
+        LabError: No challenge is named and none is in the lab, or ``begin`` fails.
     """
     if name is None:
-        return _required(lab)
-    before = current(lab)
-    if before is None:
+        return _require_challenge(lab)
+    previous = current(lab)
+    if previous is None:
         return begin(lab, name, seed=seed, progress=progress)
-    if name != before.name:
-        raise _still_there(before.name, lab.name)
-    return _required(lab)
+    if name != previous.name:
+        raise _busy_error(previous.name, lab.name)
+    return _require_challenge(lab)
 
 
-def _introduction(this: UnderWay, lab: str) -> str:
+def _introduction(under_way: UnderWay, lab: str) -> str:
     shell, hints, end = (command_hint(words, lab) for words in ("ssh NODE", "challenge --hint", "challenge --give-up"))
-    again = command_hint(f"challenge --seed {this.seed} {this.name}", lab)
-    return "\n".join((
-        find(this.name).symptom(this.values), "",
-        tr("Find the cause and repair it, in another terminal: {shell}. The challenge ends by itself.", shell=shell),
-        tr("A hint: {hints}. Give up: {end}", hints=hints, end=end),
-        tr("Give somebody else the same challenge: {again}", again=again),
-    ))  # fmt: skip
+    repeat_command = command_hint(f"challenge --seed {under_way.seed} {under_way.name}", lab)
+    return "\n".join(
+        (
+            find(under_way.name).symptom(under_way.values),
+            "",
+            tr(
+                "Find the cause and repair it, in another terminal: {shell}. The challenge ends by itself.", shell=shell
+            ),
+            tr("A hint: {hints}. Give up: {end}", hints=hints, end=end),
+            tr("Give somebody else the same challenge: {again}", again=repeat_command),
+        )
+    )
 
 
-def await_solution(lab: Lab, this: UnderWay, say: Say) -> Solved | None:
-    """Say the symptom, and watch the lab until it is repaired and has passed the test. None: the challenge is no longer
-    in the lab.
+def await_solution(lab: Lab, under_way: UnderWay, say: Say) -> Solved | None:
+    """Show the symptom, and watch the lab until it is repaired and has passed the test.
 
-    The cost is recorded even after an interruption, so that it counts when the trainee continues. Raises
-    :class:`BusyError`.
+    The cost is recorded even after an interruption, so that it counts when the trainee continues.
+
+    Args:
+        lab: The lab with the challenge.
+        under_way: The record of the challenge.
+        say: Shows a message to the trainee.
+
+    Returns:
+        The result, or None if the challenge is no longer in the lab.
+
+    Raises:
+        BusyError: Another process is already waiting for this challenge.
     """
     lock = take(lab.paths.root / "challenge.lock", "challenge")
     if lock is None:
@@ -268,91 +376,98 @@ def await_solution(lab: Lab, this: UnderWay, say: Say) -> Solved | None:
         raise BusyError(
             tr(
                 "Another terminal or notebook is already waiting for {name!r} to end. For a hint: {hint}",
-                name=this.name,
+                name=under_way.name,
                 hint=hint,
             )
         )
     with lock:
-        say(_introduction(this, lab.name))
-        with metered(lab, this.application, say) as meter:
+        say(_introduction(under_way, lab.name))
+        with metered(lab, under_way.application, say) as meter:
             try:
-                solved_at = _solved_at(lab, find(this.name), say, meter)
+                solved_at = _solved_at(lab, find(under_way.name), say, meter)
             finally:
-                spent = meter.cost()
-                this = read_under_way(lab.paths) or this  # another terminal has noted its hints
-                this = replace(this, cost=this.cost + spent)
+                cost = meter.cost()
+                under_way = read_under_way(lab.paths) or under_way  # another terminal has noted its hints
+                under_way = replace(under_way, cost=under_way.cost + cost)
                 if current(lab):
-                    note(lab.paths, this)
+                    note(lab.paths, under_way)
         if solved_at is None:
             return None
         unmark(lab)
         forget(lab.paths)
-    progress_log.write(lab.paths, _line(this, solved_at, solved=True))
-    return Solved(this, solved_at, lab.name)
+    progress_log.write(lab.paths, _log_entry(under_way, solved_at, solved=True))
+    return Solved(under_way, solved_at, lab.name)
 
 
 def gone() -> str:
+    """Return the message for a challenge that is no longer in the lab."""
     return tr("The challenge is no longer in this lab: it was given up, or the lab was put into another state.")
 
 
 def _solved_at(lab: Lab, challenge: Challenge, say: Say, meter: Meter) -> float | None:
-    """The time of the repair (seconds since 1970), once the lab has passed the test; None: the challenge is no longer
-    in the lab."""
+    """Wait for a repair that passes the test, and return its Unix time; None if the challenge left the lab."""
     while current(lab):
         if first_wrong(lab, challenge) is None:
-            at, meter.until = time.time(), time.monotonic()
+            repaired_at, meter.until = time.time(), time.monotonic()
             proof = challenge.proof.title
             say(tr("Everything looks right. Now the repair has to pass a test: {proof}.", proof=proof))
-            failed = _why_it_does_not_hold(lab, challenge)
-            if failed is None:
-                return at
+            problem = _test_repair(lab, challenge)
+            if problem is None:
+                return repaired_at
             meter.until = None
-            say(tr("The repair does not hold yet. {failed}", failed=failed))
-            time.sleep(PROVE_AGAIN_SECONDS)
-        time.sleep(LOOK_EVERY_SECONDS)
+            say(tr("The repair does not hold yet. {failed}", failed=problem))
+            time.sleep(RETEST_DELAY_SECONDS)
+        time.sleep(POLL_SECONDS)
     return None
 
 
-def _why_it_does_not_hold(lab: Lab, challenge: Challenge) -> str | None:
-    """Test the repaired lab, then check it again. The problem, or None if the repair holds."""
+def _test_repair(lab: Lab, challenge: Challenge) -> str | None:
+    """Test the repaired lab, then check it again. Return the problem, or None if the repair holds."""
     try:
         challenge.proof.hold(lab)
     except LabError as error:
         return str(error)
-    wrong = _wrong_for_long(lab, challenge)
-    if wrong is None:
+    failure = _persistent_failure(lab, challenge)
+    if failure is None:
         return None
-    title = str(wrong.check.title)
+    title = str(failure.check.title)
     return tr("After the test, this check no longer passed: {title}.", title=title)
 
 
-def _still_there(name: str, lab: str) -> BusyError:
-    on = command_hint("challenge", lab)
-    end = command_hint("challenge --give-up", lab)
+def _busy_error(name: str, lab: str) -> BusyError:
+    continue_command = command_hint("challenge", lab)
+    give_up_command = command_hint("challenge --give-up", lab)
     return BusyError(
         tr(
             "The challenge {name!r} is still in this lab. Continue it: {on}. Give it up: {end}",
             name=name,
-            on=on,
-            end=end,
+            on=continue_command,
+            end=give_up_command,
         )
     )
 
 
-def _no_challenge(lab: str) -> LabError:
+def _no_challenge_error(lab: str) -> LabError:
     listing = command_hint("challenge", lab)
     return LabError(tr("No challenge is in this lab. List them: {listing}", listing=listing))
 
 
 class Meter:
-    """A recording with one client. Nothing after ``until`` counts (monotonic seconds)."""
+    """Measures the cost of the trainee's actions to one client.
+
+    Args:
+        session: The recording with that client; None if nothing is measured.
+
+    Attributes:
+        until: The monotonic time in seconds after which nothing counts; None to count until now.
+    """
 
     def __init__(self, session: Session | None) -> None:
         self._session = session
         self.until: float | None = None
 
     def cost(self) -> Cost:
-        """End the recording and return the cost; unknown without a recording."""
+        """Return the cost, after ending the recording. Without a recording, the cost is unknown."""
         if self._session is None:
             return Cost(None, None)
         until = self.until or time.monotonic()
@@ -362,7 +477,16 @@ class Meter:
 
 @contextmanager
 def metered(lab: Lab, application: bool, say: Callable[[str], None]) -> Iterator[Meter]:
-    """Measure during this block, if the lab has an ``application`` and no other recording."""
+    """Record a client during the block, unless the lab has no application or is already being recorded.
+
+    Args:
+        lab: The lab to record.
+        application: True if a client can write to the lab.
+        say: Shows the message that another recording prevents the measurement.
+
+    Yields:
+        The meter, which has no recording if nothing is measured.
+    """
     session = None
     if application:
         try:

@@ -22,14 +22,24 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 MARK = "/var/lib/workshop-challenge"
-ASK_SECONDS = 10.0
+COMMAND_TIMEOUT_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
 class UnderWay:
-    """``back`` is the id of the save with the lab's former state, ``kept_as`` its name.
+    """The record of a challenge that was begun and has not ended.
 
-    ``began_at`` is in seconds since 1970; None: the fault is not completely made yet.
+    Attributes:
+        id: A random identifier, which is also the content of the mark.
+        name: The challenge's name.
+        seed: The seed from which ``values`` were drawn.
+        values: The drawn values, by name.
+        back: The id of the snapshot with the lab's former state.
+        kept_as: The name of that snapshot.
+        application: True if a client could write at the beginning, so that an outage can be measured.
+        began_at: The start, in seconds since 1970; None while the fault is not completely injected.
+        hints: The number of hints given, by the key of the finding.
+        cost: The cost to the client so far.
     """
 
     id: str
@@ -39,86 +49,164 @@ class UnderWay:
     back: str
     kept_as: str
     application: bool
-    """Whether a client could write at the beginning, so that an outage can be measured."""
     began_at: float | None = None
     hints: dict[str, int] = field(default_factory=dict)
-    """The number of hints given for each kind of finding."""
     cost: Cost = field(default_factory=Cost)
 
-    def told(self, until: float) -> str:
-        """The duration up to that time and the number of hints, in words."""
-        lasted = duration(max(until - (self.began_at or until), 0.0))
+    def summary(self, until: float) -> str:
+        """Return the duration and the number of hints, in words.
+
+        Args:
+            until: The end of the duration, in seconds since 1970.
+
+        Returns:
+            The two values, separated by a comma.
+        """
+        elapsed = duration(max(until - (self.began_at or until), 0.0))
         hints = plural("{count} hint", "{count} hints", sum(self.hints.values()))
-        return f"{lasted}, {hints}"
+        return f"{elapsed}, {hints}"
 
 
 def path_of(paths: LabPaths) -> Path:
+    """Return the path of the challenge's record.
+
+    Args:
+        paths: The paths of the lab.
+
+    Returns:
+        ``challenge.json`` in the lab's directory.
+    """
     return paths.root / "challenge.json"
 
 
 def read_under_way(paths: LabPaths) -> UnderWay | None:
-    """The recorded challenge; the lab may have been put into another state since (:func:`is_in_lab`)."""
+    """Read the challenge's record. The lab may have been put into another state since; see ``is_in_lab``.
+
+    Args:
+        paths: The paths of the lab.
+
+    Returns:
+        The record, or None if there is none.
+    """
     return try_read(path_of(paths), UnderWay)
 
 
 def note(paths: LabPaths, under_way: UnderWay) -> None:
+    """Write the challenge's record.
+
+    Args:
+        paths: The paths of the lab.
+        under_way: The record, which replaces the previous one.
+    """
     write(path_of(paths), under_way)
 
 
 def forget(paths: LabPaths) -> None:
+    """Delete the challenge's record, if there is one.
+
+    Args:
+        paths: The paths of the lab.
+    """
     path_of(paths).unlink(missing_ok=True)
 
 
 def mark(lab: Lab, under_way: UnderWay) -> None:
-    lab.nodes[lab.topology.backup[0]].run(f"echo {under_way.id} >{MARK}", timeout=ASK_SECONDS)
+    """Write the challenge's id to the backup node, where a ``goto`` removes it together with the fault.
+
+    Args:
+        lab: The lab that gets the fault.
+        under_way: The record of the challenge.
+    """
+    lab.nodes[lab.topology.backup[0]].run(f"echo {under_way.id} >{MARK}", timeout=COMMAND_TIMEOUT_SECONDS)
 
 
 def unmark(lab: Lab) -> None:
-    lab.nodes[lab.topology.backup[0]].run(f"rm -f {MARK}", timeout=ASK_SECONDS)
+    """Remove the challenge's mark from the backup node.
+
+    Args:
+        lab: The lab whose challenge has ended.
+    """
+    lab.nodes[lab.topology.backup[0]].run(f"rm -f {MARK}", timeout=COMMAND_TIMEOUT_SECONDS)
 
 
 def is_in_lab(lab: Lab, under_way: UnderWay) -> bool:
-    """Whether the challenge is still in the lab. A node that does not answer does not prove the contrary."""
-    seen = lab.nodes.try_run(lab.topology.backup, f"cat {MARK}", timeout=ASK_SECONDS)[0]
-    return seen.exited is None or seen.stdout.strip() == under_way.id
+    """Return whether the challenge is still in the lab.
+
+    Args:
+        lab: The lab whose mark is read.
+        under_way: The record of the challenge.
+
+    Returns:
+        True if the mark has the challenge's id, or if the node does not answer, which does not prove the contrary.
+    """
+    result = lab.nodes.try_run(lab.topology.backup, f"cat {MARK}", timeout=COMMAND_TIMEOUT_SECONDS)[0]
+    return result.exited is None or result.stdout.strip() == under_way.id
 
 
 def current(lab: Lab) -> UnderWay | None:
-    """The challenge that is in the lab now. The record of one that a ``goto`` has removed is deleted."""
-    noted = read_under_way(lab.paths)
-    if noted is not None and noted.began_at is not None and not is_in_lab(lab, noted):
+    """Return the challenge that is in the lab now, and delete the record of one that a ``goto`` has removed.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The record of the challenge, or None if there is none.
+    """
+    under_way = read_under_way(lab.paths)
+    if under_way is not None and under_way.began_at is not None and not is_in_lab(lab, under_way):
         forget(lab.paths)
         return None
-    return noted
+    return under_way
 
 
 def require_no_challenge(lab: Lab) -> None:
-    """Called by commands that reveal or repair the cause. Raises :class:`LabError` if a challenge is in the
-    lab, or an exam."""
+    """Refuse a command that would reveal or repair the cause of a challenge.
+
+    Args:
+        lab: The lab that the command is for.
+
+    Raises:
+        LabError: A challenge or an exam is in progress in the lab.
+    """
     exam_mode.refuse_in_exam(lab.paths)
-    noted = current(lab)
-    if noted is not None:
-        on, hint, end = (command_hint(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up"))
+    under_way = current(lab)
+    if under_way is not None:
+        continue_command, hint, give_up_command = (
+            command_hint(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up")
+        )
         raise LabError(
             tr(
                 "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
                 "{hint}. Give it up: {end}",
-                name=noted.name,
-                on=on,
+                name=under_way.name,
+                on=continue_command,
                 hint=hint,
-                end=end,
+                end=give_up_command,
             )
         )
 
 
 def reminder(lab: Lab) -> str | None:
-    """A reminder of the present challenge or shift for a person who looks at the lab; None: there is none."""
+    """Return a reminder of the current challenge or shift, for a person who looks at the lab.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The message, or None if neither is in progress.
+    """
     if exam_mode.holder(lab.paths):
         return exam_mode.reminder()
-    noted = current(lab)
-    if noted is None:
+    under_way = current(lab)
+    if under_way is None:
         return None
-    on, end = command_hint("challenge", lab.name), command_hint("challenge --give-up", lab.name)
+    continue_command, give_up_command = (
+        command_hint("challenge", lab.name),
+        command_hint("challenge --give-up", lab.name),
+    )
     return tr(
-        "The challenge {name!r} is in this lab. Continue it: {on}. Give it up: {end}", name=noted.name, on=on, end=end
+        "The challenge {name!r} is in this lab. Continue it: {on}. Give it up: {end}",
+        name=under_way.name,
+        on=continue_command,
+        end=give_up_command,
     )

@@ -1,4 +1,4 @@
-"""One module or package for each chapter, which declares its start state, checks, tasks, challenges and case study.
+"""The declarations of the chapters: start state, checks, tasks, challenges and case study.
 
-``loader`` lists the chapters. ``preconditions``, ``shared_tasks`` and ``shared_faults`` hold what several of them use.
+Each chapter has one module or package, ``chNN``, which defines ``CHAPTER``. Start at ``loader.load_chapter``.
 """

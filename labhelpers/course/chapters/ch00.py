@@ -1,4 +1,4 @@
-"""Checks of chapter 00: the nodes run and answer."""
+"""Declares chapter 00, which checks that the nodes run and answer."""
 
 from __future__ import annotations
 
@@ -18,11 +18,12 @@ if TYPE_CHECKING:
 
 @check("00.nodes", title=LazyText("The nodes run and answer"))
 def nodes(lab: Lab) -> Iterator[Finding]:
+    """Check that every node is running and can execute a command."""
     stopped = list(all_running(lab, lab.topology.names))
     yield from stopped
     down = {finding.node for finding in stopped}
-    _, silent = run_probes(lab, [name for name in lab.topology.names if name not in down], {"up": "true"})
-    yield from silent
+    _, unreachable = run_probes(lab, [name for name in lab.topology.names if name not in down], {"up": "true"})
+    yield from unreachable
 
 
 CHAPTER = ChapterSpec(

@@ -1,4 +1,4 @@
-"""Chapter 02: seven nodes with their addresses, that know each other by name."""
+"""Declares chapter 02: the seven nodes have their addresses and resolve each other's names."""
 
 from __future__ import annotations
 
@@ -22,19 +22,20 @@ if TYPE_CHECKING:
 
 @check("02.nodes", title=LazyText("Seven nodes run, each with its address"))
 def nodes(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(
+    """Check that every node has the address that the topology assigns to it."""
+    facts, unreachable = run_probes(
         lab, lab.topology.names, {"addresses": "ip -4 -o addr show scope global | awk '{print $4}'"}
     )
-    yield from silent
+    yield from unreachable
     for node, fact in facts.items():
-        wanted = lab.topology.node(node).address
-        found = [address.partition("/")[0] for address in fact["addresses"].split()]
-        if wanted not in found:
+        expected = lab.topology.node(node).address
+        addresses = [address.partition("/")[0] for address in fact["addresses"].split()]
+        if expected not in addresses:
             yield Finding(
                 "address",
                 node,
-                tr("its address is {found}", found=", ".join(found) or tr("missing")),
-                wanted,
+                tr("its address is {found}", found=", ".join(addresses) or tr("missing")),
+                expected,
                 tr("What does `ip -4 addr` say on the node?"),
                 tr("The set-up gives each node its address. Run it again: it changes only what is wrong."),
                 command_hint("up", lab.topology.lab),
@@ -43,12 +44,13 @@ def nodes(lab: Lab) -> Iterator[Finding]:
 
 @check("02.hosts", title=LazyText("Every node knows all names"))
 def hosts(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.names, {"hosts": "cat /etc/hosts"})
-    yield from silent
+    """Check that ``/etc/hosts`` on every node maps each node's name to its address."""
+    facts, unreachable = run_probes(lab, lab.topology.names, {"hosts": "cat /etc/hosts"})
+    yield from unreachable
     for node, fact in facts.items():
         table = parse_hosts(fact["hosts"])
         missing = [spec.name for spec in lab.topology.nodes if spec.name not in table]
-        wrong = [
+        wrong_entries = [
             f"{spec.name} → {table[spec.name]}"
             for spec in lab.topology.nodes
             if spec.name in table and table[spec.name] != spec.address
@@ -64,11 +66,11 @@ def hosts(lab: Lab) -> Iterator[Finding]:
                 tr("Add the missing lines."),
                 f"%%file /etc/hosts {node} --append\n{lines}",
             )
-        if wrong:
+        if wrong_entries:
             yield Finding(
                 "hosts-wrong",
                 node,
-                f"/etc/hosts: {', '.join(wrong)}",
+                f"/etc/hosts: {', '.join(wrong_entries)}",
                 tr("each name resolves to its node's address"),
                 tr("If a name is on several lines, the first one wins."),
                 tr("Correct the address, or remove the wrong line."),
@@ -85,15 +87,16 @@ def hosts(lab: Lab) -> Iterator[Finding]:
 
 @check("02.scratch-gone", title=LazyText("The second lab is gone, and its network with it"))
 def scratch_gone(lab: Lab) -> Iterator[Finding]:
+    """Check that neither a container nor the bridge of the scratch lab remains."""
     scratch = load_topology(scratch_lab_name(lab.topology.lab))
-    left = [node for node, state in Containers(scratch).states().items() if state != "absent"]
+    leftovers = [node for node, state in Containers(scratch).states().items() if state != "absent"]
     if bridge_is_up(scratch):
-        left.append(scratch.bridge)
-    if left:
+        leftovers.append(scratch.bridge)
+    if leftovers:
         yield Finding(
             "scratch-left",
             scratch.lab,
-            tr("still there: {left}", left=", ".join(left)),
+            tr("still there: {left}", left=", ".join(leftovers)),
             tr("nothing of it is left"),
             tr("How did the teardown end? Its last line counts what failed."),
             tr("Tear it down again; that does no harm."),
@@ -102,7 +105,14 @@ def scratch_gone(lab: Lab) -> Iterator[Finding]:
 
 
 def parse_hosts(text: str) -> dict[str, str]:
-    """Name → address as the resolver reads it: the first line that has the name; IPv6 and comments are left out."""
+    """Parse a hosts file as the resolver does.
+
+    Args:
+        text: The content of ``/etc/hosts``. Comments and IPv6 lines are ignored.
+
+    Returns:
+        The address of each name, taken from the first line that has the name.
+    """
     table: dict[str, str] = {}
     for line in text.splitlines():
         address, *names = line.partition("#")[0].split() or [""]

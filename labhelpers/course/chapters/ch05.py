@@ -1,4 +1,4 @@
-"""Chapter 05: each node has been the leader, and the first one is again."""
+"""Declares chapter 05, on switchovers: each node has been the leader, and the first node leads again."""
 
 from __future__ import annotations
 
@@ -25,23 +25,25 @@ SWITCHOVERS = 3
 
 @check("05.timelines", title=LazyText("Everybody follows the leader's timeline"))
 def timelines(lab: Lab) -> Iterator[Finding]:
+    """Check that the cluster is healthy, with both replicas on the leader's timeline."""
     yield from cluster_findings.body(lab)
 
 
 @check("05.history", title=LazyText("Each node has been the leader"))
 def history(lab: Lab) -> Iterator[Finding]:
-    seen = lab.patroni.cluster().leader
-    if seen is None:
+    """Check that Patroni's history shows at least three timeline changes, and every node as leader."""
+    leader_member = lab.patroni.cluster().leader
+    if leader_member is None:
         yield from cluster_findings.body(lab)
         return
     lines = lab.patroni.history()
-    leader, timeline = seen.node, seen.timeline
-    led = {line.new_leader for line in lines if line.new_leader} | {leader}
-    missing = [node for node in lab.topology.postgres if node not in led]
+    leader, timeline = leader_member.node, leader_member.timeline
+    past_leaders = {line.new_leader for line in lines if line.new_leader} | {leader}
+    missing = [node for node in lab.topology.postgres if node not in past_leaders]
     changes = max((line.timeline for line in lines), default=0)
-    unknown = unexplained_timelines(lines, timeline)
-    if missing and unknown:
-        yield _unknown(lab, unknown, missing, leader)
+    unexplained = unexplained_timelines(lines, timeline)
+    if missing and unexplained:
+        yield _history_truncated(lab, unexplained, missing, leader)
     elif changes < SWITCHOVERS or missing:
         node = missing[0] if missing else lab.topology.postgres[0]
         yield Finding(
@@ -60,50 +62,61 @@ def history(lab: Lab) -> Iterator[Finding]:
 
 
 def _switchover(lab: Lab, leader: str, candidate: str) -> str:
-    typed = f"patronictl switchover {lab.topology.scope} --leader {leader} --candidate {candidate} --force"
-    return on_cell(leader, typed, "--user postgres")
+    command = f"patronictl switchover {lab.topology.scope} --leader {leader} --candidate {candidate} --force"
+    return on_cell(leader, command, "--user postgres")
 
 
 def unexplained_timelines(lines: Sequence[HistoryLine], timeline: int | None) -> list[int]:
-    """The earlier timelines for which the history does not name the next leader.
+    """Return the earlier timelines for which the history does not name the next leader.
 
-    Patroni keeps only ``max_timelines_history`` lines, and only knows the leaders since it manages the cluster.
+    Patroni keeps only ``max_timelines_history`` lines, and knows only the leaders since it took over the cluster.
+
+    Args:
+        lines: Patroni's history, with one line for each timeline that ended.
+        timeline: The leader's current timeline. If None, the timelines up to the last one in ``lines`` are examined.
+
+    Returns:
+        The timeline numbers in ascending order.
     """
-    told = {line.timeline for line in lines if line.new_leader}
+    explained = {line.timeline for line in lines if line.new_leader}
     last = timeline - 1 if timeline else max((line.timeline for line in lines), default=0)
-    return [each for each in range(1, last + 1) if each not in told]
+    return [number for number in range(1, last + 1) if number not in explained]
 
 
-def _unknown(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader: str) -> Finding:
-    listed, node = ", ".join(missing), missing[0]
-    ended = ", ".join(map(str, timelines[:5])) + (", …" if len(timelines) > 5 else "")
+def _history_truncated(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader: str) -> Finding:
+    node_list, node = ", ".join(missing), missing[0]
+    timeline_list = ", ".join(map(str, timelines[:5])) + (", …" if len(timelines) > 5 else "")
     return Finding(
         "history-truncated",
         node,
         tr(
             "Patroni's history is cut short: the leaders after timeline {ended} are missing, so it is not known "
-            "whether {listed} has been one", ended=ended, listed=listed),
+            "whether {listed} has been one",
+            ended=timeline_list,
+            listed=node_list,
+        ),
         tr("each node once"),
         tr("How many lines does max_timelines_history keep?"),
         tr("Switch over to {node}, then back: the history will show it.", node=node),
         _switchover(lab, leader, node),
-    )  # fmt: skip
+    )
 
 
 @check("05.leader", title=LazyText("The first node is the leader again"))
 def leader(lab: Lab) -> Iterator[Finding]:
-    wanted, found = lab.topology.postgres[0], lab.patroni.leader()
-    if found is None:
+    """Check that the first PostgreSQL node is the leader."""
+    expected, actual = lab.topology.postgres[0], lab.patroni.leader()
+    if actual is None:
         yield from cluster_findings.body(lab)
-    elif found != wanted:
+    elif actual != expected:
         yield Finding(
             "leader-elsewhere",
-            found,
-            tr("{found} is the leader", found=found),
-            tr("{wanted} is the leader", wanted=wanted),
+            actual,
+            tr("{found} is the leader", found=actual),
+            tr("{wanted} is the leader", wanted=expected),
             tr("Which node is the target of the chapter's last switchover?"),
-            tr("Switch over to {wanted}.", wanted=wanted),
-            _switchover(lab, found, wanted),
+            tr("Switch over to {wanted}.", wanted=expected),
+            _switchover(lab, actual, expected),
         )
 
 

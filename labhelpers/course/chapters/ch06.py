@@ -1,4 +1,4 @@
-"""Chapter 06: the lab is healthy, before an incident and after it."""
+"""Declares chapter 06, which checks that the lab is healthy before and after an incident."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.shared_faults import ASLEEP, ETCD_MEMBERS
+from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
 from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.chapter import ChapterSpec
 from labhelpers.course.toolkit.check import check
@@ -26,20 +26,21 @@ if TYPE_CHECKING:
 
 @check("06.arbiters", title=LazyText("The three etcd members run and agree"))
 def etcd_members(lab: Lab) -> Iterator[Finding]:
+    """Check that the three etcd members run, answer, and report the same leader."""
     stopped = list(all_running(lab, lab.topology.etcd))
     yield from stopped
     if stopped:
         return
-    statuses, silent = statuses_of(lab.etcd, lab.topology.etcd)
+    statuses, errors = statuses_of(lab.etcd, lab.topology.etcd)
     leaders = {node: status.leader_id for node, status in statuses.items()}
-    troubles = why_etcd_fails(lab.etcd, lab.nodes, lab.containers.states(), lab.topology) if silent else ()
-    for node, problem in silent.items():
-        yield _silent(lab, node, problem, next((each for each in troubles if each.node == node), None))
+    problems = why_etcd_fails(lab.etcd, lab.nodes, lab.containers.states(), lab.topology) if errors else ()
+    for node, error in errors.items():
+        yield _etcd_unreachable(lab, node, error, next((problem for problem in problems if problem.node == node), None))
     if len(set(leaders.values())) > 1 or None in leaders.values():
-        without = [node for node, leader in leaders.items() if not leader] or list(leaders)
+        suspects = [node for node, leader in leaders.items() if not leader] or list(leaders)
         yield Finding(
             "no-majority",
-            without[0],
+            suspects[0],
             tr("the etcd members do not name the same leader"),
             tr("one etcd leader, the same for all"),
             tr("An election may be going on: look again in a few seconds."),
@@ -48,33 +49,34 @@ def etcd_members(lab: Lab) -> Iterator[Finding]:
         )
 
 
-def _silent(lab: Lab, node: str, error: EtcdUnreachableError, trouble: Problem | None) -> Finding:
-    second = tr("A process in state T is stopped and answers nobody. Restart the service.")
+def _etcd_unreachable(lab: Lab, node: str, error: EtcdUnreachableError, problem: Problem | None) -> Finding:
+    remedy = tr("A process in state T is stopped and answers nobody. Restart the service.")
     command = on_cell(node, "ps -C etcd -o pid,stat,cmd\nsystemctl restart --no-block etcd")
-    if trouble and trouble.kind == "etcd-removed":
-        second, command = rejoin_instructions(lab, node)
+    if problem and problem.kind == "etcd-removed":
+        remedy, command = rejoin_instructions(lab, node)
     return Finding(
         "etcd-silent",
         node,
-        trouble.said if trouble else tr("etcd does not answer ({reason})", reason=error.reason),
+        problem.said if problem else tr("etcd does not answer ({reason})", reason=error.reason),
         tr("etcd answers"),
         tr("Does its service run, and what does its process do? After a thaw it needs a few seconds."),
-        second,
+        remedy,
         command,
     )
 
 
 @check("06.writers", title=LazyText("One PostgreSQL node accepts writes, and it is the leader"))
 def writers(lab: Lab) -> Iterator[Finding]:
+    """Check that the leader is the only PostgreSQL node that is not in recovery."""
     leader = lab.patroni.leader()
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]
     if leader is not None and writable == [leader]:
         return
-    listed = ", ".join(writable) or tr("none")
+    node_list = ", ".join(writable) or tr("none")
     yield Finding(
         "writers",
         leader or lab.topology.postgres[0],
-        tr("accepting writes: {listed}; leader: {leader}", listed=listed, leader=leader or "—"),
+        tr("accepting writes: {listed}; leader: {leader}", listed=node_list, leader=leader or "—"),
         tr("the leader, and it alone"),
         tr("What does each Patroni say of its own instance?"),
         tr(
@@ -128,7 +130,7 @@ CHAPTER = ChapterSpec(
                 "An etcd member is to be rebooted at noon, which was harmless last week. Today the monitoring warns "
                 "that it would make every PostgreSQL node read-only."
             ),
-            (ASLEEP,),
+            (FROZEN_ETCD_MEMBER,),
             ("06.arbiters", "06.cluster"),
         ),
         Challenge(

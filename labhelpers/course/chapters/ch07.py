@@ -1,4 +1,4 @@
-"""Chapter 07: pg-1 is leader, pg_rewind can be used, and all nodes have the same data."""
+"""Declares chapter 07, on failover: pg-1 is the leader, pg_rewind is usable, and all nodes have the same data."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings, heal_only_the_diverged
-from labhelpers.course.chapters.shared_faults import ASLEEP, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
+from labhelpers.course.chapters.ch04.cluster import cluster_findings, divergence_remedy
+from labhelpers.course.chapters.shared_faults import FROZEN_ETCD_MEMBER, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
 from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
 from labhelpers.course.toolkit.chapter import ChapterSpec
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 HOME = "pg-1"
 UNDEFINED_TABLE = "42P01"
-"""https://www.postgresql.org/docs/17/errcodes-appendix.html"""
+"""The SQLSTATE of a missing table: https://www.postgresql.org/docs/17/errcodes-appendix.html"""
 
 _REWIND_USER = """\
 python3 -c "
@@ -44,7 +44,7 @@ export PGUSER=$(read_config username) PGPASSWORD=$(read_config password) PGCONNE
 psql -X -h {leader} -d postgres -Atc "select length(pg_read_binary_file('global/pg_control')) > 0, count(*) \
 from pg_ls_dir('.', true, false) as f, pg_stat_file('PG_VERSION', true)" 2>&1
 """
-"""What pg_rewind does first: log in on the leader, read a file, list a directory."""
+"""A script that repeats the first steps of pg_rewind: log in on the leader, read a file, list a directory."""
 
 _GRANTS = (
     "grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
@@ -69,21 +69,21 @@ SQL"""
 
 @check("07.home", title=LazyText("pg-1 is the leader, and nothing is paused"))
 def home(lab: Lab) -> Iterator[Finding]:
-    """The reasons why the experiments can't start with pg-1 as the leader."""
-    seen = lab.patroni.cluster()
-    if seen.leader is None:
+    """Check that pg-1 is the leader and that the cluster is not paused, as the experiments require."""
+    cluster = lab.patroni.cluster()
+    if cluster.leader is None:
         yield from cluster_findings.body(lab)
-    elif seen.leader.node != HOME:
+    elif cluster.leader.node != HOME:
         yield Finding(
             "not-home",
             HOME,
-            tr("leader: {leader}", leader=seen.leader.node),
+            tr("leader: {leader}", leader=cluster.leader.node),
             tr("leader: {home}", home=HOME),
             tr("The experiments start with pg-1 as the leader."),
             tr("Make it leader again."),
             on_cell(HOME, f"patronictl switchover --candidate {HOME} --force", "--user postgres"),
         )
-    if seen.paused:
+    if cluster.paused:
         yield Finding(
             "paused",
             HOME,
@@ -97,21 +97,21 @@ def home(lab: Lab) -> Iterator[Finding]:
 
 @check("07.rewind", title=LazyText("Patroni can use pg_rewind"))
 def rewind_findings(lab: Lab) -> Iterator[Finding]:
-    """The reasons why Patroni can't use pg_rewind. Also used by the start of chapter 11."""
+    """Check that each node's rewind role can log in on the leader and read files. ``start.rewind`` reuses this."""
     leader = lab.patroni.leader() or HOME
     script = _REWIND_LOGIN.format(instance=lab.topology.instance, leader=lab.topology.node(leader).address)
     user = _REWIND_USER.format(instance=lab.topology.instance)
-    facts, silent = run_probes(lab, lab.topology.postgres, {"login": script, "user": user})
-    yield from silent
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"login": script, "user": user})
+    yield from unreachable
     for node, fact in facts.items():
         if not fact.ok("login"):
             yield _rewind_finding(lab, node, fact)
 
 
 def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
-    said = fact["login"].splitlines()[-1] if fact["login"] else tr("no answer")
+    last_line = fact["login"].splitlines()[-1] if fact["login"] else tr("no answer")
     expected = tr("the rewind role logs in on the leader and reads files")
-    if said == "unset":
+    if last_line == "unset":
         return Finding(
             "rewind-unset",
             node,
@@ -127,11 +127,11 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
             ),
             _write_login(lab, node),
         )
-    if "permission denied" in said:
+    if "permission denied" in last_line:
         return Finding(
             "rewind-grant",
             node,
-            said,
+            last_line,
             expected,
             tr("The role logs in, but is not allowed to read the files."),
             tr("Grant it the four functions, in the database postgres of the leader."),
@@ -140,12 +140,12 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
     return Finding(
         "rewind-login",
         node,
-        said,
+        last_line,
         expected,
         tr("Which line of pg_hba lets the role in, and does the role have this password?"),
         tr("Three things must match: role and password on the leader, the same in the node's file, a line in pg_hba."),
         _open_pg_hba()
-        if "no pg_hba.conf entry" in said
+        if "no pg_hba.conf entry" in last_line
         else on_cell("leader", _ROLE, "--user postgres --secret REWIND_PASSWORD=rewind")
         + "\n\n"
         + _write_login(lab, node),
@@ -153,7 +153,7 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
 
 
 def _write_login(lab: Lab, node: str) -> str:
-    """A cell that writes role and password into the node's own file, whatever it contains."""
+    """Return a cell that writes the rewind role and password into the node's file, replacing any existing ones."""
     path = lab.topology.patroni_config
     return on_cell(
         node,
@@ -165,7 +165,7 @@ def _write_login(lab: Lab, node: str) -> str:
 
 
 def _open_pg_hba() -> str:
-    """A cell that adds the line for the rewind role to the shared configuration."""
+    """Return a cell that adds the pg_hba line for the rewind role to the dynamic configuration."""
     line = "host    postgres        rewind          samenet                 scram-sha-256"
     return on_cell(
         "leader",
@@ -176,9 +176,10 @@ def _open_pg_hba() -> str:
 
 @check("07.one-history", title=LazyText("The three PostgreSQL nodes hold the same data"))
 def one_history(lab: Lab) -> Iterator[Finding]:
+    """Check that every PostgreSQL node has the leader's timeline and number of rows in ``commits``."""
     leader = lab.patroni.leader() or HOME
     try:
-        told = {node: _history(lab, node) for node in lab.topology.postgres}
+        histories = {node: _history(lab, node) for node in lab.topology.postgres}
     except SqlError as error:
         if error.sqlstate != UNDEFINED_TABLE:
             raise
@@ -192,26 +193,26 @@ def one_history(lab: Lab) -> Iterator[Finding]:
             'from labhelpers import experiment\nexperiment.start(lab, "07-commits").stop()',
         )
         return
-    for node, (rows, timeline) in told.items():
-        if (rows, timeline) != told[leader]:
+    for node, (rows, timeline) in histories.items():
+        if (rows, timeline) != histories[leader]:
             yield Finding(
                 "other-history",
                 node,
                 tr("{rows} rows in commits, timeline {timeline}", rows=rows, timeline=timeline),
                 tr(
                     "{leader_rows} rows, timeline {leader_timeline}, as on {leader}",
-                    leader_rows=told[leader][0],
-                    leader_timeline=told[leader][1],
+                    leader_rows=histories[leader][0],
+                    leader_timeline=histories[leader][1],
                     leader=leader,
                 ),
                 tr("Does the node follow the leader? Look at timeline and state, not at the lag."),
-                heal_only_the_diverged(),
+                divergence_remedy(),
                 command_hint("heal", lab.topology.lab),
             )
 
 
 def _history(lab: Lab, node: str) -> tuple[int, int]:
-    """The number of rows in the clients' table on a node, and the node's timeline."""
+    """Return the number of rows in the clients' table on a node, and the node's timeline."""
     status = lab.patroni.node_status(node, timeout=10) or {}
     _, rows = lab.postgres.query(node, "select count(*) from commits")
     return int(rows[0][0]), int(status.get("timeline") or 0)
@@ -223,23 +224,19 @@ _REWIND_ROLE = (
 )
 
 
-def _of_rewind(statement: str) -> Script:
-    """SQL on the role that the node's configuration names, ``$role``."""
+def _rewind_role_sql(statement: str) -> Script:
+    """Return a script that runs SQL on the leader, with ``$role`` set to the configured rewind role."""
     return Script("leader", f'{_REWIND_ROLE}psql -X -v ON_ERROR_STOP=1 -c "{statement}"', "postgres")
 
 
 REWIND_RIGHTS = RepairableFault(
     cause="postgresql",
     draws={
-        "function": (
-            "pg_read_binary_file(text)",
-            "pg_ls_dir(text, boolean, boolean)",
-            "pg_stat_file(text, boolean)",
-        )
+        "function": ("pg_read_binary_file(text)", "pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)")
     },
-    wrong=(_of_rewind("revoke execute on function $function from $role"),),
+    wrong=(_rewind_role_sql("revoke execute on function $function from $role"),),
     repair=(
-        _of_rewind(
+        _rewind_role_sql(
             "grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
             "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to $role"
         ),
@@ -248,7 +245,7 @@ REWIND_RIGHTS = RepairableFault(
 
 
 def _rewind_login(name: str) -> Script:
-    """The node logs in for pg_rewind with another name."""
+    """Return a script that changes the name of the rewind role in the node's Patroni configuration."""
     script = f'name={name}\nsed -i -E "/^    rewind:/,/password:/s/(username: *)[^ ]+/\\1$name/" $f'
     return changed("node", PATRONI, script)
 
@@ -315,7 +312,7 @@ CHAPTER = ChapterSpec(
                 "After a power failure, three people repaired things in the night, each of them in a hurry. In the "
                 "morning the application works, and nobody would bet that it survives the next failure."
             ),
-            (REPLICATION_PASSWORD, PAUSED, ASLEEP),
+            (REPLICATION_PASSWORD, PAUSED, FROZEN_ETCD_MEMBER),
             ("06.arbiters", "04.replication", "07.home", "07.cluster"),
         ),
     ),

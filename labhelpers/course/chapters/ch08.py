@@ -1,4 +1,4 @@
-"""Chapter 08: one stored value is in use on all three instances, and nothing overrides it."""
+"""Declares chapter 08, on configuration: all instances use the dynamic configuration, and nothing overrides it."""
 
 from __future__ import annotations
 
@@ -21,51 +21,62 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 PARAMETER = "max_connections"
-WANTED = 123
+TARGET_VALUE = 123
 
 _RECOVERY = ("restore_command", "recovery_target", "recovery_end_command", "archive_cleanup_command", "primary_")
-"""What pgBackRest and Patroni write into postgresql.auto.conf by themselves."""
+"""Prefixes of the settings that pgBackRest and Patroni themselves write into ``postgresql.auto.conf``."""
 
 
 @check("08.applied", title=LazyText("max_connections is stored and in use on all three"))
 def applied(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(
-        lab, lab.topology.postgres,
-        {"value": f"cd /; su postgres -c \"psql -XAtc 'show {PARAMETER}'\"",
-         "patroni": f"cat {lab.topology.patroni_config}"},
-    )  # fmt: skip
-    yield from silent
+    """Check that ``max_connections`` is in the dynamic configuration and in effect, with no restart pending."""
+    facts, unreachable = run_probes(
+        lab,
+        lab.topology.postgres,
+        {
+            "value": f"cd /; su postgres -c \"psql -XAtc 'show {PARAMETER}'\"",
+            "patroni": f"cat {lab.topology.patroni_config}",
+        },
+    )
+    yield from unreachable
     documents = {node: read_yaml(fact["patroni"])[0] for node, fact in facts.items()}
-    wrong = list(_not_stored(lab, lab.patroni.config(), documents))
-    yield from wrong
-    if wrong:
+    storage_findings = list(_not_stored(lab, lab.patroni.config(), documents))
+    yield from storage_findings
+    if storage_findings:
         return
-    local = list(_local(lab, documents))
-    yield from local
-    named = {finding.node for finding in local}
+    overrides = list(_local_overrides(lab, documents))
+    yield from overrides
+    overriding_nodes = {finding.node for finding in overrides}
     pending = {member.name for member in lab.patroni.cluster().members if member.pending_restart}
     for node, fact in facts.items():
-        if node in named:
+        if node in overriding_nodes:
             continue
-        if fact["value"] != str(WANTED):
+        if fact["value"] != str(TARGET_VALUE):
             yield _not_in_use(lab, node, fact["value"], node in pending)
         elif node in pending:
             yield _pending(lab, node)
 
 
 def parameters_of(config: Mapping[str, Any] | None) -> Mapping[str, Any]:
-    """``postgresql.parameters`` of a dynamic or local configuration, which may be empty. Patroni and PostgreSQL do not
-    tell capitals from small letters in their names."""
-    part: Any = config or {}
-    for step in ("postgresql", "parameters"):
-        part = part.get(step) if isinstance(part, Mapping) else None
-    return {str(name).lower(): value for name, value in part.items()} if isinstance(part, Mapping) else {}
+    """Return the section ``postgresql.parameters`` of a configuration.
+
+    Args:
+        config: A dynamic or local Patroni configuration, or None.
+
+    Returns:
+        The parameters by lower-case name, because Patroni and PostgreSQL ignore case in these names. The mapping is
+        empty if the section is missing.
+    """
+    section: Any = config or {}
+    for key in ("postgresql", "parameters"):
+        section = section.get(key) if isinstance(section, Mapping) else None
+    return {str(name).lower(): value for name, value in section.items()} if isinstance(section, Mapping) else {}
 
 
-def _used(config: Mapping[str, Any]) -> Any:
-    """The value that Patroni gives to PostgreSQL: its own default where it does not accept the stored one."""
-    read = dynamic_configuration({"postgresql": {"parameters": parameters_of(config)}})
-    return read["postgresql"]["parameters"].get(PARAMETER) if read else None
+def _effective_value(config: Mapping[str, Any]) -> Any:
+    """Return the value that Patroni passes to PostgreSQL, which is its default if it rejects the stored value."""
+    effective = dynamic_configuration({"postgresql": {"parameters": parameters_of(config)}})
+    return effective["postgresql"]["parameters"].get(PARAMETER) if effective else None
 
 
 def _not_stored(
@@ -73,18 +84,20 @@ def _not_stored(
 ) -> Iterator[Finding]:
     leader = leader_or_first(lab)
     edit = on_cell(
-        leader, f"patronictl edit-config -s postgresql.parameters.{PARAMETER}={WANTED}", "--user postgres --input y"
+        leader,
+        f"patronictl edit-config -s postgresql.parameters.{PARAMETER}={TARGET_VALUE}",
+        "--user postgres --input y",
     )
-    expected = f"postgresql.parameters.{PARAMETER}: {WANTED}"
-    stored = parameters_of(config).get(PARAMETER)
-    used = None if stored is None else _used(config)
-    if used == WANTED:
+    expected = f"postgresql.parameters.{PARAMETER}: {TARGET_VALUE}"
+    stored_value = parameters_of(config).get(PARAMETER)
+    effective = None if stored_value is None else _effective_value(config)
+    if effective == TARGET_VALUE:
         return
-    if stored is not None and str(used) != str(stored):
+    if stored_value is not None and str(effective) != str(stored_value):
         yield Finding(
             "config-invalid",
             leader,
-            f"{PARAMETER}: {stored}",
+            f"{PARAMETER}: {stored_value}",
             expected,
             tr("PostgreSQL cannot use this value. According to Patroni's log, which one does it use instead?"),
             tr("At the next restart Patroni would use its own default. Store a number."),
@@ -93,12 +106,12 @@ def _not_stored(
         return
     for node, document in documents.items():
         bootstrap = (document or {}).get("bootstrap")
-        at_birth = bootstrap.get("dcs") if isinstance(bootstrap, Mapping) else None
-        if str(parameters_of(at_birth).get(PARAMETER)) == str(WANTED):
+        bootstrap_dcs = bootstrap.get("dcs") if isinstance(bootstrap, Mapping) else None
+        if str(parameters_of(bootstrap_dcs).get(PARAMETER)) == str(TARGET_VALUE):
             yield Finding(
                 "config-in-bootstrap",
                 node,
-                f"{lab.topology.patroni_config}: bootstrap.dcs … {PARAMETER}: {WANTED}",
+                f"{lab.topology.patroni_config}: bootstrap.dcs … {PARAMETER}: {TARGET_VALUE}",
                 expected,
                 tr("When is the section bootstrap.dcs read?"),
                 tr("Only when the cluster is created. Change an existing cluster with edit-config."),
@@ -108,7 +121,7 @@ def _not_stored(
     yield Finding(
         "config-not-stored",
         leader,
-        f"{PARAMETER}: {stored if stored is not None else '—'}",
+        f"{PARAMETER}: {stored_value if stored_value is not None else '—'}",
         expected,
         tr("What does patronictl show-config say below parameters?"),
         tr("Store the value once, for all members."),
@@ -116,41 +129,49 @@ def _not_stored(
     )
 
 
-def _local(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Iterator[Finding]:
+def _local_overrides(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Iterator[Finding]:
     for node, document in documents.items():
         value = parameters_of(document).get(PARAMETER)
-        if value is not None and str(value) != str(WANTED):
+        if value is not None and str(value) != str(TARGET_VALUE):
             yield Finding(
-                "local-override", node, f"{lab.topology.patroni_config}: {PARAMETER}: {value}",
+                "local-override",
+                node,
+                f"{lab.topology.patroni_config}: {PARAMETER}: {value}",
                 tr("no value of its own on this node"),
                 tr("This node differs from the two others. What is set only here?"),
-                tr("Remove {parameter} from {file} on this node, then reload Patroni there.", parameter=PARAMETER,
-                   file=lab.topology.patroni_config),
-                on_cell(node, f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
-                            f"systemctl reload {lab.topology.patroni_unit}"),
-            )  # fmt: skip
+                tr(
+                    "Remove {parameter} from {file} on this node, then reload Patroni there.",
+                    parameter=PARAMETER,
+                    file=lab.topology.patroni_config,
+                ),
+                on_cell(
+                    node,
+                    f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
+                    f"systemctl reload {lab.topology.patroni_unit}",
+                ),
+            )
 
 
 def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
-    lowered = value.isdigit() and int(value) > WANTED and node != lab.patroni.leader()
-    raised = value.isdigit() and int(value) < WANTED
+    is_lowered = value.isdigit() and int(value) > TARGET_VALUE and node != lab.patroni.leader()
+    is_raised = value.isdigit() and int(value) < TARGET_VALUE
     restart = f"patronictl restart {lab.topology.scope}"
-    if lowered:
-        second = tr("A lowered value: restart the leader first, then the replicas.")
+    if is_lowered:
+        remedy = tr("A lowered value: restart the leader first, then the replicas.")
         command = f"{restart} --role primary --force\n{restart} --role replica --force"
-    elif raised:
-        second = tr("A raised value: restart the replicas first, then the leader.")
+    elif is_raised:
+        remedy = tr("A raised value: restart the replicas first, then the leader.")
         command = f"{restart} --role replica --force\n{restart} --role primary --force"
     else:
-        second = tr("It is stored, and waits for a restart.")
+        remedy = tr("It is stored, and waits for a restart.")
         command = f"{restart} --force"
     return Finding(
         "pending-restart" if pending else "value-differs",
         node,
         f"show {PARAMETER}: {value or '—'}",
-        str(WANTED),
+        str(TARGET_VALUE),
         tr("A stored value is not yet in use. What does patronictl list say in its last columns?"),
-        second,
+        remedy,
         on_cell("leader", command, "--user postgres"),
     )
 
@@ -169,17 +190,18 @@ def _pending(lab: Lab, node: str) -> Finding:
 
 @check("08.one-source", title=LazyText("No instance has settings of its own"))
 def one_source(lab: Lab) -> Iterator[Finding]:
-    auto = f"{lab.topology.data_directory}/postgresql.auto.conf"
-    facts, silent = run_probes(lab, lab.topology.postgres, {"auto": f"cat {auto}", "there": f"test -r {auto}"})
-    yield from silent
+    """Check that no instance has a setting made by ``ALTER SYSTEM``."""
+    path = f"{lab.topology.data_directory}/postgresql.auto.conf"
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"auto": f"cat {path}", "there": f"test -r {path}"})
+    yield from unreachable
     for node, fact in facts.items():
-        own = _altered(fact)
-        if own:
-            reset = " ".join(f'-c "alter system reset {name}"' for name in own)
+        settings = _alter_system_settings(fact)
+        if settings:
+            reset = " ".join(f'-c "alter system reset {name}"' for name in settings)
             yield Finding(
                 "alter-system",
                 node,
-                "postgresql.auto.conf: " + ", ".join(f"{name} = {value}" for name, value in own.items()),
+                "postgresql.auto.conf: " + ", ".join(f"{name} = {value}" for name, value in settings.items()),
                 tr("nothing set by ALTER SYSTEM"),
                 tr("Which setting wins on this node, and is it the same on the others?"),
                 tr("ALTER SYSTEM changes one instance only. Reset it, and use edit-config."),
@@ -187,41 +209,47 @@ def one_source(lab: Lab) -> Iterator[Finding]:
             )
 
 
-def _altered(fact: Facts) -> dict[str, str]:
-    """What ``ALTER SYSTEM`` set, without the settings that restores and replication write to the same file."""
-    own = {}
+def _alter_system_settings(fact: Facts) -> dict[str, str]:
+    """Return the settings in ``postgresql.auto.conf``, except those written by restores and replication."""
+    settings = {}
     for line in fact["auto"].splitlines():
         name, equals, value = line.partition("=")
         name = name.strip()
         if equals and not name.startswith(("#", *_RECOVERY)):
-            own[name] = value.strip()
-    return own
+            settings[name] = value.strip()
+    return settings
 
 
 @check("08.timeouts", title=LazyText("ttl, loop_wait and retry_timeout agree"))
 def timeouts(lab: Lab) -> Iterator[Finding]:
-    """``loop_wait + 2 * retry_timeout <= ttl``: https://patroni.readthedocs.io/en/latest/dynamic_configuration.html"""
+    """Check that the dynamic configuration satisfies ``loop_wait + 2 * retry_timeout <= ttl``."""
+    # https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
     config = lab.patroni.config()
-    written = {name: config.get(name, default) for name, default in TIMES.items()}
-    found = _listed(written)
+    configured = {name: config.get(name, default) for name, default in TIMES.items()}
+    observed = _format_settings(configured)
     leader = leader_or_first(lab)
-    read = dynamic_configuration(written)
-    if read is None:
+    effective = dynamic_configuration(configured)
+    if effective is None:
         key, hint = "timeout-invalid", tr("One of the three is not a number.")
-    elif changed := {name: read[name] for name, value in written.items() if read[name] != int(value)}:
+    elif adjusted := {name: effective[name] for name, value in configured.items() if effective[name] != int(value)}:
         key, hint = "timeout-sum", tr("Can a member try twice before its lease ends?")
-        found = tr("{written}; Patroni uses {changed} instead", written=found, changed=_listed(changed))
+        observed = tr("{written}; Patroni uses {changed} instead", written=observed, changed=_format_settings(adjusted))
     else:
         return
     yield Finding(
-        key, leader, found, "loop_wait + 2 × retry_timeout ≤ ttl", hint,
+        key,
+        leader,
+        observed,
+        "loop_wait + 2 × retry_timeout ≤ ttl",
+        hint,
         tr("Go back to the defaults."),
-        on_cell(leader, "patronictl edit-config -s ttl=30 -s loop_wait=10 -s retry_timeout=10",
-            "--user postgres --input y"),
-    )  # fmt: skip
+        on_cell(
+            leader, "patronictl edit-config -s ttl=30 -s loop_wait=10 -s retry_timeout=10", "--user postgres --input y"
+        ),
+    )
 
 
-def _listed(settings: Mapping[str, Any]) -> str:
+def _format_settings(settings: Mapping[str, Any]) -> str:
     return ", ".join(f"{name}: {value}" for name, value in settings.items())
 
 
@@ -231,7 +259,7 @@ SHORT_LEASE = RepairableFault(
     wrong=(edit_config("ttl=$ttl", "retry_timeout=$retry"),),
     repair=(edit_config("ttl=30", "loop_wait=10", "retry_timeout=10"),),
 )
-"""Too short for both retries, so Patroni's loop runs every second or two instead of every ten."""
+"""The ttl is too short for two retries, so Patroni's HA loop runs every second or two instead of every ten."""
 
 ALTERED_SYSTEM = RepairableFault(
     cause="postgresql",

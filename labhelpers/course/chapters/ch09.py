@@ -1,4 +1,4 @@
-"""Chapter 09: pgBackRest on both sides, archiving from every node, and a backup."""
+"""Declares chapter 09, on backups: pgBackRest is configured, every node can archive WAL, and a full backup exists."""
 
 from __future__ import annotations
 
@@ -27,8 +27,10 @@ if TYPE_CHECKING:
 
 CONFIG = "/etc/pgbackrest.conf"
 READ_FIRST = "/etc/pgbackrest/pgbackrest.conf"
-"""pgBackRest's default path of the file; the other one is read if this one does not exist
-(https://pgbackrest.org/configuration.html)."""
+"""pgBackRest's default configuration file. It reads ``CONFIG`` only if this file does not exist.
+
+See https://pgbackrest.org/configuration.html
+"""
 SCRIPT = "/var/lib/postgresql/leader.sh"
 AS_POSTGRES = "runuser -u postgres --"
 EXCHANGE_KEYS = """\
@@ -42,13 +44,20 @@ REFUSED = re.compile("WAL file '([0-9A-F]{24})' already exists")
 
 @check("09.config", title=LazyText("pgBackRest knows the instance and the repository"))
 def config(lab: Lab) -> Iterator[Finding]:
+    """Check the pgBackRest configuration on the PostgreSQL nodes and on the backup server."""
     nodes = (*lab.topology.postgres, *lab.topology.backup)
-    which = f"if [ -e {READ_FIRST} ]; then echo {READ_FIRST}; else echo {CONFIG}; fi"
-    facts, silent = run_probes(lab, nodes, {
-        "there": "command -v pgbackrest", "path": which, "file": f"cat $({which})",
-        "readable": f"{AS_POSTGRES} test -r $({which})",
-    })  # fmt: skip
-    yield from silent
+    print_path = f"if [ -e {READ_FIRST} ]; then echo {READ_FIRST}; else echo {CONFIG}; fi"
+    facts, unreachable = run_probes(
+        lab,
+        nodes,
+        {
+            "there": "command -v pgbackrest",
+            "path": print_path,
+            "file": f"cat $({print_path})",
+            "readable": f"{AS_POSTGRES} test -r $({print_path})",
+        },
+    )
+    yield from unreachable
     for node, fact in facts.items():
         path = fact["path"]
         if not fact["there"]:
@@ -63,14 +72,21 @@ def config(lab: Lab) -> Iterator[Finding]:
                 tr("Make postgres its owner."),
                 on_cell(node, f"chown postgres:postgres {path}\nchmod 640 {path}")
                 if fact["file"]
-                else _right_config(lab, node, path),
+                else _config_cell(lab, node, path),
             )
         else:
-            yield from _judge_config(lab, node, path, read_ini(fact["file"]))
+            yield from _config_findings(lab, node, path, read_ini(fact["file"]))
 
 
 def read_ini(text: str) -> dict[str, dict[str, str]]:
-    """The sections of a pgBackRest configuration; empty where it can't be read."""
+    """Parse a configuration file in INI format, such as pgBackRest's or PgBouncer's.
+
+    Args:
+        text: The file's content.
+
+    Returns:
+        The options of each section, by section name. The result is empty if the text cannot be parsed.
+    """
     parser = configparser.ConfigParser(delimiters=("=",), comment_prefixes=("#", ";"), interpolation=None, strict=False)
     try:
         parser.read_string(text)
@@ -79,25 +95,25 @@ def read_ini(text: str) -> dict[str, dict[str, str]]:
     return {name: dict(parser[name]) for name in parser.sections()}
 
 
-def _right_config(lab: Lab, node: str, path: str) -> str:
-    """A cell that writes the node's whole file, as the chapter does."""
-    data = lab.topology.data_directory
+def _config_cell(lab: Lab, node: str, path: str) -> str:
+    """Return a cell that writes the node's whole pgBackRest configuration, as the chapter does."""
+    datadir = lab.topology.data_directory
     if node in lab.topology.backup:
         lines = ["[global]", "repo1-path=/var/lib/pgbackrest", "repo1-retention-full=2", "start-fast=y",
-                 "log-level-console=detail", "", f"[{STANZA}]", f"pg1-path={data}", "pg1-host-user=postgres",
+                 "log-level-console=detail", "", f"[{STANZA}]", f"pg1-path={datadir}", "pg1-host-user=postgres",
                  "pg1-user=postgres", "pg1-port=5432"]  # fmt: skip
     else:
-        lines = [f"[{STANZA}]", f"pg1-path={data}", "pg1-socket-path=/var/run/postgresql", "pg1-port=5432", "",
+        lines = [f"[{STANZA}]", f"pg1-path={datadir}", "pg1-socket-path=/var/run/postgresql", "pg1-port=5432", "",
                  "[global]", "log-level-file=detail", "log-level-console=detail",
                  f"repo1-host={lab.topology.backup[0]}", "repo1-host-user=postgres"]  # fmt: skip
     return f"%%file {path} {node} --owner postgres:postgres --mode 640\n" + "\n".join(lines)
 
 
-def _judge_config(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping[str, str]]) -> Iterator[Finding]:
-    data = lab.topology.data_directory
-    write = _right_config(lab, node, file)
-    stanza, common = sections.get(STANZA, {}), sections.get("global", {})
-    if STANZA not in sections and "pg1-path" not in common:
+def _config_findings(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping[str, str]]) -> Iterator[Finding]:
+    data_directory = lab.topology.data_directory
+    repair = _config_cell(lab, node, file)
+    stanza, global_options = sections.get(STANZA, {}), sections.get("global", {})
+    if STANZA not in sections and "pg1-path" not in global_options:
         yield Finding(
             "stanza-section",
             node,
@@ -105,40 +121,40 @@ def _judge_config(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping
             f"[{STANZA}]",
             tr("What is the stanza called in the commands?"),
             tr("The section has the stanza's name."),
-            write,
+            repair,
         )
         return
-    path = stanza.get("pg1-path") or common.get("pg1-path", "")
-    if path.rstrip("/") != data:
+    path = stanza.get("pg1-path") or global_options.get("pg1-path", "")
+    if path.rstrip("/") != data_directory:
         yield Finding(
             "stanza-path",
             node,
             f"pg1-path={path or '—'}",
-            f"pg1-path={data}",
+            f"pg1-path={data_directory}",
             tr("Does this directory exist on the PostgreSQL nodes? The handout's PostgreSQL is older than yours."),
             tr("pg1-path is the instance's data directory: show data_directory."),
-            write,
+            repair,
         )
-    host = stanza.get("repo1-host") or common.get("repo1-host", "")
+    host = stanza.get("repo1-host") or global_options.get("repo1-host", "")
     backup = lab.topology.backup[0]
     if node in lab.topology.backup:
         if host:
-            yield _repo_host(node, host, tr("no repo1-host: the repository is here"), write)
+            yield _repo_host(node, host, tr("no repo1-host: the repository is here"), repair)
     elif host not in (backup, lab.topology.node(backup).address):
-        yield _repo_host(node, host, f"repo1-host={backup}", write)
-    elif (stanza.get("repo1-host-user") or common.get("repo1-host-user", "pgbackrest")) != "postgres":
+        yield _repo_host(node, host, f"repo1-host={backup}", repair)
+    elif (stanza.get("repo1-host-user") or global_options.get("repo1-host-user", "pgbackrest")) != "postgres":
         yield Finding(
             "repo-user",
             node,
-            f"repo1-host-user={common.get('repo1-host-user', '—')}",
+            f"repo1-host-user={global_options.get('repo1-host-user', '—')}",
             "repo1-host-user=postgres",
             tr("As which user does this node log in to the backup server?"),
             tr("Without this line pgBackRest logs in as pgbackrest, which does not exist here."),
-            write,
+            repair,
         )
 
 
-def _repo_host(node: str, host: str, expected: str, write: str) -> Finding:
+def _repo_host(node: str, host: str, expected: str, repair: str) -> Finding:
     return Finding(
         "repo-host",
         node,
@@ -146,34 +162,35 @@ def _repo_host(node: str, host: str, expected: str, write: str) -> Finding:
         expected,
         tr("Where is the repository, seen from this node?"),
         tr("The PostgreSQL nodes name the backup server; the backup server names no host."),
-        write,
+        repair,
     )
 
 
 @check("09.keys", title=LazyText("postgres logs in without a password, both ways"))
 def keys(lab: Lab) -> Iterator[Finding]:
+    """Check that postgres can use SSH without a password between the backup server and each PostgreSQL node."""
     backup = lab.topology.backup[0]
     ssh = f"{AS_POSTGRES} ssh -o BatchMode=yes -o ConnectTimeout=4"
-    to_all = {node: f"{ssh} {node} true 2>&1" for node in lab.topology.postgres}
-    facts, silent = run_probes(lab, lab.topology.postgres, {backup: f"{ssh} {backup} true 2>&1"})
-    there, more = run_probes(lab, [backup], to_all)
-    yield from [*silent, *more]
-    for node, fact in {**facts, **there}.items():
+    backup_probes = {node: f"{ssh} {node} true 2>&1" for node in lab.topology.postgres}
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {backup: f"{ssh} {backup} true 2>&1"})
+    backup_facts, backup_unreachable = run_probes(lab, [backup], backup_probes)
+    yield from [*unreachable, *backup_unreachable]
+    for node, fact in {**facts, **backup_facts}.items():
         for other, text in fact.texts.items():
             if not fact.ok(other):
                 yield _ssh_refused(node, other, text)
 
 
-def _ssh_refused(node: str, other: str, said: str) -> Finding:
-    last = (said.splitlines() or ["—"])[-1]
-    unknown = "host key verification failed" in said.lower()
+def _ssh_refused(node: str, other: str, output: str) -> Finding:
+    last_line = (output.splitlines() or ["—"])[-1]
+    is_unknown_host = "host key verification failed" in output.lower()
     return Finding(
-        "ssh-host-unknown" if unknown else "ssh-refused",
+        "ssh-host-unknown" if is_unknown_host else "ssh-refused",
         node,
-        f"ssh {other}: {last}",
+        f"ssh {other}: {last_line}",
         tr("postgres on {node} reaches {other} without a password", node=node, other=other),
         tr("Does {node} know the host {other}?", node=node, other=other)
-        if unknown
+        if is_unknown_host
         else tr("Whose keys are in authorized_keys of postgres on {other}?", other=other),
         tr("The playbook exchanges them all; run it again."),
         EXCHANGE_KEYS,
@@ -182,21 +199,30 @@ def _ssh_refused(node: str, other: str, said: str) -> Finding:
 
 @check("09.stanza", title=LazyText("The stanza belongs to this cluster"))
 def stanza(lab: Lab) -> Iterator[Finding]:
-    yield from _stanza(lab)[1]
+    """Check that the repository has a stanza with the cluster's system identifier."""
+    yield from _verified_stanza(lab)[1]
 
 
-def held(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
-    """The repository's contents for this cluster, or a finding that says why they can't be read."""
+def read_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
+    """Read the cluster's stanza from the repository on the backup server.
+
+    Args:
+        lab: The lab whose backup server is queried.
+
+    Returns:
+        The stanza, or None if it is missing or unreadable; and the findings that explain why the repository cannot be
+        read. A missing stanza gives no finding.
+    """
     backup = lab.topology.backup[0]
-    silent = node_finding(lab, backup)
-    if silent:
-        return None, [silent]
+    finding = node_finding(lab, backup)
+    if finding:
+        return None, [finding]
     try:
         return lab.pgbackrest.stanza(), []
     except BackupInfoUnreadableError as error:
-        facts, silents = run_probes(lab, [backup], {"there": "command -v pgbackrest"})
-        if silents:
-            return None, silents
+        facts, unreachable = run_probes(lab, [backup], {"there": "command -v pgbackrest"})
+        if unreachable:
+            return None, unreachable
         if not facts[backup]["there"]:
             return None, [_not_installed(backup)]
         return None, [
@@ -224,86 +250,109 @@ def _not_installed(node: str) -> Finding:
     )
 
 
-def _stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
-    found, silent = held(lab)
-    if silent:
-        return None, silent
+def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
+    """Return the stanza, and findings if it is unreadable, is missing or belongs to another cluster."""
+    repository, failures = read_stanza(lab)
+    if failures:
+        return None, failures
     backup = lab.topology.backup[0]
     create = on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-create", "--user postgres")
-    if found is None:
-        return None, [Finding(
-            "stanza-missing", backup, tr("the repository has no stanza {stanza}", stanza=STANZA), STANZA,
-            tr("What does pgbackrest info say on the backup server?"),
-            tr("Create it from the leader, once."), create,
-        )]  # fmt: skip
+    if repository is None:
+        return None, [
+            Finding(
+                "stanza-missing",
+                backup,
+                tr("the repository has no stanza {stanza}", stanza=STANZA),
+                STANZA,
+                tr("What does pgbackrest info say on the backup server?"),
+                tr("Create it from the leader, once."),
+                create,
+            )
+        ]
     control = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata"
-    data = lab.topology.data_directory
+    datadir = lab.topology.data_directory
     leader = leader_or_first(lab)
-    facts, silent = run_probes(
-        lab, [leader], {"system": f"{control} {data} | sed -n 's/^Database system identifier: *//p'"}
+    facts, failures = run_probes(
+        lab, [leader], {"system": f"{control} {datadir} | sed -n 's/^Database system identifier: *//p'"}
     )
-    if silent:
-        return found, silent
-    if facts[leader]["system"] != str(found.system_id):
-        return found, [Finding(
-            "stanza-mismatch", backup, tr("the stanza belongs to system {system_id}", system_id=found.system_id),
-            facts[leader]["system"],
-            tr("Has the cluster been created again since then?"),
-            tr(
-                "stanza-create refuses to overwrite another cluster's identity. stanza-upgrade adds the new one and "
-                "keeps the old backups."
-            ),
-            on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-upgrade", "--user postgres"),
-        )]  # fmt: skip
-    return found, []
+    if failures:
+        return repository, failures
+    if facts[leader]["system"] != str(repository.system_id):
+        return repository, [
+            Finding(
+                "stanza-mismatch",
+                backup,
+                tr("the stanza belongs to system {system_id}", system_id=repository.system_id),
+                facts[leader]["system"],
+                tr("Has the cluster been created again since then?"),
+                tr(
+                    "stanza-create refuses to overwrite another cluster's identity. stanza-upgrade adds the new one "
+                    "and keeps the old backups."
+                ),
+                on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-upgrade", "--user postgres"),
+            )
+        ]
+    return repository, []
 
 
 @check("09.archiving", title=LazyText("Every node can archive, and the leader does"))
 def archiving(lab: Lab) -> Iterator[Finding]:
-    _, missing = _stanza(lab)
-    if missing:
-        yield from missing
+    """Check that every PostgreSQL node is configured to archive with pgBackRest, and that archiving does not fail."""
+    _, stanza_findings = _verified_stanza(lab)
+    if stanza_findings:
+        yield from stanza_findings
         return
     psql = f"{AS_POSTGRES} psql -XAt -F' ' -c '"
-    facts, silent = run_probes(lab, lab.topology.postgres, {
-        "mode": psql + "show archive_mode'", "command": psql + "show archive_command'",
-        # A former leader keeps its last failure, and archives nothing that would end it.
-        "failing": psql + "select not pg_is_in_recovery() and "
-                          "coalesce(last_failed_time > last_archived_time, last_failed_time is not null) "
-                          "from pg_stat_archiver'",
-        "timeline": psql + "select timeline_id from pg_control_checkpoint()'",
-        "refused": f"tail -n {LINES} {log_path(lab.topology)} | grep -F 'with a different checksum'",
-    })  # fmt: skip
-    yield from silent
-    stored = stores_archiving(lab.patroni.config())
+    facts, unreachable = run_probes(
+        lab,
+        lab.topology.postgres,
+        {
+            "mode": psql + "show archive_mode'",
+            "command": psql + "show archive_command'",
+            # A former leader still reports its last failure, because it archives nothing that would clear it.
+            "failing": psql + "select not pg_is_in_recovery() and "
+            "coalesce(last_failed_time > last_archived_time, last_failed_time is not null) "
+            "from pg_stat_archiver'",
+            "timeline": psql + "select timeline_id from pg_control_checkpoint()'",
+            "refused": f"tail -n {LINES} {log_path(lab.topology)} | grep -F 'with a different checksum'",
+        },
+    )
+    yield from unreachable
+    is_stored = stores_archiving(lab.patroni.config())
     for node, fact in facts.items():
-        yield from _judge_archiving(lab, node, fact, stored)
+        yield from _archiving_findings(lab, node, fact, is_stored)
 
 
 def stores_archiving(config: Mapping[str, Any]) -> bool:
-    """Whether the dynamic configuration has the WAL archived."""
+    """Return whether a dynamic configuration enables WAL archiving.
+
+    Args:
+        config: The dynamic configuration, as Patroni's ``/config`` returns it.
+    """
     mode = parameters_of(config).get("archive_mode")
     return is_on(mode) or str(mode).lower() == "always"
 
 
-def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator[Finding]:
-    edit = on_cell("leader", "patronictl edit-config -p archive_mode=on "
-                 f"-p 'archive_command=pgbackrest --stanza={STANZA} archive-push %p'",
-                     "--user postgres --input y")  # fmt: skip
+def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Iterator[Finding]:
+    edit = on_cell(
+        "leader",
+        f"patronictl edit-config -p archive_mode=on -p 'archive_command=pgbackrest --stanza={STANZA} archive-push %p'",
+        "--user postgres --input y",
+    )
     if fact["mode"] not in ("on", "always"):
         yield Finding(
-            "archive-pending" if stored else "archive-off",
+            "archive-pending" if is_stored else "archive-off",
             node,
             f"archive_mode: {fact['mode'] or '—'}",
             "archive_mode: on",
             tr("Is it only stored, or already in use? See patronictl list.")
-            if stored
+            if is_stored
             else tr("Error 087. Where is this parameter set for all nodes at once?"),
             tr("It needs a restart.")
-            if stored
+            if is_stored
             else tr("In the dynamic configuration, with archive_command; then restart."),
             on_cell("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres")
-            if stored
+            if is_stored
             else edit,
         )
     elif "pgbackrest" not in fact["command"] or "archive-push" not in fact["command"] or "%p" not in fact["command"]:
@@ -324,10 +373,12 @@ def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator
             tr("pgBackRest refuses {segment}: the archive has it, with other content", segment=segment),
             tr("segments arrive in the repository"),
             tr("The first eight digits are the segment's timeline. Which one is the cluster on now?"),
-            tr("That timeline has ended, and the archive has the version of its last leader. Mark the segment as "
-               "archived: PostgreSQL then goes on with the next one."),
+            tr(
+                "That timeline has ended, and the archive has the version of its last leader. Mark the segment as "
+                "archived: PostgreSQL then goes on with the next one."
+            ),
             on_cell(node, f"mv {status}.ready {status}.done", "--user postgres"),
-        )  # fmt: skip
+        )
     elif fact["failing"] == "t":
         yield Finding(
             "archive-failing",
@@ -341,25 +392,32 @@ def _judge_archiving(lab: Lab, node: str, fact: Facts, stored: bool) -> Iterator
 
 
 def _refused_segment(fact: Facts) -> str | None:
-    """The last segment that the archive refused for its content, if its timeline has ended.
+    """Return the last segment that the archive refused for its content, if the segment's timeline has ended.
 
-    After a failover, a node that was rewound may offer one. PostgreSQL repeats that for ever, and archives nothing
-    else.
+    After a failover, a rewound node may try to archive such a segment. PostgreSQL retries it forever, and archives
+    nothing else.
     """
-    refused = REFUSED.findall(fact["refused"])
-    return refused[-1] if refused and int(refused[-1][:8], 16) < int(fact["timeline"] or 0) else None
+    segments = REFUSED.findall(fact["refused"])
+    return segments[-1] if segments and int(segments[-1][:8], 16) < int(fact["timeline"] or 0) else None
 
 
 @check("09.leader-script", title=LazyText("leader.sh on the backup server names the leader"))
 def leader_script(lab: Lab) -> Iterator[Finding]:
+    """Check that postgres can run ``leader.sh`` on the backup server, and that it prints the leader's name."""
     backup, leader = lab.topology.backup[0], lab.patroni.leader()
-    facts, silent = run_probes(lab, [backup], {
-        "there": f"test -e {SCRIPT}", "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
-        "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}", "home": "getent passwd postgres",
-    })  # fmt: skip
-    yield from silent
+    facts, unreachable = run_probes(
+        lab,
+        [backup],
+        {
+            "there": f"test -e {SCRIPT}",
+            "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
+            "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}",
+            "home": "getent passwd postgres",
+        },
+    )
+    yield from unreachable
     for node, fact in facts.items():
-        write = (
+        repair = (
             f"%%file {SCRIPT} {node} --owner postgres:postgres --mode 755\n#! /bin/bash\n"
             "curl -s http://pg-1:8008/cluster | jq -r '.members[] | select(.role == \"leader\") | .name'"
         )
@@ -371,7 +429,7 @@ def leader_script(lab: Lab) -> Iterator[Finding]:
                 SCRIPT,
                 tr("Use the script of the PostgreSQL nodes, with a fixed scope."),
                 tr("Ask etcd by its v3 API, or Patroni's /cluster."),
-                write,
+                repair,
             )
         elif not fact.ok("executable"):
             yield Finding(
@@ -391,21 +449,25 @@ def leader_script(lab: Lab) -> Iterator[Finding]:
                 leader or "—",
                 tr("Which scope does it ask for, and through which API?"),
                 tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope),
-                write,
+                repair,
             )
 
 
 @check("09.backup", title=LazyText("There is a full backup, and it is sound"))
 def backup(lab: Lab) -> Iterator[Finding]:
+    """Check that a full backup exists, and that neither it, a later backup nor the stanza reports an error."""
     node = lab.topology.backup[0]
-    found, missing = _stanza(lab)
-    yield from missing
-    if found is None:
+    repository, stanza_findings = _verified_stanza(lab)
+    yield from stanza_findings
+    if repository is None:
         return
-    take = on_cell(node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full "
-                       "--log-level-console=info", "--user postgres")  # fmt: skip
-    full = found.of_kind("full")
-    if not full:
+    take_backup = on_cell(
+        node,
+        f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info",
+        "--user postgres",
+    )
+    full_backups = repository.of_kind("full")
+    if not full_backups:
         yield Finding(
             "no-backup",
             node,
@@ -413,24 +475,27 @@ def backup(lab: Lab) -> Iterator[Finding]:
             tr("a full backup"),
             tr("What does pgbackrest info list below the archive?"),
             tr("Take one, from the leader."),
-            take,
+            take_backup,
         )
-    elif any(each.failed for each in found.backups[found.backups.index(full[-1]) :]) or not found.is_ok:
+    elif (
+        any(entry.failed for entry in repository.backups[repository.backups.index(full_backups[-1]) :])
+        or not repository.is_ok
+    ):
         yield Finding(
             "backup-error",
             node,
-            f"status: {found.status}",
+            f"status: {repository.status}",
             "status: ok",
             tr("pgbackrest info tells which backup has an error."),
             tr("Find the damaged page, and take a new full backup."),
-            take,
+            take_backup,
         )
 
 
 PGBACKREST = "/etc/pgbackrest.conf"
 
 
-def _instance(version: str) -> Script:
+def _set_pg1_path(version: str) -> Script:
     script = f'sed -i "s#^pg1-path=.*#pg1-path=/var/lib/postgresql/{version}/main#" $f'
     return changed("leader", PGBACKREST, script)
 
@@ -439,22 +504,22 @@ NO_ARCHIVE = RepairableFault(
     cause="backup",
     draws={"version": ("14", "15", "16")},
     wrong=(
-        _instance("$version"),
+        _set_pg1_path("$version"),
         run_sql("select pg_logical_emit_message(false, 'archive', 'now')", "select pg_switch_wal()"),
     ),
-    repair=(_instance("17"), Script("leader", "pgbackrest --stanza=main check", "postgres")),
+    repair=(_set_pg1_path("17"), Script("leader", "pgbackrest --stanza=main check", "postgres")),
 )
 """pgBackRest looks for the leader's WAL in the directory of another version."""
 
 
-def _each_archives(lab: Lab) -> None:
+def _each_node_archives(lab: Lab) -> None:
     def archive(node: str) -> None:
         lab.nodes[node].run(f"pgbackrest --stanza={STANZA} check", user="postgres", timeout=WELL_SECONDS)
 
     switch_over_to_each_node(lab, archive)
 
 
-ARCHIVE = Proof(LazyText("each node becomes leader once, and archives"), _each_archives)
+ARCHIVE = Proof(LazyText("each node becomes leader once, and archives"), _each_node_archives)
 
 CHAPTER = ChapterSpec(
     "09",

@@ -1,4 +1,4 @@
-"""Chapter 10: the cluster is restored to before the mistake, healthy, and backed up again."""
+"""Declares chapter 10, on point-in-time recovery: the cluster is restored, healthy and backed up again."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04.cluster import cluster_findings
 from labhelpers.course.chapters.ch04.patroni_config import read_yaml
-from labhelpers.course.chapters.ch09 import held, stores_archiving
-from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, ASLEEP, PAUSED
+from labhelpers.course.chapters.ch09 import read_stanza, stores_archiving
+from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
 from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.chapter import ChapterSpec
 from labhelpers.course.toolkit.check import check
@@ -23,8 +23,10 @@ if TYPE_CHECKING:
 
 CUSTOMERS = 1000
 TARGETS = ("recovery_target", *(f"recovery_target_{kind}" for kind in ("time", "xid", "lsn", "name")))
-"""The settings that stop a recovery. Other ``recovery_target_…`` settings only choose the timeline or the action, and
-are normal on replicas."""
+"""The settings that stop a recovery.
+
+Other ``recovery_target_…`` settings only choose the timeline or the action, and are normal on replicas.
+"""
 NO_TARGET = "no recovery target specified"
 """PostgreSQL's reason in a history file for a promotion without a recovery target."""
 METHOD = "pgbackrest"
@@ -33,18 +35,20 @@ _COUNT = (
     "runuser -u postgres -- psql -XAt -F ' ' -d app -c 'select count(*), count(distinct id) filter "
     f"(where id between 1 and {CUSTOMERS}) from customers'"
 )
-"""Prints how many rows there are, and how many of the thousand customers."""
+"""A command that prints the number of rows, and how many of the thousand original customers exist."""
 
 
 @check("10.cluster", title=LazyText("The cluster is whole, on one timeline"))
 def cluster(lab: Lab) -> Iterator[Finding]:
+    """Check that the cluster has a leader and two streaming replicas on one timeline."""
     yield from cluster_findings.body(lab)
 
 
 @check("10.rows", title=LazyText("The dropped table is back on every node"))
 def rows(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.postgres, {"rows": _COUNT})
-    yield from silent
+    """Check that the table ``customers`` has exactly its original rows on every PostgreSQL node."""
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"rows": _COUNT})
+    yield from unreachable
     for node, fact in facts.items():
         if not fact.ok("rows"):
             yield Finding(
@@ -63,25 +67,35 @@ def rows(lab: Lab) -> Iterator[Finding]:
                 ),
             )
         elif fact["rows"] != f"{CUSTOMERS} {CUSTOMERS}":
-            total, right = fact["rows"].split()
+            total, original = fact["rows"].split()
             yield Finding(
-                "rows-differ", node,
-                tr("{total} rows, with {right} of the {customers} customers", total=total, right=right,
-                   customers=CUSTOMERS),
+                "rows-differ",
+                node,
+                tr(
+                    "{total} rows, with {right} of the {customers} customers",
+                    total=total,
+                    right=original,
+                    customers=CUSTOMERS,
+                ),
                 f"{CUSTOMERS}",
                 tr("Was it a DROP, or has somebody written to it since then?"),
                 tr("The restored table has what it had before the mistake."),
-                on_cell("leader", f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
-                      f"insert into customers select n, 'customer ' || n from generate_series(1, {CUSTOMERS}) n\n"
-                      "where not exists (select from customers where id = n);\nSQL", "--user postgres"),
-            )  # fmt: skip
+                on_cell(
+                    "leader",
+                    f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
+                    f"insert into customers select n, 'customer ' || n from generate_series(1, {CUSTOMERS}) n\n"
+                    "where not exists (select from customers where id = n);\nSQL",
+                    "--user postgres",
+                ),
+            )
 
 
 @check("10.config-kept", title=LazyText("The configuration survived, archiving included"))
 def config_kept(lab: Lab) -> Iterator[Finding]:
-    stored = lab.patroni.config()
+    """Check that the dynamic configuration still enables archiving and sets no recovery target."""
+    config = lab.patroni.config()
     leader = leader_or_first(lab)
-    if not stores_archiving(stored):
+    if not stores_archiving(config):
         yield Finding(
             "config-lost",
             leader,
@@ -91,29 +105,36 @@ def config_kept(lab: Lab) -> Iterator[Finding]:
             tr("Restore your copy, then restart the members that need it."),
             on_cell("pg-1", "patronictl edit-config --replace config_before.yml", "--user postgres --input y"),
         )
-    recovery: Any = (stored.get("postgresql") or {}).get("recovery_conf")
+    recovery: Any = (config.get("postgresql") or {}).get("recovery_conf")
     targets = [name for name in recovery or {} if name in TARGETS]
     if isinstance(recovery, Mapping) and targets:
         yield Finding(
-            "recovery-target", leader, f"recovery_conf: {', '.join(targets)}", tr("no recovery target for replicas"),
+            "recovery-target",
+            leader,
+            f"recovery_conf: {', '.join(targets)}",
+            tr("no recovery target for replicas"),
             tr("Where would the next replica stop?"),
             tr("A target belongs to one restore, not to the cluster."),
-            on_cell(leader, f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null",
-                  "--user postgres --input y"),
-        )  # fmt: skip
+            on_cell(
+                leader,
+                f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null",
+                "--user postgres --input y",
+            ),
+        )
 
 
 @check("10.backup-after", title=LazyText("A full backup was taken since the restore"))
 def backup_after(lab: Lab) -> Iterator[Finding]:
+    """Check that the newest full backup is not from a timeline before the last restore."""
     node = lab.topology.backup[0]
-    stanza, silent = held(lab)
-    yield from silent
-    if silent:
+    stanza, failures = read_stanza(lab)
+    yield from failures
+    if failures:
         return
     leader = lab.patroni.cluster().leader
-    full = stanza.of_kind("full") if stanza else ()
-    newest, timeline = (full[-1].timeline if full else None), (leader.timeline if leader else None)
-    if newest is None or timeline is None or newest < _restored_onto(lab, leader.node if leader else node):
+    full_backups = stanza.of_kind("full") if stanza else ()
+    newest, timeline = (full_backups[-1].timeline if full_backups else None), (leader.timeline if leader else None)
+    if newest is None or timeline is None or newest < _last_restore_timeline(lab, leader.node if leader else node):
         yield Finding(
             "backup-before-restore",
             node,
@@ -129,77 +150,99 @@ def backup_after(lab: Lab) -> Iterator[Finding]:
         )
 
 
-def _restored_onto(lab: Lab, leader: str) -> int:
-    """The timeline created by the last point-in-time recovery, according to the newest history file; 0 if there was
-    none."""
+def _last_restore_timeline(lab: Lab, leader: str) -> int:
+    """Return the timeline created by the last restore according to the newest history file, or 0."""
     wal = f"{lab.topology.data_directory}/pg_wal"
-    newest = f"newest=$(ls {wal}/*.history | tail -n 1); basename $newest .history; cat $newest"
-    facts, _ = run_probes(lab, [leader], {"history": newest})
+    script = f"newest=$(ls {wal}/*.history | tail -n 1); basename $newest .history; cat $newest"
+    facts, _ = run_probes(lab, [leader], {"history": script})
     return restored_onto(facts[leader]["history"] if leader in facts else "")
 
 
 def restored_onto(text: str) -> int:
-    """The timeline created by the last restore in a history. ``text`` is the file's number, then its lines.
+    r"""Return the timeline created by the last point-in-time recovery in a timeline history file.
 
-    A line has the timeline that ended, where, and why: *before* and a time, a transaction or a position, *at restore
-    point*, *reached consistency*; or that there was no target, which is how a replica is promoted.
+    Each line of the file has the timeline that ended, the position, and the reason. After a restore, the reason is
+    "before" with a time, a transaction or a position, "at restore point", or "reached consistency". After the promotion
+    of a replica, the reason is that there was no recovery target.
 
-    >>> restored_onto("00000008\\n6\\t0/11\\tbefore 2026-11-23 17:54:30+00\\n7\\t0/12\\tno recovery target specified")
-    7
+    Args:
+        text: A line with the file's hexadecimal timeline number, followed by the file's content.
+
+    Returns:
+        The timeline number, or 0 if the history shows no restore.
+
+    Examples:
+        >>> restored_onto("00000008\n6\t0/11\tbefore 2026-11-23 17:54:30+00\n7\t0/12\tno recovery target specified")
+        7
     """
     number, *rest = text.splitlines() or [""]
     lines = [line.split("\t") for line in rest if line[:1].isdigit()]
     if not number or not lines:
         return 0
-    began = [int(line[0]) for line in lines[1:]] + [int(number, 16)]
-    return max((new for line, new in zip(lines, began, strict=True) if not line[-1].startswith(NO_TARGET)), default=0)
+    next_timelines = [int(line[0]) for line in lines[1:]] + [int(number, 16)]
+    return max(
+        (timeline for line, timeline in zip(lines, next_timelines, strict=True) if not line[-1].startswith(NO_TARGET)),
+        default=0,
+    )
 
 
 @check("10.method", title=LazyText("A replica can be built from the backup"))
 def method(lab: Lab) -> Iterator[Finding]:
-    path, databases = lab.topology.patroni_config, lab.topology.postgres
-    facts, silent = run_probes(lab, databases, {"config": f"cat {path}"})
-    yield from silent
-    judged = {node: _judge_method(lab, node, path, read_yaml(fact["config"])) for node, fact in facts.items()}
-    if judged and None not in judged.values():
-        wrong = judged.get(databases[-1]) or next(iter(judged.values()))
-        if wrong is not None:
-            yield wrong
-    elif judged and not _has_restore_command(lab):
-        node = next(node for node, wrong in judged.items() if wrong is None)
+    """Check that at least one node creates its replica from the backup, and that a ``restore_command`` is set."""
+    path, nodes = lab.topology.patroni_config, lab.topology.postgres
+    facts, unreachable = run_probes(lab, nodes, {"config": f"cat {path}"})
+    yield from unreachable
+    findings = {node: _method_finding(lab, node, path, read_yaml(fact["config"])) for node, fact in facts.items()}
+    if findings and None not in findings.values():
+        finding = findings.get(nodes[-1]) or next(iter(findings.values()))
+        if finding is not None:
+            yield finding
+    elif findings and not _has_restore_command(lab):
+        node = next(node for node, finding in findings.items() if finding is None)
         yield Finding(
-            "method-no-archive", node,
+            "method-no-archive",
+            node,
             tr("replicas have no restore_command"),
             'restore_command: pgbackrest --stanza=main archive-get %f "%p"',
             tr("The backup is a few hours old. Where does the WAL written since then come from?"),
             tr("From the leader as long as it has it, then from the archive: give the replicas a restore_command."),
-            on_cell("leader", "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
-                            "pgbackrest --stanza=main archive-get %f \"%p\"'", "--user postgres --input y"),
-        )  # fmt: skip
+            on_cell(
+                "leader",
+                "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
+                'pgbackrest --stanza=main archive-get %f "%p"\'',
+                "--user postgres --input y",
+            ),
+        )
 
 
 def _has_restore_command(lab: Lab) -> bool:
-    stored: Any = lab.patroni.config().get("postgresql") or {}
-    return bool((stored.get("recovery_conf") or {}).get("restore_command"))
+    section: Any = lab.patroni.config().get("postgresql") or {}
+    return bool((section.get("recovery_conf") or {}).get("restore_command"))
 
 
-def _judge_method(lab: Lab, node: str, path: str, read: tuple[dict[str, Any] | None, str]) -> Finding | None:
-    """The reason why the node is not first built from the backup; the method may have any name."""
-    document, why = read
+def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str, Any] | None, str]) -> Finding | None:
+    """Return a finding unless the node's first replica creation method, whatever its name, restores the backup."""
+    document, yaml_error = parse_result
     if document is None:
         return Finding(
-            "config-yaml", node, tr("not YAML: {why}", why=why), path,
+            "config-yaml",
+            node,
+            tr("not YAML: {why}", why=yaml_error),
+            path,
             tr("Count the spaces at the start of the line."),
             tr("Write Debian's own file again, then add the method to it."),
-            on_cell(node, f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
-                        f"systemctl reload {lab.topology.patroni_unit}"),
-        )  # fmt: skip
-    key, found = judge_methods(document.get("postgresql"))
+            on_cell(
+                node,
+                f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
+                f"systemctl reload {lab.topology.patroni_unit}",
+            ),
+        )
+    key, observed = judge_methods(document.get("postgresql"))
     if key == "method-missing":
         return Finding(
             key,
             node,
-            found,
+            observed,
             f"{METHOD}, …",
             tr("Methods are tried in order. Which comes first?"),
             tr("Put the backup before the copy of the leader."),
@@ -209,7 +252,7 @@ def _judge_method(lab: Lab, node: str, path: str, read: tuple[dict[str, Any] | N
         return Finding(
             key,
             node,
-            found,
+            observed,
             "command: pgbackrest … restore, no_params: true, keep_data: true",
             tr("Which command does Patroni run, with which arguments?"),
             tr("Without no_params, Patroni adds --scope and others, which pgBackRest refuses."),
@@ -219,26 +262,33 @@ def _judge_method(lab: Lab, node: str, path: str, read: tuple[dict[str, Any] | N
 
 
 def judge_methods(section: Any) -> tuple[str, str]:
-    """The kind of fault in a node's section ``postgresql`` and what was found; "" if the backup comes first.
+    """Validate that the first method in ``create_replica_methods`` restores from pgBackRest.
 
-    >>> judge_methods({"create_replica_methods": ["basebackup"]})
-    ('method-missing', 'create_replica_methods: basebackup')
+    Args:
+        section: The section ``postgresql`` of a node's Patroni configuration.
+
+    Returns:
+        The key of the finding and the wrong setting, or two empty strings if the first method is correct.
+
+    Examples:
+        >>> judge_methods({"create_replica_methods": ["basebackup"]})
+        ('method-missing', 'create_replica_methods: basebackup')
     """
-    part: Mapping[str, Any] = section if isinstance(section, Mapping) else {}
-    methods = part.get("create_replica_methods") or part.get("create_replica_method") or []
-    listed = [str(method) for method in (methods if isinstance(methods, list) else [methods])]
-    first = listed[0] if listed else ""
-    settings: Any = part.get(first) or {}
+    options: Mapping[str, Any] = section if isinstance(section, Mapping) else {}
+    methods = options.get("create_replica_methods") or options.get("create_replica_method") or []
+    names = [str(method) for method in (methods if isinstance(methods, list) else [methods])]
+    first = names[0] if names else ""
+    settings: Any = options.get(first) or {}
     command = str(settings.get("command", "")) if isinstance(settings, Mapping) else ""
     if first != METHOD and "pgbackrest" not in command:
-        return "method-missing", f"create_replica_methods: {', '.join(listed) or '—'}"
+        return "method-missing", f"create_replica_methods: {', '.join(names) or '—'}"
     if "pgbackrest" not in command or "restore" not in command or not settings.get("no_params"):
         return "method-settings", f"{first}: {settings or '—'}"
     return "", ""
 
 
 def _write_method(lab: Lab, node: str, path: str) -> str:
-    """A cell that puts the chapter's method before the others."""
+    """Return a cell that puts the chapter's replica creation method before the others."""
     body = (
         r"pgbackrest:\n    command: pgbackrest --stanza=main --delta restore\n    keep_data: true\n    no_params: true"
     )
@@ -254,7 +304,7 @@ def _write_method(lab: Lab, node: str, path: str) -> str:
 RECOVERY_TARGET = RepairableFault(
     cause="configuration",
     draws={"year": ("2031", "2035", "2038", "2042")},
-    # The inner quotes: without them patronictl reads a date, and JSON has none.
+    # Without the inner quotes, patronictl parses the value as a date, which JSON cannot represent.
     wrong=(edit_config("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
     repair=(edit_config("postgresql.recovery_conf.recovery_target_time=null"),),
 )
@@ -358,7 +408,7 @@ CHAPTER = ChapterSpec(
                 "Your predecessor restored the cluster on his last day, and left no note. It works; find what he did "
                 "not finish."
             ),
-            (RECOVERY_TARGET, ANOTHER_SCOPE, PAUSED, ASLEEP),
+            (RECOVERY_TARGET, ANOTHER_SCOPE, PAUSED, FROZEN_ETCD_MEMBER),
             ("06.arbiters", "07.home", "09.leader-script", "10.config-kept", "10.cluster"),
         ),
     ),

@@ -1,4 +1,4 @@
-"""Chapter 11: the cluster is healthy, pg-1 is leader, and replication is as it was before."""
+"""Declares chapter 11, on synchronous replication: at its end pg-1 leads a healthy, asynchronous cluster again."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 @check("11.settings", title=LazyText("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
+    """Check that ``synchronous_mode`` is off."""
     if Settings.from_config(lab.patroni.config()).synchronous != "off":
         yield Finding(
             "synchronous-left",
@@ -47,7 +48,7 @@ SYNCHRONOUS = RepairableFault(
 TWO_PRIMARIES = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    # It must not archive: a node that restarts would find a newer timeline in the archive and follow it.
+    # The promoted replica must not archive: a node that restarts would follow the newer timeline in the archive.
     wrong=(
         Script("node", f"systemctl kill --kill-whom=main -s KILL {UNIT}"),
         Script("node", f"echo \"archive_command = 'false'\" >>{DATA}/postgresql.auto.conf\n"

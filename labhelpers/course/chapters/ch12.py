@@ -1,6 +1,7 @@
-"""Chapter 12: one database writes, every member may become leader, and Patroni's service is as Debian made it.
+"""Declares chapter 12, on split brain and the watchdog.
 
-``12.restart`` holds during the chapter only: at its end the service has its own settings again.
+At its end one PostgreSQL node accepts writes, every member may become leader, and Patroni's service has Debian's
+settings again. The check ``12.restart`` therefore passes only during the chapter.
 """
 
 from __future__ import annotations
@@ -29,8 +30,9 @@ if TYPE_CHECKING:
 
 @check("12.restart", title=LazyText("systemd starts a killed Patroni again"))
 def restart(lab: Lab) -> Iterator[Finding]:
+    """Check that systemd is configured to restart Patroni after SIGKILL on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
-    facts, silent = run_probes(
+    facts, unreachable = run_probes(
         lab,
         lab.topology.postgres,
         {
@@ -38,7 +40,7 @@ def restart(lab: Lab) -> Iterator[Finding]:
             "unread": f"systemctl show --value -p NeedDaemonReload {unit}",
         },
     )
-    yield from silent
+    yield from unreachable
     for node, fact in facts.items():
         if fact["restart"] in RESTARTED_AFTER_SIGKILL:
             continue
@@ -71,10 +73,11 @@ def restart(lab: Lab) -> Iterator[Finding]:
 
 @check("12.alive", title=LazyText("No Patroni is frozen"))
 def alive(lab: Lab) -> Iterator[Finding]:
+    """Check that no Patroni process is stopped by a signal."""
     unit = lab.topology.patroni_unit
     state = f"ps -o stat= -p $(systemctl show --value -p MainPID {unit})"
-    facts, silent = run_probes(lab, lab.topology.postgres, {"state": state})
-    yield from silent
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"state": state})
+    yield from unreachable
     for node, fact in facts.items():
         if fact["state"].startswith("T"):
             yield Finding(
@@ -90,6 +93,7 @@ def alive(lab: Lab) -> Iterator[Finding]:
 
 @check("12.watchdog", title=LazyText("Every member has the watchdog that it requires"))
 def watchdog(lab: Lab) -> Iterator[Finding]:
+    """Check that no member reports ``watchdog_failed``."""
     for node in lab.topology.postgres:
         if not (lab.patroni.node_status(node, timeout=3) or {}).get("watchdog_failed"):
             continue
@@ -119,7 +123,7 @@ FROZEN_PATRONI = RepairableFault(
     ),
     repair=(Script("node", f"systemctl kill --kill-whom=main -s CONT {UNIT}"),),
 )  # fmt: skip
-"""For systemd it is active. Its key in the DCS lives for another ttl."""
+"""A replica's Patroni is stopped by a signal. systemd reports it as active, and its DCS key lasts another ttl."""
 
 NO_WATCHDOG = RepairableFault(
     cause="patroni",
@@ -135,7 +139,7 @@ NO_WATCHDOG = RepairableFault(
                "while curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
     ),
 )  # fmt: skip
-"""It requires a device that there is not. Never a real one: it would be the host's."""
+"""A replica requires a watchdog device that does not exist. Never name a real device: it would be the host's."""
 
 CHAPTER = ChapterSpec(
     "12",

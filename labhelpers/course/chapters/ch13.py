@@ -1,4 +1,4 @@
-"""Chapter 13: every database reaches the others and the arbiters, and the cluster is as it was before."""
+"""Declares chapter 13, on network partitions: at its end all links work, and the cluster is as it was before."""
 
 from __future__ import annotations
 
@@ -31,22 +31,25 @@ wait"""
 
 @check("13.network", title=LazyText("Every PostgreSQL node reaches etcd and the other PostgreSQL nodes"))
 def network(lab: Lab) -> Iterator[Finding]:
-    """A cut of one link is in no list of Patroni's or etcd's, so each node tries each way itself."""
-    arbiters, databases = lab.topology.etcd, lab.topology.postgres
-    ways = [f"{node}:2379" for node in arbiters] + [f"{node}:{port}" for node in databases for port in (5432, 8008)]
-    facts, silent = run_probes(lab, databases, {"unreachable": _UNREACHABLE.format(ways=" ".join(ways))})
-    yield from silent
+    """Check that every PostgreSQL node can connect to etcd, and to PostgreSQL and Patroni on each node."""
+    # Neither Patroni nor etcd reports a single blocked link, so each node tries each endpoint itself.
+    etcd_nodes, postgres_nodes = lab.topology.etcd, lab.topology.postgres
+    endpoints = [f"{node}:2379" for node in etcd_nodes] + [
+        f"{node}:{port}" for node in postgres_nodes for port in (5432, 8008)
+    ]
+    facts, unreachable = run_probes(lab, postgres_nodes, {"unreachable": _UNREACHABLE.format(ways=" ".join(endpoints))})
+    yield from unreachable
     for node, fact in facts.items():
-        for way in sorted(fact["unreachable"].split()):
-            other = way.partition(":")[0]
+        for endpoint in sorted(fact["unreachable"].split()):
+            other = endpoint.partition(":")[0]
             yield Finding(
                 "unreachable",
                 node,
-                tr("{way} does not answer this node", way=way),
-                tr("{way} answers", way=way),
+                tr("{way} does not answer this node", way=endpoint),
+                tr("{way} answers", way=endpoint),
                 tr(
                     "Does {way} answer other nodes? Then the service runs, and the network path to it is blocked.",
-                    way=way,
+                    way=endpoint,
                 ),
                 tr("Look at both ends: at the routes of this node, and at the firewalls."),
                 on_cell(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset"),
@@ -64,12 +67,12 @@ done"""),
     ),
     repair=(Script("node", "ip route flush type blackhole"),),
 )  # fmt: skip
-"""A replica reaches only one arbiter."""
+"""A replica reaches only one etcd member."""
 
 CLOSED_API = RepairableFault(
     cause="network",
     draws={"node": A_REPLICA, "table": ("hardening", "baseline", "audit")},
-    # The lab itself asks from the gateway's address.
+    # The lab's own requests come from the gateway's address, and must still pass.
     wrong=(
         Script("node", """\
 gateway=$(ip route show default | cut -d ' ' -f 3)
@@ -84,7 +87,7 @@ END"""),
     ),
     repair=(Script("node", "nft flush ruleset"),),
 )  # fmt: skip
-"""The other members can't ask a replica's Patroni how far behind it is, so they don't accept it as a candidate."""
+"""The other members cannot query a replica's REST API for its lag, so they reject it as a candidate."""
 
 CHAPTER = ChapterSpec(
     "13",

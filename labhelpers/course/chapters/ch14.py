@@ -1,4 +1,4 @@
-"""Chapter 14: somebody can write, pg-1 is leader, and failsafe mode is off as before."""
+"""Declares chapter 14, on DCS failsafe mode: at its end pg-1 leads and accepts writes, and failsafe mode is off."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 @check("14.writer", title=LazyText("One PostgreSQL node accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
-    """Nodes that do not answer are no matter here: the cluster may do without them."""
+    """Check that exactly one PostgreSQL node accepts writes, ignoring nodes that do not answer."""
     states = lab.containers.states()
     writable = [node for node in lab.topology.postgres if states.get(node) == "running" and accepts_writes(lab, node)]
     if len(writable) != 1:
@@ -42,6 +42,7 @@ def writer(lab: Lab) -> Iterator[Finding]:
 
 @check("14.settings", title=LazyText("Failsafe mode is off, as before"))
 def settings(lab: Lab) -> Iterator[Finding]:
+    """Check that ``failsafe_mode`` is off."""
     if Settings.from_config(lab.patroni.config()).failsafe:
         yield Finding(
             "failsafe-left",
@@ -60,7 +61,7 @@ FAILSAFE = RepairableFault(
     wrong=(edit_config("failsafe_mode=$setting"),),
     repair=(edit_config("failsafe_mode=null"),),
 )
-"""A leader without the DCS goes on, as long as every member accepts it."""
+"""Failsafe mode is on: a leader that loses the DCS stays primary as long as every member acknowledges it."""
 
 CHAPTER = ChapterSpec(
     "14",

@@ -1,4 +1,8 @@
-"""Chapter 15: commits return, the application asks for the whole promise, and replication is as it was before."""
+"""Declares chapter 15, on quorum commit and strict mode.
+
+At its end no commit is blocked, the application does not weaken ``synchronous_commit``, and replication is
+asynchronous again.
+"""
 
 from __future__ import annotations
 
@@ -24,22 +28,26 @@ if TYPE_CHECKING:
 
 
 _WEAK = ("off", "local")
-"""Values of ``synchronous_commit`` with which no commit waits for a standby; with ``off``, not for the disk either."""
+"""Values of ``synchronous_commit`` with which a commit waits for no standby; with ``off``, not even for the disk."""
 
-_WAITS_FOR = """\
+_AWAITED_STANDBYS = """\
 select current_setting('synchronous_standby_names') where current_setting('synchronous_standby_names') <> ''
 and (not exists (select from pg_stat_replication
 where sync_state in ('sync', 'quorum') and reply_time > now() - interval '15 s')
 or exists (select from pg_stat_activity where wait_event = 'SyncRep' and state_change < now() - interval '3 s'))"""
-"""Whom the commits wait for in vain. A silent standby stays in ``pg_stat_replication`` for a minute; one that lives
-replies every 10 s (``wal_receiver_status_interval``)."""
+"""A query that returns ``synchronous_standby_names`` if commits wait for standbys that do not answer.
+
+An unresponsive standby stays in ``pg_stat_replication`` for a minute; a healthy one replies every 10 s
+(``wal_receiver_status_interval``).
+"""
 
 
 @check("15.commits", title=LazyText("No commit waits in vain for a standby"))
 def commits(lab: Lab) -> Iterator[Finding]:
+    """Check that commits on the leader do not wait for a standby that is absent or unresponsive."""
     leader = leader_or_first(lab)
-    facts, silent = run_probes(lab, [leader], {"names": f'{AS_POSTGRES} psql -XAtc "{_WAITS_FOR}"'})
-    yield from silent
+    facts, unreachable = run_probes(lab, [leader], {"names": f'{AS_POSTGRES} psql -XAtc "{_AWAITED_STANDBYS}"'})
+    yield from unreachable
     for node, fact in facts.items():
         if fact["names"]:
             yield Finding(
@@ -63,14 +71,15 @@ def commits(lab: Lab) -> Iterator[Finding]:
 
 @check("15.promise", title=LazyText("The application's commits wait for what they should"))
 def promise(lab: Lab) -> Iterator[Finding]:
+    """Check that ``synchronous_commit`` is neither ``off`` nor ``local`` in the application's sessions."""
     leader = leader_or_first(lab)
     _, rows = lab.postgres.query(leader, "show synchronous_commit")
-    found = rows[0][0]
-    if found in _WEAK:
+    value = rows[0][0]
+    if value in _WEAK:
         yield Finding(
             "promise-waived",
             leader,
-            f"synchronous_commit = {found}",
+            f"synchronous_commit = {value}",
             "synchronous_commit = on",
             tr("This is what the application's sessions get. The cluster's configuration may say something else."),
             tr("A role and a database can have settings of their own. Reset those."),
@@ -80,20 +89,21 @@ def promise(lab: Lab) -> Iterator[Finding]:
 
 @check("15.settings", title=LazyText("Replication is as it was before"))
 def settings(lab: Lab) -> Iterator[Finding]:
+    """Check that the three settings of synchronous mode have their default values."""
     config = lab.patroni.config()
-    read = Settings.from_config(config)
+    effective = Settings.from_config(config)
     in_use = {
-        "synchronous_mode": read.synchronous != "off",
-        "synchronous_mode_strict": read.strict,
-        "synchronous_node_count": read.synchronous_nodes != Settings().synchronous_nodes,
+        "synchronous_mode": effective.synchronous != "off",
+        "synchronous_mode_strict": effective.strict,
+        "synchronous_node_count": effective.synchronous_nodes != Settings().synchronous_nodes,
     }
-    left = [name for name, is_left in in_use.items() if is_left]
-    if left:
-        reset = " ".join(f"-s {name}=null" for name in left)
+    leftovers = [name for name, is_left in in_use.items() if is_left]
+    if leftovers:
+        reset = " ".join(f"-s {name}=null" for name in leftovers)
         yield Finding(
             "synchronous-left",
             HOME,
-            ", ".join(f"{name}: {config[name]}" for name in left),
+            ", ".join(f"{name}: {config[name]}" for name in leftovers),
             tr("none of these settings"),
             tr("The chapter sets them for its experiments."),
             tr("Remove them again."),
@@ -107,9 +117,9 @@ ABSENT_STANDBY = RepairableFault(
     wrong=(run_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset synchronous_standby_names", "select pg_reload_conf()"),),
 )
-"""Commits wait for a standby that there is not. Patroni's own configuration asks for none."""
+"""Commits wait for a standby that does not exist, although Patroni's configuration requires none."""
 
-WAIVED_PROMISE = RepairableFault(
+ASYNCHRONOUS_COMMIT = RepairableFault(
     cause="postgresql",
     draws={"whose": ("role app", "database app")},
     wrong=(run_sql("alter $whose set synchronous_commit = off"),),
@@ -155,7 +165,7 @@ CHAPTER = ChapterSpec(
                 "PostgreSQL crashed on the leader and was back after a few seconds, on the same node. Since then, "
                 "orders are missing that the shop had confirmed."
             ),
-            (WAIVED_PROMISE,),
+            (ASYNCHRONOUS_COMMIT,),
             ("15.promise", "15.cluster"),
         ),
     ),

@@ -1,4 +1,4 @@
-"""Chapter 16: somebody can write, no slot keeps WAL for nobody, and the limits are as they were before."""
+"""Declares chapter 16, on replication lag and slots: at its end a node writes, no slot is unused, limits are reset."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _UNUSED = "select string_agg(slot_name, ', ' order by slot_name) from pg_replica
 
 @check("16.writer", title=LazyText("A PostgreSQL node accepts writes"))
 def writer(lab: Lab) -> Iterator[Finding]:
-    """Nodes that do not run do not matter here: the cluster may do without them."""
+    """Check that a PostgreSQL node accepts writes, ignoring nodes that are not running."""
     states = lab.containers.states()
     running = [node for node in lab.topology.postgres if states.get(node) == "running"]
     if not any(accepts_writes(lab, node) for node in running):
@@ -47,9 +47,10 @@ def writer(lab: Lab) -> Iterator[Finding]:
 
 @check("16.slots", title=LazyText("Somebody reads from each slot of the leader"))
 def slots(lab: Lab) -> Iterator[Finding]:
+    """Check that every replication slot on the leader is active."""
     leader = leader_or_first(lab)
-    facts, silent = run_probes(lab, [leader], {"unused": f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"'})
-    yield from silent
+    facts, unreachable = run_probes(lab, [leader], {"unused": f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"'})
+    yield from unreachable
     for node, fact in facts.items():
         if fact["unused"]:
             yield Finding(
@@ -70,21 +71,22 @@ def slots(lab: Lab) -> Iterator[Finding]:
 
 @check("16.settings", title=LazyText("The limits are as they were before"))
 def settings(lab: Lab) -> Iterator[Finding]:
+    """Check that the chapter's limits on lag, slots and start time are back at their defaults."""
     config = lab.patroni.config()
     default = Settings().maximum_lag_bytes
-    left = {
+    leftovers = {
         _LAG: config.get(_LAG) if Settings.from_config(config).maximum_lag_bytes != default else None,
         "member_slots_ttl": config.get("member_slots_ttl"),
         "primary_start_timeout": config.get("primary_start_timeout"),
         f"postgresql.parameters.{KEEP}": parameters_of(config).get(KEEP),
     }
-    left = {name: value for name, value in left.items() if value is not None}
-    if left:
-        reset = " ".join(f"-s {name}={default if name == _LAG else 'null'}" for name in left)
+    leftovers = {name: value for name, value in leftovers.items() if value is not None}
+    if leftovers:
+        reset = " ".join(f"-s {name}={default if name == _LAG else 'null'}" for name in leftovers)
         yield Finding(
             "limits-left",
             HOME,
-            ", ".join(f"{name}: {value}" for name, value in left.items()),
+            ", ".join(f"{name}: {value}" for name, value in leftovers.items()),
             tr("{setting}: {default}, and no limit for slots", setting=_LAG, default=default),
             tr("Which limits does patronictl show-config name, and whom does each of them protect?"),
             tr("Set them back. null removes a setting."),
@@ -98,7 +100,7 @@ TIGHT_LIMIT = RepairableFault(
     wrong=(edit_config("maximum_lag_on_failover=$limit"),),
     repair=(edit_config("maximum_lag_on_failover=1048576"),),
 )
-"""While somebody writes, every replica is further behind than these few bytes."""
+"""``maximum_lag_on_failover`` is only a few bytes, so every replica exceeds it while a client writes."""
 
 CHAPTER = ChapterSpec(
     "16",

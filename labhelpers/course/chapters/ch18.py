@@ -1,4 +1,4 @@
-"""Chapter 18: the course's cluster has not suffered from its neighbour."""
+"""Declares chapter 18, on converting a standalone server: the course's own cluster must stay healthy meanwhile."""
 
 from __future__ import annotations
 

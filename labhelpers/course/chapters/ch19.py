@@ -1,4 +1,4 @@
-"""Chapter 19: what an upgrade leaves behind is not missing in the application's database."""
+"""Declares chapter 19, on major upgrades: the application's database has current sequences and statistics."""
 
 from __future__ import annotations
 
@@ -18,23 +18,27 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 
-_BEHIND = r"""
+_SEQUENCES_BEHIND = r"""
 select format('select %L from %s where last_value + is_called::int <= (select max(%I) from %s)',
   format('select setval(%L, max(%I)) from %s', name, attname, attrelid::regclass), name, attname, attrelid::regclass)
 from pg_attribute join pg_stat_user_tables on relid = attrelid,
   pg_get_serial_sequence(attrelid::regclass::text, case when attnum > 0 and not attisdropped then attname end) as name
 where name is not null \gexec
 """
-_UNKNOWN = """
+_TABLES_WITHOUT_STATISTICS = """
 select oid::regclass from pg_class where relkind = 'r' and reloptions::text ~ 'autovacuum_enabled=(off|false)'
 and pg_relation_size(oid) > 0 and not exists (select from pg_statistic where starelid = pg_class.oid)
 """
-"""Autovacuum analyses the other tables by itself, once enough of their rows have changed."""
+"""A query for tables without statistics and with autovacuum off.
+
+Autovacuum analyses the other tables by itself, once enough of their rows have changed.
+"""
 
 
 @check("19.sequences", title=LazyText("Each sequence is ahead of its table"))
 def sequences(lab: Lab) -> Iterator[Finding]:
-    for node, repair in selected(lab, [leader_or_first(lab)], _BEHIND):
+    """Check that the next value of each serial sequence is above the highest value in its column."""
+    for node, repair in selected(lab, [leader_or_first(lab)], _SEQUENCES_BEHIND):
         yield Finding(
             "sequence-behind",
             node,
@@ -48,7 +52,8 @@ def sequences(lab: Lab) -> Iterator[Finding]:
 
 @check("19.statistics", title=LazyText("No table waits in vain for statistics"))
 def statistics(lab: Lab) -> Iterator[Finding]:
-    for node, table in selected(lab, [leader_or_first(lab)], _UNKNOWN):
+    """Check that no table with data lacks statistics while its autovacuum is off."""
+    for node, table in selected(lab, [leader_or_first(lab)], _TABLES_WITHOUT_STATISTICS):
         yield Finding(
             "no-statistics",
             node,

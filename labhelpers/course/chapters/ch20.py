@@ -1,4 +1,4 @@
-"""Chapter 20: the installed Patroni is the one that runs, and the maintenance is over."""
+"""Declares chapter 20, on rolling updates: the installed Patroni is the one that runs, and the pause has ended."""
 
 from __future__ import annotations
 
@@ -28,6 +28,7 @@ started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
 
 @check("20.running", title=LazyText("The installed Patroni is the one that runs"))
 def running(lab: Lab) -> Iterator[Finding]:
+    """Check that Patroni was started after its package was installed, on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
     for node, _ in printed(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
         yield Finding(

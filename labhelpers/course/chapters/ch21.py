@@ -1,4 +1,4 @@
-"""Chapter 21: the first site writes again, with all its members."""
+"""Declares chapter 21, on standby clusters: at its end the first site accepts writes again, with all its members."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 @check("21.writes", title=LazyText("The cluster follows no other"))
 def writes(lab: Lab) -> Iterator[Finding]:
+    """Check that the dynamic configuration has no ``standby_cluster`` section."""
     if lab.patroni.config().get("standby_cluster"):
         node = leader_or_first(lab)
         yield Finding(
@@ -45,7 +46,7 @@ STANDBY_CLUSTER = RepairableFault(
     ),
     repair=(Script("pg-1", "patronictl edit-config --force -s standby_cluster=null", "postgres"),),
 )
-"""The cluster follows a site that is not there."""
+"""The cluster is a standby cluster of a site that does not exist."""
 
 SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")})
 

@@ -1,4 +1,4 @@
-"""Chapter 22: etcd has no member too many, and the cluster is whole."""
+"""Declares chapter 22, on etcd maintenance: etcd has no extra member, and the PostgreSQL cluster is healthy."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 @check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
 def members(lab: Lab) -> Iterator[Finding]:
+    """Check that every etcd member is one of the three etcd nodes."""
     node = lab.topology.etcd[0]
     for member in lab.etcd.members():
         if member.name not in lab.topology.etcd:
@@ -43,7 +44,7 @@ FOURTH_ETCD_MEMBER = RepairableFault(
     wrong=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
     repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
 )
-"""It was announced and never started, so that a majority needs all three others."""
+"""A fourth etcd member was added but never started, so a majority needs all three others."""
 
 NO_COMPACTION = RepairableFault(
     cause="etcd",

@@ -1,4 +1,4 @@
-"""Chapter 90: its only exercise, a member that never becomes leader."""
+"""Declares chapter 90, whose only exercise is a member that never becomes leader."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ TAG = "nofailover"
 
 @check("90.never-leads", title=LazyText("The last PostgreSQL node never becomes leader"))
 def never_leads(lab: Lab) -> Iterator[Finding]:
+    """Check that the DCS shows the last PostgreSQL node as excluded from failover by a tag."""
     node, path = lab.topology.postgres[-1], lab.topology.patroni_config
-    facts, silent = run_probes(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})
-    yield from silent
-    if silent:
+    facts, unreachable = run_probes(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})
+    yield from unreachable
+    if unreachable:
         return
     # Read from the DCS, not from the member, because a switchover uses the DCS.
     if any(member.name == node and not member.may_lead for member in lab.patroni.cluster().members):
@@ -40,13 +41,18 @@ def never_leads(lab: Lab) -> Iterator[Finding]:
         )
         return
     yield Finding(
-        "tag-missing", node, tr("its Patroni has no tag {tag}", tag=TAG),
+        "tag-missing",
+        node,
+        tr("its Patroni has no tag {tag}", tag=TAG),
         f"tags: {TAG}: true",
         tr("Which section of the node's own file says what is special about it?"),
         tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG),
-        on_cell(node, f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
-                    f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}"),
-    )  # fmt: skip
+        on_cell(
+            node,
+            f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
+            f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}",
+        ),
+    )
 
 
 CHAPTER = ChapterSpec("90", checks=(never_leads,))

@@ -1,4 +1,4 @@
-"""The list of the chapters that have a declaration. Each is imported when it is first needed."""
+"""Lists the chapters that have a declaration, and imports each declaration when it is first needed."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labhelpers.course.toolkit.chapter import ChapterSpec
 
 NUMBERS = ("00", *(f"{number:02}" for number in range(2, 25)), "90")
-"""In course order. Chapter NN is declared as ``CHAPTER`` in the module or package ``chNN``."""
+"""The chapter numbers in course order. Chapter NN is declared as ``CHAPTER`` in the module or package ``chNN``."""
 
 
 def load_chapter(number: str) -> ChapterSpec:

@@ -1,4 +1,4 @@
-"""Checks of the states that chapters start from, for ``%chapter``. They change nothing.
+"""Read-only checks of the states that chapters start from, run by ``%chapter``.
 
 A finding with the key ``already-done`` means that the chapter's work is already done.
 """
@@ -25,66 +25,77 @@ if TYPE_CHECKING:
 ALREADY_DONE = "already-done"
 
 
-def _done(node: str, found: str) -> Finding:
-    return Finding(ALREADY_DONE, node, found, tr("nothing of this chapter yet"), "")
+def _already_done(node: str, observed: str) -> Finding:
+    return Finding(ALREADY_DONE, node, observed, tr("nothing of this chapter yet"), "")
 
 
 @check("start.nodes", title=LazyText("seven running nodes"))
 def nodes(lab: Lab) -> Iterator[Finding]:
+    """Check that all nodes are running."""
     yield from all_running(lab, lab.topology.names)
 
 
 @check("start.no-etcd", title=LazyText("no etcd yet"))
 def no_etcd(lab: Lab) -> Iterator[Finding]:
+    """Check that etcd is not installed on any etcd node."""
     yield from _not_installed(lab, lab.topology.etcd, "etcd")
 
 
 @check("start.etcd", title=LazyText("one etcd cluster with a leader"))
 def etcd(lab: Lab) -> Iterator[Finding]:
+    """Check that the etcd members form one cluster with a leader."""
     yield from etcd_cluster.body(lab)
 
 
 @check("start.no-patroni", title=LazyText("no Patroni yet"))
 def no_patroni(lab: Lab) -> Iterator[Finding]:
+    """Check that Patroni is not installed on any PostgreSQL node."""
     yield from _not_installed(lab, lab.topology.postgres, "patroni")
 
 
 def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, nodes, {program: f"command -v {program}"})
-    yield from silent
-    there = [node for node, fact in facts.items() if fact[program]]
-    if there:
-        listed = ", ".join(there)
-        yield _done(there[0], tr("{program} is installed on {listed}", program=program, listed=listed))
+    facts, unreachable = run_probes(lab, nodes, {program: f"command -v {program}"})
+    yield from unreachable
+    installed_on = [node for node, fact in facts.items() if fact[program]]
+    if installed_on:
+        node_list = ", ".join(installed_on)
+        yield _already_done(
+            installed_on[0], tr("{program} is installed on {listed}", program=program, listed=node_list)
+        )
 
 
 @check("start.healthy", title=LazyText("a leader and two streaming replicas"))
 def healthy(lab: Lab) -> Iterator[Finding]:
+    """Check that the cluster has a leader and two streaming replicas."""
     yield from cluster_findings.body(lab)
 
 
 @check("start.default-connections", title=LazyText("max_connections at its default"))
 def default_connections(lab: Lab) -> Iterator[Finding]:
-    stored = parameters_of(lab.patroni.config()).get(PARAMETER)
-    if stored is not None:
+    """Check that the dynamic configuration does not set ``max_connections``."""
+    value = parameters_of(lab.patroni.config()).get(PARAMETER)
+    if value is not None:
         node = leader_or_first(lab)
-        yield _done(node, tr("{parameter}: {stored} is stored already", parameter=PARAMETER, stored=stored))
+        yield _already_done(node, tr("{parameter}: {stored} is stored already", parameter=PARAMETER, stored=value))
 
 
 @check("start.no-archiving", title=LazyText("no archiving yet"))
 def no_archiving(lab: Lab) -> Iterator[Finding]:
+    """Check that the dynamic configuration does not enable WAL archiving."""
     if stores_archiving(lab.patroni.config()):
         node = leader_or_first(lab)
-        yield _done(node, tr("the WAL is archived already"))
+        yield _already_done(node, tr("the WAL is archived already"))
 
 
 @check("start.backup", title=LazyText("a backup to restore"))
 def backup(lab: Lab) -> Iterator[Finding]:
+    """Check that the repository has a full backup without errors."""
     yield from full_backup.body(lab)
 
 
 @check("start.rewind", title=LazyText("pg_rewind ready to use"))
 def rewind(lab: Lab) -> Iterator[Finding]:
+    """Check that Patroni can use pg_rewind on every PostgreSQL node."""
     yield from rewind_findings.body(lab)
 
 

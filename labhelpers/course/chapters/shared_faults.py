@@ -11,7 +11,7 @@ DATA = "/var/lib/postgresql/17/main"
 BIN = "/usr/lib/postgresql/17/bin"
 ETCD_MEMBERS = ("e1", "e2", "e3")
 
-ASLEEP = RepairableFault(
+FROZEN_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"arbiter": ETCD_MEMBERS},
     wrong=(Script("arbiter", "systemctl kill -s STOP etcd"),),
@@ -58,11 +58,11 @@ UNREAD_SLOT = RepairableFault(
     ),
     repair=(edit_config("slots=null"),),
 )  # fmt: skip
-"""A permanent slot for a reader that is no longer there. Patroni creates it again if somebody drops it."""
+"""A permanent slot whose consumer no longer exists. Patroni creates the slot again if somebody drops it."""
 
 
 def _leader_script(scope: str) -> Script:
-    """The chapter's ``leader.sh`` on the backup server, which asks for the leader of ``scope``."""
+    """Return a script that writes ``leader.sh`` on the backup server, to look up the leader of ``scope``."""
     return Script(
         "backup",
         f"wanted={scope}\n"

@@ -1,4 +1,4 @@
-"""The tasks that several chapters set."""
+"""The tasks and questions that several chapters use."""
 
 from __future__ import annotations
 

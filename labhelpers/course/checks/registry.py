@@ -19,25 +19,32 @@ if TYPE_CHECKING:
 
 
 class CheckFailedError(LabError):
-    """A step is not done, or not right. ``result`` has the findings."""
+    """A step of a chapter is not done, or is done wrongly.
+
+    Args:
+        results: The results of the checks, of which at least one has failed.
+
+    Attributes:
+        results: The failed results, with their findings.
+    """
 
     def __init__(self, results: Iterable[CheckResult]) -> None:
         self.results = tuple(result for result in results if not result.passed)
-        said = "; ".join(
+        summary = "; ".join(
             f"{result.check.name} — {': '.join(filter(None, (finding.node, finding.found)))}"
             for result in self.results
             for finding in result.findings[:1]
         )
         first = self.results[0].check.name
-        super().__init__(tr("{said}. Next hint: %hint {first}", said=said, first=first))
+        super().__init__(tr("{said}. Next hint: %hint {first}", said=summary, first=first))
 
 
-HEARD_SECONDS = 3.0
-"""Within which the nodes hear of most changes."""
-ROUND_SECONDS = 12.0
-"""Within which Patroni reads its file again after a reload: a round takes ``loop_wait``, 10 s by default."""
-UNTIL_NEXT_ROUND = ("tag-not-in-use", "watchdog-missing", "rest-protected")
-"""Findings that may end with Patroni's next round."""
+PROPAGATION_TIMEOUT_SECONDS = 3.0
+"""Seconds within which most changes reach the nodes."""
+CYCLE_TIMEOUT_SECONDS = 12.0
+"""Seconds within which Patroni rereads its file after a reload: an HA loop cycle is ``loop_wait``, 10 s by default."""
+UNTIL_NEXT_CYCLE = ("tag-not-in-use", "watchdog-missing", "rest-protected")
+"""The keys of findings that may disappear with Patroni's next HA loop cycle."""
 
 
 def chapters() -> list[str]:
@@ -54,8 +61,9 @@ def checks_of(chapter: str) -> list[Check]:
     Returns:
         The checks; none for an unknown prefix.
 
-    >>> [check.name for check in checks_of("02")]
-    ['02.nodes', '02.hosts', '02.scratch-gone']
+    Examples:
+        >>> [check.name for check in checks_of("02")]
+        ['02.nodes', '02.hosts', '02.scratch-gone']
     """
     return list({check.name: check for check in _declared_checks(chapter)}.values())
 
@@ -72,12 +80,26 @@ def _declared_checks(prefix: str) -> Iterable[Check]:
 
 
 def leaves_no_trace(chapter: str) -> bool:
-    """Return whether the chapter leaves the lab unchanged, so that its checks also pass before it."""
+    """Return whether a chapter leaves the lab unchanged.
+
+    Args:
+        chapter: The chapter's number.
+
+    Returns:
+        True if the chapter's checks also pass before it.
+    """
     return load_chapter(chapter).leaves_no_trace
 
 
 def cannot_tell(chapter: str) -> str:
-    """The message if all checks of such a chapter pass."""
+    """Return the message for a chapter that leaves no trace and whose checks all pass.
+
+    Args:
+        chapter: The chapter's number.
+
+    Returns:
+        The message, in the current language.
+    """
     return tr(
         "The lab is healthy. Chapter {chapter} leaves no trace, so it is not known whether it was done.",
         chapter=chapter,
@@ -85,12 +107,25 @@ def cannot_tell(chapter: str) -> str:
 
 
 def nothing_to_check(chapter: str) -> str:
-    """The message for a chapter without checks."""
+    """Return the message for a chapter without checks.
+
+    Args:
+        chapter: The chapter's number.
+
+    Returns:
+        The message, in the current language.
+    """
     return tr("There is nothing to check in chapter {chapter}.", chapter=chapter)
 
 
 def find_check(name: str) -> Check:
-    """Return the check of that name.
+    """Return a check by name.
+
+    Args:
+        name: The check's name, such as ``03.packages``.
+
+    Returns:
+        The check, as its chapter declares it.
 
     Raises:
         UsageError: There is no such check.
@@ -100,8 +135,8 @@ def find_check(name: str) -> Check:
         if check.name == name:
             return check
     candidates = checks_of(prefix) or [check for chapter in all_chapters() for check in chapter.checks]
-    listed = ", ".join(check.name for check in candidates)
-    raise UsageError(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=listed))
+    names = ", ".join(check.name for check in candidates)
+    raise UsageError(tr("There is no check {name!r}. The checks are: {listed}.", name=name, listed=names))
 
 
 def run_check(lab: Lab, name: str, *, timeout: float = 0.0, answers: Mapping[str, str] | None = None) -> CheckResult:
@@ -144,9 +179,9 @@ def check_patiently(lab: Lab, name: str, answers: Mapping[str, str] | None = Non
     Returns:
         The result of the last attempt.
     """
-    result = run_check(lab, name, timeout=HEARD_SECONDS, answers=answers)
-    if any(finding.key in UNTIL_NEXT_ROUND for finding in result.findings):
-        result = run_check(lab, name, timeout=ROUND_SECONDS, answers=answers)
+    result = run_check(lab, name, timeout=PROPAGATION_TIMEOUT_SECONDS, answers=answers)
+    if any(finding.key in UNTIL_NEXT_CYCLE for finding in result.findings):
+        result = run_check(lab, name, timeout=CYCLE_TIMEOUT_SECONDS, answers=answers)
     return result
 
 

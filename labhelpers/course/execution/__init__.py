@@ -1,1 +1,1 @@
-"""Executes notebooks, and builds the states from which chapters start."""
+"""Executes notebooks (``execute``), and builds the states from which chapters start (``start_states``)."""

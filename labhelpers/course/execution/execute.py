@@ -1,7 +1,7 @@
 """Executes one notebook with papermill, on the lab named by the environment.
 
-The executed notebook is saved after each cell, so that its outputs survive any failure. If the kernel does not start,
-it is tried again; a cell never runs twice.
+The executed notebook is saved periodically and at the end, so that its outputs survive a failure. If the kernel does
+not start, the start is retried; a cell never runs twice.
 """
 
 from __future__ import annotations
@@ -23,19 +23,24 @@ from labhelpers.course.execution.results import CellRecord, ChapterRecord, Outco
 
 CELL_TIMEOUT_SECONDS = 1200
 """A cell that takes longer counts as hanging: the longest one of the course takes a few minutes."""
-KERNEL_START_SECONDS = 60
+KERNEL_START_TIMEOUT_SECONDS = 60
 KERNEL_START_TRIES = 3
-OUTPUT_SECONDS = 60
-"""How long after a cell's end its outputs may come; nbclient's own limit, 4 s, is short on a busy machine."""
+OUTPUT_TIMEOUT_SECONDS = 60
+"""The time to wait for outputs after a cell has finished. nbclient's 4 s are too short on a busy machine."""
 ANSI = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 
 
 @dataclass(frozen=True, slots=True)
 class CellStarted:
-    """Event: a cell has started."""
+    """The event that a code cell has started.
+
+    Attributes:
+        index: The position among the code cells, from 1.
+        total: The number of code cells.
+        first_line: The cell's label.
+    """
 
     index: int
-    """Among the code cells, from 1."""
     total: int
     first_line: str
 
@@ -52,12 +57,27 @@ def execute_notebook(
     on_cell: Callable[[CellStarted], None] = lambda cell: None,
     log: Path | None = None,
 ) -> ChapterRecord:
-    """Executes ``source`` on that lab and saves it as ``output``.
+    """Execute a notebook on a lab, and save it with its outputs.
 
-    Nothing is raised: the record contains a cell's failure. After Ctrl-C the kernel is stopped, the notebook is saved,
-    and the record says ``interrupted``. ``log`` gets the full text of a failure."""
+    A cell's failure is recorded, not raised. After Ctrl-C the kernel is stopped, the notebook is saved, and the outcome
+    is ``interrupted``.
+
+    Args:
+        source: The notebook to execute. Its directory is the kernel's working directory.
+        output: The path for the executed notebook.
+        lab: The name of the lab.
+        language: The language of the kernel's messages.
+        number: The chapter's number, for the record.
+        title: The chapter's title, for the record.
+        parameters: The parameters that papermill injects.
+        on_cell: A function that is called when a code cell starts.
+        log: The file that receives the full text of a failure, if any.
+
+    Returns:
+        The results of the notebook and of each code cell.
+    """
     started_at = datetime.datetime.now().astimezone().isoformat(timespec="seconds")
-    begun = time.monotonic()
+    start_time = time.monotonic()
     failure: BaseException | None = None
     progress = _Progress(source, on_cell)
     output.parent.mkdir(parents=True, exist_ok=True)
@@ -66,8 +86,8 @@ def execute_notebook(
             _run_papermill(source, output, dict(parameters or {}), progress)
     except (Exception, KeyboardInterrupt) as error:
         failure = error
-    seconds = time.monotonic() - begun
-    notebook = _executed(output)
+    seconds = time.monotonic() - start_time
+    notebook = _read_executed(output)
     outcome: Outcome = "passed"
     cells, reason = tuple(_cell_records(notebook, failure)), None
     if failure is not None:
@@ -91,23 +111,25 @@ def execute_notebook(
 
 
 class _Progress:
-    """Follows the code cells as they begin."""
+    """Counts and reports the code cells as they start."""
 
     def __init__(self, source: Path, on_cell: Callable[[CellStarted], None]) -> None:
         import nbformat
 
         notebook = nbformat.read(source, as_version=4)
         self.total = sum(cell.cell_type == "code" and bool(cell.source.strip()) for cell in notebook.cells)
-        self.begun = 0
+        self.started_count = 0
         self.is_executing = False
         self._on_cell = on_cell
 
     def cell(self, cell: Any, **_: Any) -> None:
-        self.begun += 1
+        """Report that a cell has started; this is nbclient's ``on_cell_execute`` hook."""
+        self.started_count += 1
         self.is_executing = True
-        self._on_cell(CellStarted(self.begun, max(self.total, self.begun), first_line(cell.source)))
+        self._on_cell(CellStarted(self.started_count, max(self.total, self.started_count), first_line(cell.source)))
 
     def cell_has_ended(self, **_: Any) -> None:
+        """Note that a cell has finished; this is nbclient's ``on_cell_executed`` hook."""
         self.is_executing = False
 
 
@@ -126,9 +148,9 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
                 engine_name=papermill_engine.NAME,
                 progress_bar=False,
                 cwd=source.parent,
-                start_timeout=KERNEL_START_SECONDS,
+                start_timeout=KERNEL_START_TIMEOUT_SECONDS,
                 execution_timeout=CELL_TIMEOUT_SECONDS,
-                iopub_timeout=OUTPUT_SECONDS,
+                iopub_timeout=OUTPUT_TIMEOUT_SECONDS,
                 store_widget_state=False,
                 kernel_manager_class=batch_kernel_manager(lambda: progress.is_executing),
                 on_cell_execute=progress.cell,
@@ -136,7 +158,7 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
             )
         except (DeadKernelError, RuntimeError):
             # No cell has run yet, so none can run twice.
-            if progress.begun or attempt == KERNEL_START_TRIES:
+            if progress.started_count or attempt == KERNEL_START_TRIES:
                 raise
         else:
             return
@@ -144,31 +166,38 @@ def _run_papermill(source: Path, output: Path, parameters: dict[str, Any], progr
 
 @contextmanager
 def _environment_of(lab: str, language: Language) -> Iterator[None]:
-    """The kernel inherits this process's environment. It has its own IPython profile, because a person's start-up files
-    and settings are meant for that person's own notebooks."""
-    before = dict(os.environ)
-    theirs = environment(lab, language)
+    """Temporarily replace this process's environment, which the kernel inherits.
+
+    The kernel gets an empty IPython profile, because a user's start-up files and settings are meant for their own
+    notebooks.
+    """
+    original_environment = dict(os.environ)
+    kernel_environment = environment(lab, language)
     os.environ.clear()
-    os.environ.update(theirs)
+    os.environ.update(kernel_environment)
     try:
-        with tempfile.TemporaryDirectory(prefix="workshop-ipython-", ignore_cleanup_errors=True) as own:
-            os.environ["IPYTHONDIR"] = own
+        with tempfile.TemporaryDirectory(prefix="workshop-ipython-", ignore_cleanup_errors=True) as profile_directory:
+            os.environ["IPYTHONDIR"] = profile_directory
             yield
     finally:
         os.environ.clear()
-        os.environ.update(before)
+        os.environ.update(original_environment)
 
 
 def first_line(source: str) -> str:
-    """A cell's label in a table: its first line and, for a magic, the first line of its body."""
+    """Return a cell's label for tables: its first line and, for a cell magic, the first line of its body.
+
+    Args:
+        source: The cell's code.
+    """
     lines = [line.strip() for line in source.splitlines() if line.strip()]
     if len(lines) > 1 and lines[0].startswith("%%"):
         return f"{lines[0]} · {lines[1]}"
     return lines[0] if lines else ""
 
 
-def _executed(output: Path) -> Any:
-    """The executed notebook; an empty one if there is none that can be read."""
+def _read_executed(output: Path) -> Any:
+    """Return the executed notebook, or an empty one if it cannot be read."""
     import nbformat
 
     try:
@@ -178,38 +207,41 @@ def _executed(output: Path) -> Any:
 
 
 def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
-    """The data for a report in an executed notebook's outputs, in order, each with its ``cell``.
+    """Return the report data in an executed notebook's outputs, in order, each with the ID of its ``cell``.
 
-    Such an output has a mapping named ``workshop`` with a ``kind`` in its metadata, beside what a person sees::
+    Such an output has a mapping named ``workshop`` with a ``kind`` in its metadata, beside its visible content::
 
         display(table, metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})
 
     Kinds that the report lays out: ``check`` (``name``, ``passed``, ``title``) and ``outage`` (``name``, ``seconds``,
     ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.recording.findings`). Others are in
     ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
-    run twice) is there once.
+    run twice) appears once.
+
+    Args:
+        notebook: The executed notebook, as nbformat reads it.
     """
     result: dict[tuple[Any, ...], dict[str, Any]] = {}
     for cell in notebook["cells"]:
-        told = (output.get("metadata", {}).get("workshop") for output in cell.get("outputs", []))
-        for position, found in enumerate(each for each in told if isinstance(each, Mapping)):
-            kind, name = found.get("kind", "note"), found.get("name")
+        entries = (output.get("metadata", {}).get("workshop") for output in cell.get("outputs", []))
+        for position, finding in enumerate(entry for entry in entries if isinstance(entry, Mapping)):
+            kind, name = finding.get("kind", "note"), finding.get("name")
             identity = (cell.get("id"), kind, name if name is not None else position)
-            result[identity] = {"kind": kind, "cell": cell.get("id"), **found}
+            result[identity] = {"kind": kind, "cell": cell.get("id"), **finding}
     return tuple(result.values())
 
 
 def _cell_records(notebook: Any, failure: BaseException | None) -> Iterator[CellRecord]:
     cells = [cell for cell in notebook.cells if cell.cell_type == "code" and cell.source.strip()]
-    begun = sum(bool(cell.metadata.get("papermill", {}).get("start_time")) for cell in cells)
+    started_count = sum(bool(cell.metadata.get("papermill", {}).get("start_time")) for cell in cells)
     for index, cell in enumerate(cells, start=1):
         seconds = cell.metadata.get("papermill", {}).get("duration")
         outcome: Outcome = "passed"
         reason = None
-        if index > begun:
+        if index > started_count:
             outcome, seconds = "not run", None
-        elif index == begun and failure is not None:
-            # After a timeout, a dead kernel or Ctrl-C, no output says so: the last cell that began did not end.
+        elif index == started_count and failure is not None:
+            # After a timeout, a dead kernel or Ctrl-C, no output shows the error: the last started cell failed.
             outcome, reason = "failed", one_sentence(failure)
             errors = [output for output in cell.outputs if output.output_type == "error"]
             if isinstance(failure, KeyboardInterrupt):
@@ -222,22 +254,25 @@ def _cell_records(notebook: Any, failure: BaseException | None) -> Iterator[Cell
 
 
 def _reason(errors: list[Any]) -> str:
-    """The sentence of the failure. The last error in the output counts."""
+    """Return one sentence about the last of a cell's errors."""
     error = errors[-1]
     text = ANSI.sub("", str(error.evalue)).strip()
     return f"{error.ename}: {text.splitlines()[0]}" if text else str(error.ename)
 
 
 def _usage_error(outputs: list[Any]) -> str | None:
-    """The sentence for a misspelt magic: IPython only prints a ``UsageError``, which is not in the outputs as an
-    error."""
+    """Return the message for a misspelt magic, which IPython prints to a stream instead of an error output."""
     texts = [ANSI.sub("", str(item.text)) for item in outputs if item.output_type == "stream"]
     lines = [line for text in texts for line in text.splitlines() if line.startswith("UsageError:")]
     return lines[0] if lines else None
 
 
 def one_sentence(failure: BaseException) -> str:
-    """The exception as one sentence, for a table."""
+    """Return an exception's message as one line for a table.
+
+    Args:
+        failure: The exception that ended the execution.
+    """
     if isinstance(failure, KeyboardInterrupt):
         return tr("interrupted")
     lines = [line for line in ANSI.sub("", str(failure)).splitlines() if line.strip(" -")]
@@ -245,12 +280,12 @@ def one_sentence(failure: BaseException) -> str:
 
 
 def _whole_failure(notebook: Any, failure: BaseException) -> str:
-    """For the log: the failed cell with all its outputs as text, then papermill's own exception."""
+    """Return the text for the log: the failed cell with all its outputs, then papermill's own exception."""
     parts = []
     for cell in notebook.cells:
         outputs = cell.get("outputs", [])
-        stopped = cell.metadata.get("papermill", {}).get("exception")
-        if stopped or any(item.output_type == "error" for item in outputs):
+        has_exception = cell.metadata.get("papermill", {}).get("exception")
+        if has_exception or any(item.output_type == "error" for item in outputs):
             parts.append(f"{cell.source}\n\n{'-' * 80}")
             parts += [_as_text(item) for item in outputs]
     parts.append(ANSI.sub("", f"{type(failure).__name__}: {failure}"))

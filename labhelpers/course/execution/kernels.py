@@ -1,4 +1,4 @@
-"""Installs the two kernels, English and français, and connects batches to them.
+"""Installs the English and French Jupyter kernels, and starts them with private sockets for batch runs.
 
 A kernel cannot know which notebook it serves, so each language has a kernelspec that sets
 ``WORKSHOP_LANGUAGE``; the lab (``WORKSHOP_LAB``) comes from the environment of whoever starts it.
@@ -30,11 +30,11 @@ if TYPE_CHECKING:
 
 
 SOCKETS = "workshop-kernel-"
-"""The prefix of the directories' names; the creating process's number follows."""
+"""The name prefix of the socket directories; the PID of the creating process follows it."""
 
 
 def ensure_kernels() -> None:
-    """Both kernelspecs in the environment's ``share/jupyter/kernels``, written only where they differ."""
+    """Install both kernelspecs in the environment's ``share/jupyter/kernels``, writing only those that differ."""
     for kernel in KERNELS.values():
         path = Path(sys.prefix) / "share" / "jupyter" / "kernels" / kernel.name / "kernel.json"
         text = json.dumps(kernel.spec(), indent=1, ensure_ascii=False) + "\n"
@@ -42,9 +42,13 @@ def ensure_kernels() -> None:
 
 
 def environment(lab: str, language: Language | None = None) -> dict[str, str]:
-    """The environment of a kernel, a terminal or a test for that lab.
+    """Return the environment variables for a kernel, a terminal or a test.
 
-    The environment's own commands (``workshop``, ``ansible-playbook``) come first in the path.
+    The Python environment's own commands (``workshop``, ``ansible-playbook``) come first in ``PATH``.
+
+    Args:
+        lab: The name of the lab, for ``WORKSHOP_LAB``.
+        language: The value for ``WORKSHOP_LANGUAGE``, or None not to set it.
     """
     result = for_kernel(load_topology(lab).hosts)
     result["WORKSHOP_LAB"] = lab
@@ -66,8 +70,11 @@ def sweep_sockets() -> None:
 
 
 def with_private_sockets(manager_class: type[Any]) -> type[Any]:
-    """A subclass of that kernel manager that uses sockets in its own directory and removes it after the kernel's
-    end."""
+    """Return a kernel manager class that uses sockets in a private directory, and removes it when the kernel exits.
+
+    Args:
+        manager_class: The kernel manager class to derive from.
+    """
 
     class PrivateSockets(manager_class):
         def __init__(self, **options: Any) -> None:
@@ -76,20 +83,25 @@ def with_private_sockets(manager_class: type[Any]) -> type[Any]:
             super().__init__(transport="ipc", ip=str(self._sockets / "k"), **options)
 
         def write_connection_file(self, **options: Any) -> None:
-            self._sockets.mkdir(mode=0o700, exist_ok=True)  # gone after a restart
+            """Write the file, after recreating the directory that a restart has removed."""
+            self._sockets.mkdir(mode=0o700, exist_ok=True)
             super().write_connection_file(**options)
 
         def cleanup_ipc_files(self) -> None:
+            """Remove the directory with the sockets."""
             shutil.rmtree(self._sockets, ignore_errors=True)
 
     return PrivateSockets
 
 
 def batch_kernel_manager(is_executing: Callable[[], bool] = lambda: True) -> type[AsyncKernelManager]:
-    """For papermill and nbclient (``kernel_manager_class``). ``is_executing``: whether a cell has not ended yet.
+    """Return the ``kernel_manager_class`` for papermill and nbclient.
 
-    Jupyter interrupts every kernel before it asks it to end (``KernelManager.shutdown_kernel``). Only a cell needs
-    that. On a busy machine, a kernel that has answered and is not yet idle would print an error about it.
+    Jupyter interrupts every kernel before it shuts it down (``KernelManager.shutdown_kernel``). This class does so only
+    while a cell is running: on a busy machine, a kernel that has replied but is not yet idle would print an error.
+
+    Args:
+        is_executing: A function that returns whether a cell is still running.
     """
     from jupyter_client.manager import AsyncKernelManager
 

@@ -1,6 +1,6 @@
-"""Papermill's engine, except that it saves the notebook every few seconds.
+"""A papermill engine that saves the notebook at most every few seconds.
 
-Papermill writes the whole notebook before and after each cell, prose included. With charts in it, that takes seconds.
+The default engine writes the whole notebook before and after each cell, even prose. With charts, that takes seconds.
 """
 
 from __future__ import annotations
@@ -14,10 +14,14 @@ SAVE_EVERY_SECONDS = 10.0
 
 
 class PapermillEngine(NBClientEngine):
-    """The notebook is still saved at its end, however it ends. Only a process that is killed leaves an older one."""
+    """Papermill's engine, with at most one write every ``SAVE_EVERY_SECONDS`` during execution.
+
+    The notebook is still saved at the end, however it ends. Only a killed process leaves an older version.
+    """
 
     @classmethod
     def execute_managed_notebook(cls, nb_man: NotebookExecutionManager, kernel_name: str, **options: Any) -> None:
+        """Execute the notebook, skipping the writes that are not due."""
         save = nb_man.save
 
         def save_if_due() -> None:

@@ -1,6 +1,6 @@
 """The results of a batch as data classes: one record for each cell, chapter and run. Times are in seconds.
 
-``report.json`` is a run's record; it is read again to resume a run or to sum up several.
+``report.json`` is a run's record; it is read again to resume a run or to summarise several.
 """
 
 from __future__ import annotations
@@ -24,22 +24,45 @@ OUTCOMES: dict[Outcome, LazyText] = {
 
 @dataclass(frozen=True, slots=True)
 class CellRecord:
-    """One code cell that was to be executed."""
+    """The result of one code cell.
+
+    Attributes:
+        id: The cell's ID in the notebook.
+        index: The position among the notebook's code cells, from 1.
+        first_line: The cell's label in tables.
+        outcome: The cell's result, such as ``passed`` or ``not run``.
+        seconds: The duration, or None if the cell did not start or did not finish.
+        reason: One sentence about the failure, if the cell failed.
+    """
 
     id: str
     index: int
-    """Among the code cells of its notebook, from 1."""
     first_line: str
     outcome: Outcome
     seconds: float | None
-    """None: it did not begin, or did not end."""
     reason: str | None = None
-    """The sentence of its failure."""
 
 
 @dataclass(frozen=True, slots=True)
 class ChapterRecord:
-    """One notebook of the batch."""
+    """The result of one notebook of a batch.
+
+    Attributes:
+        number: The chapter's two-digit number.
+        name: The notebook's stem, such as ``05_switchover``.
+        title: The chapter's title.
+        language: The language of the notebook.
+        outcome: The chapter's result, such as ``passed`` or ``skipped``.
+        seconds: The duration.
+        started_at: The start in ISO 8601, as local time with offset, or None if the chapter did not start.
+        cells: The results of its code cells.
+        reason: One sentence that says why it failed or was skipped.
+        notebook: The path of the executed notebook, relative to the report.
+        log: The path of the file with the full text of the failure, relative to the report.
+        findings: Checks, outages and other data from its outputs; see ``execute.findings``.
+        checkpoint: A note on how the lab was put into the start state, or None if the previous chapter had left it
+            there.
+    """
 
     number: str
     name: str
@@ -48,27 +71,37 @@ class ChapterRecord:
     outcome: Outcome
     seconds: float
     started_at: str | None
-    """ISO 8601, local time with offset; None: it did not start."""
     cells: tuple[CellRecord, ...] = ()
     reason: str | None = None
-    """Why it failed or was skipped: one sentence."""
     notebook: str | None = None
-    """The executed notebook, relative to the report."""
     log: str | None = None
-    """The whole of the failure, relative to the report."""
     findings: tuple[dict[str, Any], ...] = ()
-    """Data from its outputs (:func:`labhelpers.course.execution.execute.findings`): checks, outages and others."""
     checkpoint: str | None = None
-    """How the lab was put into the starting state; None: the previous chapter had left it there."""
 
     @property
     def failed_cell(self) -> CellRecord | None:
+        """The first cell that failed or was interrupted, if any."""
         return next((cell for cell in self.cells if cell.outcome in ("failed", "interrupted")), None)
 
 
 @dataclass(frozen=True, slots=True)
 class RunRecord:
-    """A whole batch."""
+    """The result of a whole batch.
+
+    Attributes:
+        lab: The name of the lab.
+        language: The language of the notebooks.
+        started_at: The start in ISO 8601.
+        seconds: The duration.
+        chapters: The results of the chapters so far.
+        parameters: The parameters that papermill passes to the notebooks.
+        versions: The versions of this machine's software.
+        lab_versions: The versions of the nodes' software.
+        packages: The versions of the packages in the Python environment.
+        planned: The number of requested chapters. With fewer records, the run is in progress or was interrupted.
+        resumed: The number of times that the run was resumed.
+        interrupted: Whether Ctrl-C ended the run, in a chapter or between two.
+    """
 
     lab: str
     language: Language
@@ -77,30 +110,30 @@ class RunRecord:
     chapters: tuple[ChapterRecord, ...]
     parameters: dict[str, Any] = field(default_factory=dict)
     versions: dict[str, str] = field(default_factory=dict)
-    """Of this machine's software."""
     lab_versions: dict[str, str] = field(default_factory=dict)
-    """Of the nodes' software."""
     packages: dict[str, str] = field(default_factory=dict)
-    """Of the Python environment."""
     planned: int = 0
-    """The number of requested chapters. With fewer records, the run is still going on or was interrupted."""
     resumed: int = 0
-    """How many times the run was resumed."""
     interrupted: bool = False
-    """Ctrl-C ended it, in a chapter or between two."""
 
     @property
     def passed(self) -> bool:
-        """Whether every requested chapter passed, and there was at least one."""
+        """True if every requested chapter passed, and there was at least one."""
         return self.is_complete and all(chapter.outcome == "passed" for chapter in self.chapters)
 
     @property
     def is_complete(self) -> bool:
-        """Whether every requested chapter has its record."""
+        """True if every requested chapter has a record, and there is at least one."""
         return len(self.chapters) >= max(self.planned, 1)
 
     def count(self, outcome: Outcome) -> int:
+        """Return the number of chapters with an outcome.
+
+        Args:
+            outcome: The outcome to count, such as ``failed``.
+        """
         return sum(chapter.outcome == outcome for chapter in self.chapters)
 
     def to_json(self) -> dict[str, Any]:
+        """Return the contents of ``report.json``: all fields, and ``passed``."""
         return {"passed": self.passed, **dataclasses.asdict(self)}

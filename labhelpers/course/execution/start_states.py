@@ -1,9 +1,10 @@
-"""Puts the lab into a save or into the state that a chapter starts from. That state is a save too, which is made once
-by executing the cells that build it, which the chapters before it mark
-(:mod:`labhelpers.course.authoring.prerequisites`).
+"""Restores the lab to a snapshot or to the state that a chapter starts from, building that state if necessary.
 
-A state is identified by these cells and by the nodes' image: if either changes, it is made again. ``workshop run``
-keeps the states that it passes (:func:`remember`), so that a later ``goto`` finds them.
+A start state is a snapshot too. It is made once, by executing the cells that the earlier chapters tag with ``builds``
+(see ``labhelpers.course.authoring.prerequisites``).
+
+A state is identified by these cells and by the nodes' image: if either changes, it is built again. ``workshop run``
+keeps the states that it passes through (``remember``), so that a later ``goto`` finds them.
 """
 
 from __future__ import annotations
@@ -47,22 +48,36 @@ if TYPE_CHECKING:
 
 
 def goto(lab: Lab, target: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:
-    """Put the lab into the state that a chapter starts from, or into a save's.
+    """Restore the lab to a chapter's start state or to a snapshot.
 
-    Raises :class:`UsageError`, :class:`LabError`, and what :func:`labhelpers.lifecycle.snapshots.operations.goto`
-    raises.
+    Args:
+        lab: The lab to restore.
+        target: A chapter's number or name, or else a snapshot's name.
+        progress: A function that receives progress messages.
+        keep: Whether to keep the present state as an automatic snapshot.
+
+    Returns:
+        The result of the restore.
+
+    Raises:
+        UsageError: There is no such chapter or snapshot.
+        LabError: The state cannot be built, or the restore fails (see ``lifecycle.snapshots.operations.goto``).
     """
     number = chapter_number(target)
     if number is not None:
         return goto_start(lab, number, progress=progress, keep=keep)
     try:
         return operations.goto(lab, target, progress=progress, keep=keep)
-    except UnknownSnapshotError as unknown:
-        raise _unknown_target(target, chapter_numbers(), unknown.snapshots, chapter_names()) from None
+    except UnknownSnapshotError as error:
+        raise _unknown_target(target, chapter_numbers(), error.snapshots, chapter_names()) from None
 
 
 def chapter_number(target: str) -> str | None:
-    """The chapter's number for ``7``, ``07`` or ``07_loss_of_the_primary``; None if there is no such chapter."""
+    """Return a chapter's two-digit number, or None if there is no such chapter.
+
+    Args:
+        target: A number or a name, such as ``5``, ``05`` or ``05_switchover``.
+    """
     with suppress(NotebooksMissingError, UnknownChapterError):
         return choose([target], chapter_files())[0].number
     return None
@@ -71,143 +86,201 @@ def chapter_number(target: str) -> str | None:
 def prepare(
     lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress, keep: bool = True
 ) -> RestoreResult | None:
-    """Put the lab into the state that the chapter starts from; None if it is already there.
+    """Put the lab into a chapter's start state unless it is already in it. Raises the same errors as ``goto``.
 
-    The former state is kept as an automatic save, which the arrival names, except with ``keep=False``. On a new
-    machine, it is built first. Raises what :func:`goto` raises.
+    On a new machine, the lab is built first.
+
+    Args:
+        lab: The lab to prepare.
+        chapter: The chapter's number or name.
+        progress: A function that receives progress messages.
+        keep: Whether to keep the present state as an automatic snapshot, which the result names.
+
+    Returns:
+        The result of the restore, or None if the lab was already in that state.
     """
     with locked(lab.name, say_waiting):
         operations.resume(lab, progress)
         if is_at_start(lab, chapter):
             return None
-    return goto_start(lab, _known(chapter).number, progress=progress, keep=keep)
+    return goto_start(lab, _find_chapter(chapter).number, progress=progress, keep=keep)
 
 
 def starts_anywhere(chapter: str) -> bool:
-    """Whether the chapter can start from any state of the lab. Raises :class:`UsageError`."""
-    return _known(chapter).needs_nothing
+    """Return whether a chapter can start from any state of the lab.
+
+    Args:
+        chapter: The chapter's number or name.
+
+    Raises:
+        UsageError: There is no such chapter.
+    """
+    return _find_chapter(chapter).needs_nothing
 
 
 def is_at_start(lab: Lab, chapter: str) -> bool:
-    """Whether the lab is in the state that the chapter starts from, unchanged."""
+    """Return whether the lab is in a chapter's start state, unchanged.
+
+    Args:
+        lab: The lab whose state is inspected.
+        chapter: The chapter's number or name.
+
+    Raises:
+        UsageError: There is no such chapter.
+    """
     course = all_chapter_code()
-    this = _known(chapter, course)
-    return this.needs_nothing or _is_at(lab, required_chapters(this.number, course))
+    chapter_code = _find_chapter(chapter, course)
+    return chapter_code.needs_nothing or _is_at(lab, required_chapters(chapter_code.number, course))
 
 
 def _is_at(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
-    """Whether the lab is in the state that these chapters build, unchanged."""
+    """Return whether the lab is in the state that these chapters build, unchanged."""
     if packages_of(present_image(lab)) != fresh(lab).packages:  # the lab was built before an update
         return False
-    where = read_position(lab.paths)
-    if where is None:
+    position = read_position(lab.paths)
+    if position is None:
         if chain or not is_unchanged(lab):
             return False
         _note_position(lab, fresh(lab))
         return True
-    return _is_where_they_lead(where, chain) and is_unchanged(lab)
+    return _position_matches(position, chain) and is_unchanged(lab)
 
 
-def _is_where_they_lead(where: Position, chain: Sequence[ChapterCode]) -> bool:
-    """Whether the lab was put into the state that these chapters build; without chapters, that is fresh nodes."""
-    return where.state == digest(chain) if chain else where.save == FRESH
+def _position_matches(position: Position, chain: Sequence[ChapterCode]) -> bool:
+    """Return whether the lab was put into the state that these chapters build; without chapters, fresh nodes."""
+    return position.state == digest(chain) if chain else position.save == FRESH
 
 
 def other_start(lab: Lab, chapter: str) -> str | None:
-    """The sentence that warns a reader if the lab is not as the previous chapter left it, because this chapter starts
-    from another state. None if it continues from there."""
+    """Return a warning if the lab is in a chapter's start state, and that state omits earlier chapters' changes.
+
+    Args:
+        lab: The lab whose state is inspected.
+        chapter: The chapter's number or name.
+
+    Returns:
+        The sentence for the reader, or None if the chapter continues from where the previous one left the lab.
+    """
     course = all_chapter_code()
-    this = _known(chapter, course)
-    chain, without = required_chapters(this.number, course), left_out(this.number, course)
-    where = read_position(lab.paths)
-    if this.needs_nothing or not chain or not without or where is None or where.state != digest(chain):
+    chapter_code = _find_chapter(chapter, course)
+    chain, omitted = required_chapters(chapter_code.number, course), left_out(chapter_code.number, course)
+    position = read_position(lab.paths)
+    if chapter_code.needs_nothing or not chain or not omitted or position is None or position.state != digest(chain):
         return None
     if not in_batch() and not is_unchanged(lab):
         return None
-    last, numbers = chain[-1].number, [each.number for each in without]
-    listed = tr(" and ").join(filter(None, (", ".join(numbers[:-1]), numbers[-1])))
+    last, numbers = chain[-1].number, [entry.number for entry in omitted]
+    numbers_text = tr(" and ").join(filter(None, (", ".join(numbers[:-1]), numbers[-1])))
     return tr(
         "The lab is as chapter {last} left it. What was changed in {listed} is not there, and the timeline may be "
         "lower.",
         last=last,
-        listed=listed,
+        listed=numbers_text,
     )
 
 
 def remember(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress) -> Snapshot | None:
-    """After a chapter has passed, keep its final state if it began from the right one.
+    """Keep a chapter's final state as a snapshot, if the chapter began in its start state and a later one needs it.
 
-    This stops and starts the nodes, unless the state already exists. None: nothing to keep.
+    Call this after the chapter has passed. It stops and starts the nodes, unless the snapshot already exists.
+
+    Args:
+        lab: The lab on which the chapter has run.
+        chapter: The chapter's number or name.
+        progress: A function that receives progress messages.
+
+    Returns:
+        The snapshot, or None if there is nothing to keep or an incident is active.
     """
     course = all_chapter_code()
-    this = _known(chapter, course)
-    chain = required_chapters(this.number, course)
-    after = (*chain, this)
-    where = read_position(lab.paths)
-    begun_there = where is not None and _is_where_they_lead(where, chain)
-    if not begun_there or _has_incident(lab) or not _is_built_upon(after, course):
+    chapter_code = _find_chapter(chapter, course)
+    chain = required_chapters(chapter_code.number, course)
+    extended_chain = (*chain, chapter_code)
+    position = read_position(lab.paths)
+    began_at_start = position is not None and _position_matches(position, chain)
+    if not began_at_start or _has_incident(lab) or not _is_built_upon(extended_chain, course):
         return None
-    return _keep(lab, after, progress)
+    return _keep(lab, extended_chain, progress)
 
 
-def _is_built_upon(after: tuple[ChapterCode, ...], course: Sequence[ChapterCode]) -> bool:
-    return any(required_chapters(chapter.number, course) == after for chapter in course)
+def _is_built_upon(chain: tuple[ChapterCode, ...], course: Sequence[ChapterCode]) -> bool:
+    return any(required_chapters(chapter.number, course) == chain for chapter in course)
 
 
-def _keep(lab: Lab, after: tuple[ChapterCode, ...], progress: ProgressCallback) -> Snapshot:
-    """Keep the lab's state as the one that these chapters lead to, unless it is already kept."""
-    known = find_state(lab, after)
-    if known is not None:
+def _keep(lab: Lab, chain: tuple[ChapterCode, ...], progress: ProgressCallback) -> Snapshot:
+    """Take a snapshot of the lab as the state that these chapters build, unless one already exists."""
+    existing_snapshot = find_state(lab, chain)
+    if existing_snapshot is not None:
         with locked(lab.name, say_waiting):
-            _note_position(lab, known)
-        return known
+            _note_position(lab, existing_snapshot)
+        return existing_snapshot
     if expectations(lab).replicas is not None:
         lab.patroni.wait_for_healthy(timeout=60)
-    name = f"after-{after[-1].number}"
-    stale = [save for save in read_snapshots(lab.paths) if save.kind == "state" and save.name == name]
-    kept = Transition(lab, progress).save(name, "state", state=digest(after)).save
-    assert kept is not None
-    for save in stale:
-        record_path(lab.paths, save).unlink(missing_ok=True)
-    return kept
+    name = f"after-{chain[-1].number}"
+    stale_snapshots = [
+        snapshot for snapshot in read_snapshots(lab.paths) if snapshot.kind == "state" and snapshot.name == name
+    ]
+    new_snapshot = Transition(lab, progress).save(name, "state", state=digest(chain)).snapshot
+    assert new_snapshot is not None
+    for snapshot in stale_snapshots:
+        record_path(lab.paths, snapshot).unlink(missing_ok=True)
+    return new_snapshot
 
 
 def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:
-    """Put the lab into the state that the chapter starts from. If it does not exist, it is built from the nearest one
-    that does."""
+    """Restore the lab to a chapter's start state, building it from the nearest existing state if necessary.
+
+    Args:
+        lab: The lab to restore.
+        chapter: The chapter's number or name.
+        progress: A function that receives progress messages.
+        keep: Whether to keep the present state as an automatic snapshot.
+
+    Returns:
+        The result of the restore; an empty one if the chapter needs no particular state.
+
+    Raises:
+        UsageError: There is no such chapter.
+        LabError: The state cannot be built or restored.
+    """
     course = all_chapter_code()
-    this = _known(chapter, course)
-    if this.needs_nothing:
+    chapter_code = _find_chapter(chapter, course)
+    if chapter_code.needs_nothing:
         with locked(lab.name, say_waiting):
             operations.resume(lab, progress)
         return RestoreResult(None, None, 0.0, {})
-    began = time.monotonic()
-    chain = required_chapters(this.number, course)
+    start_time = time.monotonic()
+    chain = required_chapters(chapter_code.number, course)
     length, nearest = next(
-        (length, found) for length in range(len(chain), -1, -1) if (found := find_state(lab, chain[:length]))
+        (length, snapshot) for length in range(len(chain), -1, -1) if (snapshot := find_state(lab, chain[:length]))
     )
-    missing = chain[length:]
-    if not missing:
+    missing_chapters = chain[length:]
+    if not missing_chapters:
         return Transition(lab, progress).goto(nearest, keep=keep)
     refuse_in_exam(lab.paths)
-    tell(not_there_yet(this.number, [each.number for each in missing]))
-    arrival = RestoreResult(nearest, None, 0.0, {})
+    tell(not_there_yet(chapter_code.number, [entry.number for entry in missing_chapters]))
+    result = RestoreResult(nearest, None, 0.0, {})
     if not _can_build_here(lab, chain[:length]):
-        arrival = Transition(lab, progress).goto(nearest, keep=keep)
-    with naming_kept_snapshot(lab.paths, arrival.automatic):
-        _build(lab, missing, this.number, progress)
-        built = _keep(lab, chain, progress)
-    return replace(arrival, save=built, ready_seconds=time.monotonic() - began)
+        result = Transition(lab, progress).goto(nearest, keep=keep)
+    with naming_kept_snapshot(lab.paths, result.automatic):
+        _build(lab, missing_chapters, chapter_code.number, progress)
+        new_snapshot = _keep(lab, chain, progress)
+    return replace(result, snapshot=new_snapshot, ready_seconds=time.monotonic() - start_time)
 
 
 def _can_build_here(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
-    """Whether the lab already is in the state that these chapters build, as on a machine where it has just started."""
+    """Return whether the lab is already in the state that these chapters build, as it is just after its first start."""
     with locked(lab.name, say_waiting):
         return not is_cut_off(lab.paths) and not _has_incident(lab) and _is_at(lab, chain)
 
 
 def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
-    """The message for a person who has to wait: the commands of which chapters are executed first."""
+    """Return the message that tells the user that a start state is being built.
+
+    Args:
+        chapter: The number of the chapter whose start state is built.
+        missing: The numbers of the chapters whose cells are executed for it.
+    """
     return tr(
         "The state that chapter {chapter} starts from does not exist yet. It is being built now, with the commands of "
         "{listed}. This takes about a minute, only this once.",
@@ -217,28 +290,37 @@ def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
 
 
 def find_state(lab: Lab, chain: Sequence[ChapterCode]) -> Snapshot | None:
-    """The save of the state that these chapters leave, if it exists and can be used."""
+    """Return the snapshot of a start state, or None if there is no usable one.
+
+    Args:
+        lab: The lab whose snapshots are searched.
+        chain: The chapters that build the state, in order; empty for fresh nodes.
+    """
     if not chain:
         return fresh(lab)
-    wanted = (digest(chain), fresh(lab).packages)
-    for save in reversed(read_snapshots(lab.paths)):
-        if save.kind == "state" and (save.state, save.packages) == wanted and why_unusable(lab, save) is None:
-            return save
+    key = (digest(chain), fresh(lab).packages)
+    for snapshot in reversed(read_snapshots(lab.paths)):
+        if (
+            snapshot.kind == "state"
+            and (snapshot.state, snapshot.packages) == key
+            and why_unusable(lab, snapshot) is None
+        ):
+            return snapshot
     return None
 
 
-def _known(chapter: str, course: Sequence[ChapterCode] | None = None) -> ChapterCode:
+def _find_chapter(chapter: str, course: Sequence[ChapterCode] | None = None) -> ChapterCode:
     number = chapter_number(chapter)
-    for each in all_chapter_code() if course is None else course:
-        if each.number == number:
-            return each
+    for chapter_code in all_chapter_code() if course is None else course:
+        if chapter_code.number == number:
+            return chapter_code
     raise _unknown_target(chapter, chapter_numbers(), [])
 
 
-def _note_position(lab: Lab, save: Snapshot) -> None:
-    """Note that the lab is at this save, although no ``goto`` put it there."""
-    expected = save.expected if save.id == FRESH else expectations(lab)
-    write_position(lab.paths, Position(save.id, save.name, save.state, True, fingerprint(lab), expected))
+def _note_position(lab: Lab, snapshot: Snapshot) -> None:
+    """Record that the lab is at this snapshot, although no ``goto`` put it there."""
+    expected = snapshot.expected if snapshot.id == FRESH else expectations(lab)
+    write_position(lab.paths, Position(snapshot.id, snapshot.name, snapshot.state, True, fingerprint(lab), expected))
 
 
 def _has_incident(lab: Lab) -> bool:
@@ -247,31 +329,36 @@ def _has_incident(lab: Lab) -> bool:
     return bool(incidents.active(lab))
 
 
-class _Haste:
-    """Shortens Patroni's rounds while a state is built: several of its steps only wait for the next round."""
+class _ShortLoopWait:
+    """Sets ``loop_wait`` to 1 s while a state is built, since several steps only wait for the next HA loop cycle."""
 
     def __init__(self, lab: Lab) -> None:
         self._patroni = lab.patroni
-        self._usual: dict[str, object] = {}
+        self._original: dict[str, object] = {}
 
     def begin(self) -> None:
-        """As soon as there is a cluster with a configuration; until then nothing happens."""
-        with suppress_and_log(
-            PatroniUnreachableError
-        ):  # a new leader has its key a moment before it writes the configuration
-            if not self._usual and self._patroni.known_leader() and (usual := self._patroni.config().get("loop_wait")):
-                self._usual = {"loop_wait": usual}
+        """Shorten ``loop_wait`` once a cluster with a configuration exists; until then, do nothing."""
+        # A new leader holds the leader key a moment before it writes the configuration.
+        with suppress_and_log(PatroniUnreachableError):
+            if (
+                not self._original
+                and self._patroni.known_leader()
+                and (wait := self._patroni.config().get("loop_wait"))
+            ):
+                self._original = {"loop_wait": wait}
                 self._patroni.patch_config({"loop_wait": 1})
 
     def end(self) -> None:
-        if self._usual:
-            self._patroni.patch_config(self._usual)
+        """Restore the original ``loop_wait``."""
+        if self._original:
+            self._patroni.patch_config(self._original)
 
 
-def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: ProgressCallback) -> None:
-    """Execute the cells that build the state for the chapter ``wanted``, then open it, which checks the state.
+def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: ProgressCallback) -> None:
+    """Execute the cells that build the start state of chapter ``target``, then check it with ``%chapter``.
 
-    Raises :class:`LabError`.
+    Raises:
+        LabError: A cell fails.
     """
     import nbformat
 
@@ -279,45 +366,49 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], wanted: str, progress: Pro
     from labhelpers.course.execution.execute import CellStarted, execute_notebook
     from labhelpers.course.execution.kernels import ensure_kernels
 
-    cells = [(each.number, cell) for each in chapters for cell in each.builds]
-    cells.append((wanted, f"%chapter {wanted}"))
-    new, spoken = nbformat.v4, language()
-    kernel = KERNELS[spoken].in_notebook()
-    notebook = new.new_notebook(cells=[new.new_code_cell(cell) for _, cell in cells], metadata={"kernelspec": kernel})
-    path = lab.paths.log / "states" / f"before-{wanted}.ipynb"
+    cells = [(chapter.number, cell) for chapter in chapters for cell in chapter.builds]
+    cells.append((target, f"%chapter {target}"))
+    v4, user_language = nbformat.v4, language()
+    kernel = KERNELS[user_language].in_notebook()
+    notebook = v4.new_notebook(cells=[v4.new_code_cell(cell) for _, cell in cells], metadata={"kernelspec": kernel})
+    path = lab.paths.log / "states" / f"before-{target}.ipynb"
     write_text(path, nbformat.writes(notebook))
 
-    def say(begun: CellStarted) -> None:
-        number, _ = cells[begun.index - 1]
-        progress(tr("Preparing chapter {wanted}: executing {chapter}", wanted=wanted, chapter=number), {})
-        haste.begin()
+    def on_cell(event: CellStarted) -> None:
+        number, _ = cells[event.index - 1]
+        progress(tr("Preparing chapter {wanted}: executing {chapter}", wanted=target, chapter=number), {})
+        short_loop_wait.begin()
 
     ensure_kernels()
     lab.nodes.close()
-    haste = _Haste(lab)
-    done = execute_notebook(path, path, lab=lab.name, language=spoken, on_cell=say, log=path.with_suffix(".log"))
-    if done.outcome != "passed":
-        with suppress_and_log(LabError):  # the cell's failure is the one to tell
-            haste.end()
-        if done.outcome == "interrupted":
+    short_loop_wait = _ShortLoopWait(lab)
+    record = execute_notebook(
+        path, path, lab=lab.name, language=user_language, on_cell=on_cell, log=path.with_suffix(".log")
+    )
+    if record.outcome != "passed":
+        with suppress_and_log(LabError):  # the cell's failure is the error to report
+            short_loop_wait.end()
+        if record.outcome == "interrupted":
             raise KeyboardInterrupt
-        failed = sum(cell.outcome == "passed" for cell in done.cells)
+        failed_index = sum(cell.outcome == "passed" for cell in record.cells)
         raise LabError(
             tr(
                 "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
                 " notebook: {notebook}",
-                chapter=wanted,
-                of=cells[failed][0],
-                reason=done.reason or done.outcome,
+                chapter=target,
+                of=cells[failed_index][0],
+                reason=record.reason or record.outcome,
                 notebook=path,
             )
         )
-    haste.end()
+    short_loop_wait.end()
 
 
-def _unknown_target(name: str, chapters: Iterable[str], saves: Iterable[str], titles: Iterable[str] = ()) -> UsageError:
+def _unknown_target(
+    name: str, chapters: Iterable[str], snapshots: Iterable[str], titles: Iterable[str] = ()
+) -> UsageError:
     numbers = ", ".join(chapters)
-    names = ", ".join(saves) or tr("none")
+    names = ", ".join(snapshots) or tr("none")
     return UsageError(
         tr(
             "There is no chapter and no snapshot {name!r}. Chapters: {numbers}. Snapshots: {names}.",
@@ -325,5 +416,5 @@ def _unknown_target(name: str, chapters: Iterable[str], saves: Iterable[str], ti
             numbers=numbers,
             names=names,
         )
-        + did_you_mean(name, (*saves, *titles))
+        + did_you_mean(name, (*snapshots, *titles))
     )

@@ -1,4 +1,4 @@
-"""The result of a shift: for the terminal, as JSON, and as a page that needs no other file."""
+"""Formats the result of a shift: for the terminal, as JSON, and as a self-contained HTML page."""
 
 from __future__ import annotations
 
@@ -20,16 +20,31 @@ if TYPE_CHECKING:
     from labhelpers.recording.history import Recording
 
 AROUND_SECONDS = 15.0
-"""A chart shows so much before the fault and after the call."""
+"""Seconds that a chart shows before the fault and after the call."""
 
 
 def truth(call: Call) -> str:
-    """What a closed call was about."""
+    """Return the sentence that reveals the cause of a call.
+
+    Args:
+        call: A closed call.
+
+    Returns:
+        The causes that count as right, and what was wrong.
+    """
     causes = "; ".join(str(CAUSES.get(cause, cause)) for cause in call.causes)
     return tr("The cause: {causes}.", causes=f"{causes} ({call.found})" if call.found else causes)
 
 
 def verdict(book: Logbook) -> str:
+    """Return the overall result of a shift.
+
+    Args:
+        book: The shift's state.
+
+    Returns:
+        The points, the total outage, and whether the outage budget was kept.
+    """
     points = tr("Points: {points} of {most}.", points=book.points, most=POINTS * book.planned)
     outage = duration(book.outage_seconds)
     if book.outage_seconds <= BUDGET_SECONDS:
@@ -38,14 +53,21 @@ def verdict(book: Logbook) -> str:
 
 
 def figures(call: Call) -> dict[str, str]:
-    """By their names. The times count from the page."""
+    """Return the figures of a call, formatted for the report.
+
+    Args:
+        call: A closed call.
+
+    Returns:
+        The values by their translated labels. Times count from the page.
+    """
 
     def after(moment: float | None) -> str:
         return "—" if moment is None else duration(moment - call.paged_at)
 
-    def harm(done: Harm) -> str:
-        lost = "?" if done.lost is None else done.lost
-        return tr("{outage} without writes, commits lost: {lost}", outage=duration(done.seconds), lost=lost)
+    def harm(cost: Harm) -> str:
+        lost = "?" if cost.lost is None else cost.lost
+        return tr("{outage} without writes, commits lost: {lost}", outage=duration(cost.seconds), lost=lost)
 
     answer = f" ({call.answer} {'✓' if call.answer in call.causes else '✗'})" if call.answer else ""
     return {
@@ -59,22 +81,45 @@ def figures(call: Call) -> dict[str, str]:
 
 
 def text(paths: LabPaths, book: Logbook) -> str:
+    """Format the report for the terminal.
+
+    Args:
+        paths: The lab's paths.
+        book: The state of a shift that is over.
+
+    Returns:
+        The figures of each call, the verdict, the path of the HTML page, and the command that restores the lab.
+    """
     lines = []
     for number, call in enumerate(book.calls, start=1):
         lines += ["", f"{number}. {truth(call)}", *(f"   {name:20}{value}" for name, value in figures(call).items())]
     page = tr("The report: {page}", page=page_of(paths, book))
-    back = tr("Return the lab to its state before the shift: {back}", back=command_hint(f"goto {book.kept_as}"))
-    return "\n".join([*lines, "", *filter(None, (book.problem, verdict(book), page, back))])
+    restore_hint = tr("Return the lab to its state before the shift: {back}", back=command_hint(f"goto {book.kept_as}"))
+    return "\n".join([*lines, "", *filter(None, (book.problem, verdict(book), page, restore_hint))])
 
 
 def page_of(paths: LabPaths, book: Logbook) -> Path:
-    """The same as JSON lies beside it."""
+    """Return the path of a shift's HTML report.
+
+    Args:
+        paths: The lab's paths.
+        book: The shift's state, whose start time names the file.
+
+    Returns:
+        A path in the lab's log directory. The JSON report has the same path with the suffix ``.json``.
+    """
     return paths.log / time.strftime("shift-%Y%m%d-%H%M%S.html", time.localtime(book.began))
 
 
 def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
-    """Write the page and the JSON. The recording gets a mark for each page and each command."""
-    labels = {each.at: str(number) for number, each in enumerate(book.commands, start=1)}
+    """Write the report as an HTML page and as JSON.
+
+    Args:
+        paths: The lab's paths.
+        book: The state of a shift that is over.
+        recording: The shift's recording, which gets a mark for each page and each command.
+    """
+    labels = {command.at: str(number) for number, command in enumerate(book.commands, start=1)}
     for at, label in (labels | {call.paged_at: tr("pager") for call in book.calls}).items():
         moment = recording.begin + at
         recording.add(Mark(moment, f"shift-{at}", "shift", (), label, label, is_incident=False))
@@ -90,7 +135,7 @@ def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
 
 
 def _commands(book: Logbook, begin: float, end: float) -> list[tuple[int, ShellCommand]]:
-    return [(number, each) for number, each in enumerate(book.commands, start=1) if begin <= each.at < end]
+    return [(number, command) for number, command in enumerate(book.commands, start=1) if begin <= command.at < end]
 
 
 def _picture(recording: Recording, call: Call, latest: float) -> str:

@@ -1,6 +1,8 @@
-"""Runs a shift. Each call has an equal share of its time: some quiet, the fault, the page, the trainee's work.
+"""Runs a shift in its own process.
 
-What is not repaired when the share ends, a colleague repairs, so that the next fault meets a healthy cluster.
+Each call has an equal share of the time: a quiet period, the fault, the page, the trainee's work. A fault that is not
+repaired when the share ends is repaired automatically (by "a colleague"), so that the next fault meets a healthy
+cluster.
 """
 
 from __future__ import annotations
@@ -33,21 +35,27 @@ if TYPE_CHECKING:
 
 QUIET_SHARE = (0.02, 0.15)
 """The part of a call's time that passes before its fault."""
-LOOK_EVERY_SECONDS = 3.0
-SHOWS_SECONDS = 60.0
+POLL_SECONDS = 3.0
+EFFECT_TIMEOUT_SECONDS = 60.0
 ELECTION_SECONDS = 10.0
-"""After the lease."""
+"""Seconds that the leader race gets after the lease has expired."""
 
 
 def serve(lab: Lab) -> None:
-    """Run the shift that the lab's logbook describes, and write its report. What ends it early is in the logbook."""
+    """Run the shift that the lab's ``shift.json`` describes, and write its report.
+
+    A ``LabError`` that ends the shift early is recorded in that file, not raised.
+
+    Args:
+        lab: The lab of the shift.
+    """
     session, problem = None, ""
     with exam_mode.serving(lab.paths, exam=state.read(lab.paths).exam):
         try:
             shell_history.begin(lab)
             with recording.Session(lab, "shift").start() as session:
                 await_commit(session)
-                Duty(lab, session).run()
+                ShiftRunner(lab, session).run()
         except LabError as error:
             problem = str(error)
         shell_history.end(lab)
@@ -62,12 +70,17 @@ def serve(lab: Lab) -> None:
         )
 
 
-class Duty:
-    """The calls of one shift, while its client writes."""
+class ShiftRunner:
+    """The runner of the calls of one shift. Creating it records the start of the shift.
+
+    Args:
+        lab: The lab in which the faults are injected.
+        session: The running recording, whose client writes throughout the shift.
+    """
 
     def __init__(self, lab: Lab, session: Session) -> None:
         self._lab, self._session = lab, session
-        self._billed_until, self._billed = 0.0, frozenset[int]()
+        self._attributed_until, self._attributed_losses = 0.0, frozenset[int]()
         with changing(lab.paths) as book:
             book.began, book.recording = session.header.wall, str(session.path)
 
@@ -76,108 +89,123 @@ class Duty:
         return state.read(self._lab.paths)
 
     def run(self) -> None:
-        """Raises :class:`LabError` if the shift can't go on."""
-        book = self._book
-        dice, share = random.Random(book.seed), 60 * book.minutes / book.planned
-        due = 0.0
-        for cases in draw(book.seed, book.planned, book.chapters):
-            quiet = share * dice.uniform(*QUIET_SHARE)
-            self._rest(max(due, book.now) + quiet)
-            due = self._call(self._choose(cases), share - quiet)
+        """Run all planned calls, one after the other.
 
-    def _rest(self, until: float) -> None:
+        Raises:
+            LabError: The shift can't continue.
+        """
+        book = self._book
+        rng, share_seconds = random.Random(book.seed), 60 * book.minutes / book.planned
+        due_at = 0.0
+        for candidates in draw(book.seed, book.planned, book.chapters):
+            quiet_seconds = share_seconds * rng.uniform(*QUIET_SHARE)
+            self._wait_quietly(max(due_at, book.now) + quiet_seconds)
+            due_at = self._run_call(self._choose(candidates), share_seconds - quiet_seconds)
+
+    def _wait_quietly(self, until: float) -> None:
         while (book := self._book).now < until and not book.hurry:
             self._session.check()
             time.sleep(1.0)
 
-    def _choose(self, cases: Sequence[OnCallScenario]) -> OnCallScenario:
-        had = {call.case for call in self._book.calls}
-        fit = (case for case in cases if case.name not in had and self._wrong(case) is None)
-        return next(fit, CASES[FALSE_ALERT])
+    def _choose(self, candidates: Sequence[OnCallScenario]) -> OnCallScenario:
+        used_names = {call.case for call in self._book.calls}
+        possible = (
+            scenario
+            for scenario in candidates
+            if scenario.name not in used_names and self._first_finding(scenario) is None
+        )
+        return next(possible, CASES[FALSE_ALERT])
 
-    def _wrong(self, case: OnCallScenario) -> Finding | None:
+    def _first_finding(self, scenario: OnCallScenario) -> Finding | None:
         self._session.check()
-        return next((found for name in case.checks for found in run_check(self._lab, name).findings), None)
+        return next((finding for name in scenario.checks for finding in run_check(self._lab, name).findings), None)
 
-    def _call(self, case: OnCallScenario, seconds: float) -> float:
-        """One case from its fault to its bill. Returns when its time is up."""
+    def _run_call(self, scenario: OnCallScenario, seconds: float) -> float:
+        """Run one call from the fault to its points, and return the time at which it was due."""
         fault_at = self._book.now
-        values, found = self._break(case)
-        at_page = self._count() or Count()
+        values, description = self._inject(scenario)
+        at_page = self._count_losses() or Count()
         with changing(self._lab.paths) as book:
-            due = max(fault_at + seconds, book.now + seconds / 2)
-            book.calls.append(Call(case.page.translate(**values), fault_at, book.now, due))
+            due_at = max(fault_at + seconds, book.now + seconds / 2)
+            book.calls.append(Call(scenario.page.translate(**values), fault_at, book.now, due_at))
             book.hurry = False
-        while not self._look(case, found):
-            time.sleep(LOOK_EVERY_SECONDS)
+        while not self._update_call(scenario, description):
+            time.sleep(POLL_SECONDS)
         try:
-            self._tidy_up(case, values)
+            self._repair(scenario, values)
         finally:
-            self._bill(at_page)
-        return due
+            self._attribute_harm(at_page)
+        return due_at
 
-    def _break(self, case: OnCallScenario) -> tuple[dict[str, str], str]:
-        """Make the fault and wait for its effect. Returns the drawn values, and what is wrong in words."""
+    def _inject(self, scenario: OnCallScenario) -> tuple[dict[str, str], str]:
+        """Inject the fault, wait for its effect, and return the drawn values and a description of the fault."""
         lab = self._lab
-        if case.name == FALSE_ALERT:
+        if scenario.name == FALSE_ALERT:
             return {}, ""
-        if challenge := CHALLENGES.get(case.name):
+        if challenge := CHALLENGES.get(scenario.name):
             values = challenge.draw(self._book.seed, lab.topology, lab.patroni.known_leader())
             carry_out(lab, challenge.wrong, values)
-            finding = wait_until(lambda: self._wrong(case), what=case.name, timeout=SHOWS_SECONDS, every=1.0)
+            finding = wait_until(
+                lambda: self._first_finding(scenario), what=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
+            )
             return values, tr("seen from {node}: {message}", node=finding.node, message=finding.found)
-        incident = incidents.inject(lab, case.name, minutes=LONGEST_MINUTES)
-        # As a pager does, it leaves the cluster the time to help itself.
+        incident = incidents.inject(lab, scenario.name, minutes=LONGEST_MINUTES)
+        # Like a real pager, give the cluster time to recover by itself.
         time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
-        return {}, tr("{title}: {where}", title=incidents.kind_of(case.name).title, where=incident.where)
+        return {}, tr("{title}: {where}", title=incidents.kind_of(scenario.name).title, where=incident.where)
 
-    def _look(self, case: OnCallScenario, found: str) -> bool:
-        """Bring the open call up to date; whether that has closed it."""
-        before = self._book  # a wish to go on counts only for a look that began after it
-        wrong, commands = self._wrong(case), shell_history.so_far(self._lab, before.began)
+    def _update_call(self, case: OnCallScenario, description: str) -> bool:
+        """Bring the open call up to date, and return whether it is now closed."""
+        earlier_book = self._book  # a request to go on counts only for a poll that began after it
+        finding, commands = self._first_finding(case), shell_history.so_far(self._lab, earlier_book.began)
         with changing(self._lab.paths) as book:
             call = book.calls[-1]
-            book.commands = sorted({*book.commands, *commands}, key=lambda each: each.at)
-            signs = [each.at for each in book.commands if each.at > call.paged_at]
-            call.noticed_at = min(filter(None, (call.noticed_at, *signs)), default=None)
-            call.repaired_at = None if wrong else call.repaired_at or book.now
+            book.commands = sorted({*book.commands, *commands}, key=lambda command: command.at)
+            command_times = [command.at for command in book.commands if command.at > call.paged_at]
+            call.noticed_at = min(filter(None, (call.noticed_at, *command_times)), default=None)
+            call.repaired_at = None if finding else call.repaired_at or book.now
             if call.hints > call.hints_given:
-                call.hint = next_hint(wrong, call.hints - 1) if wrong else tr("Everything looks right now.")
+                call.hint = next_hint(finding, call.hints - 1) if finding else tr("Everything looks right now.")
                 call.hints_given = call.hints
-            if before.hurry or book.now > call.due_at or (before.calls[-1].answer and not wrong):
-                call.closed_at, call.case, call.causes, call.found = book.now, case.name, case.causes, found
+            if earlier_book.hurry or book.now > call.due_at or (earlier_book.calls[-1].answer and not finding):
+                call.closed_at, call.case, call.causes, call.found = book.now, case.name, case.causes, description
         return call.closed_at is not None
 
-    def _tidy_up(self, case: OnCallScenario, values: dict[str, str]) -> None:
-        if case.name in CHALLENGES and self._wrong(case):
-            for script in CHALLENGES[case.name].solution:
+    def _repair(self, scenario: OnCallScenario, values: dict[str, str]) -> None:
+        if scenario.name in CHALLENGES and self._first_finding(scenario):
+            for script in CHALLENGES[scenario.name].solution:
                 with suppress_and_log(LabError):  # the trainee may have done this step; the checks below decide
                     carry_out(self._lab, [script], values)
         incidents.heal(self._lab)
         try:
-            wait_until(lambda: not self._wrong(case), what=case.name, timeout=SHOWS_SECONDS, every=LOOK_EVERY_SECONDS)
-            await_commit(self._session, SHOWS_SECONDS)
+            wait_until(
+                lambda: not self._first_finding(scenario),
+                what=scenario.name,
+                timeout=EFFECT_TIMEOUT_SECONDS,
+                every=POLL_SECONDS,
+            )
+            await_commit(self._session, EFFECT_TIMEOUT_SECONDS)
         except WaitTimeoutError:
             raise LabError(tr("Your colleague could not repair the cluster either.")) from None
 
-    def _count(self) -> Count | None:
-        """None without a leader that answers."""
-        last = max(each.sequence for each in self._session.recording.attempts)
+    def _count_losses(self) -> Count | None:
+        """Count the lost commits on the leader; return None without a leader that answers."""
+        last_sequence = max(attempt.sequence for attempt in self._session.recording.attempts)
         with suppress_and_log(LabError):
             if (leader := self._lab.patroni.cluster().leader) and (accounts := self._session.account((), leader.node)):
-                return Count(frozenset(accounts[0].lost), last, leader.timeline or 0, leader.node)
+                return Count(frozenset(accounts[0].lost), last_sequence, leader.timeline or 0, leader.node)
         return None
 
-    def _bill(self, at_page: Count) -> None:
-        session, count, now, lost = self._session, self._count(), time.monotonic(), None
+    def _attribute_harm(self, at_page: Count) -> None:
+        session, count, now, lost = self._session, self._count_losses(), time.monotonic(), None
         if count:
-            new, self._billed = count.lost - self._billed, count.lost
-            commits = (each for each in session.recording.attempts if each.outcome == "acknowledged")
-            lost = [each for each in commits if each.sequence in new]
-        pauses = {at: seconds for at, seconds in pauses_of(session, now).items() if at > self._billed_until}
-        self._billed_until = max(pauses, default=self._billed_until)
+            new_losses, self._attributed_losses = count.lost - self._attributed_losses, count.lost
+            commits = (attempt for attempt in session.recording.attempts if attempt.outcome == "acknowledged")
+            lost = [attempt for attempt in commits if attempt.sequence in new_losses]
+        pauses = {at: seconds for at, seconds in pauses_of(session, now).items() if at > self._attributed_until}
+        self._attributed_until = max(pauses, default=self._attributed_until)
         with changing(self._lab.paths) as book:
-            call, zero = book.calls[-1], now - book.now
-            since_begin = {at - zero: seconds for at, seconds in pauses.items()}
-            call.by_fault, call.by_repair = divide(call, since_begin, lost, at_page)
+            call, shift_start = book.calls[-1], now - book.now
+            shift_pauses = {at - shift_start: seconds for at, seconds in pauses.items()}
+            call.by_fault, call.by_repair = divide(call, shift_pauses, lost, at_page)
             call.points = call.earned()

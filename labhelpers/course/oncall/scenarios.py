@@ -1,4 +1,4 @@
-"""What may happen in a shift: a challenge's fault, an incident, or nothing."""
+"""The scenarios of a shift (a challenge's fault, an incident, or a false alert), and how a seed draws them."""
 
 from __future__ import annotations
 
@@ -20,24 +20,31 @@ CAUSES = {
     "proxy": LazyText("HAProxy or PgBouncer"),
     "nothing": LazyText("a false alarm"),
 }
-"""The answers to "What was it?". They are always the same, so they give nothing away."""
+"""The causes that the trainee can name. They are the same for every page, so they give nothing away."""
 
 FALSE_ALERT = "false-alarm"
 _ORDERS = LazyText("A test order got no answer.")
 _PROBE = LazyText("A health check of the cluster has failed.")
-_WHOLE = ("06.arbiters", "12.alive", "06.writers", "04.cluster")
+_HEALTH_CHECKS = ("06.arbiters", "12.alive", "06.writers", "04.cluster")
 
 
 @dataclass(frozen=True, slots=True)
 class OnCallScenario:
-    """``name`` is a challenge's or an incident's. Each of ``causes`` is a right answer. It is repaired when its
-    ``checks`` pass."""
+    """One scenario that can occur during a shift.
+
+    Attributes:
+        name: The name of a challenge or of an incident, or ``FALSE_ALERT``.
+        chapter: The number of the chapter that teaches it; empty for the false alert.
+        page: The message that the trainee gets.
+        causes: The keys of ``CAUSES`` that count as a right answer.
+        checks: The names of the checks that pass once it is repaired.
+    """
 
     name: str
     chapter: str
     page: LazyText
     causes: tuple[str, ...]
-    checks: tuple[str, ...] = _WHOLE
+    checks: tuple[str, ...] = _HEALTH_CHECKS
 
 
 _INCIDENTS = (
@@ -50,25 +57,35 @@ _INCIDENTS = (
     OnCallScenario("patroni-crash", "12", _PROBE, ("patroni",)),
     OnCallScenario("patroni-frozen", "12", _PROBE, ("patroni",)),
 )
-"""Those that an administrator can repair. The cuts of the network are made on this machine, out of the nodes' reach."""
+"""The incidents that an administrator can repair. Network partitions are left out: they are made on this machine,
+out of the nodes' reach."""
 _CHALLENGES = tuple(
     OnCallScenario(
-        each.name, each.chapter, each.tells, tuple(dict.fromkeys(fault.cause for fault in each.faults)), each.checks
+        spec.name, spec.chapter, spec.tells, tuple(dict.fromkeys(fault.cause for fault in spec.faults)), spec.checks
     )
-    for each in CHALLENGES.values()
+    for spec in CHALLENGES.values()
 )
 CASES = {case.name: case for case in (*_INCIDENTS, *_CHALLENGES, OnCallScenario(FALSE_ALERT, "", _PROBE, ("nothing",)))}
 _MIX = ("incident", "challenge", "challenge", FALSE_ALERT, "incident", "challenge")
 
 
 def draw(seed: int, count: int, chapters: Collection[str]) -> list[list[OnCallScenario]]:
-    """For each of ``count`` calls, the cases of these chapters in the order of preference: a lab may lack what the
-    first needs, such as a backup. The last is always the false alarm."""
-    dice = random.Random(seed)
-    kinds = dice.sample([_MIX[number % len(_MIX)] for number in range(count)], count)
+    """Draw the scenarios of a shift.
+
+    Args:
+        seed: The same seed gives the same result.
+        count: The number of calls in the shift.
+        chapters: The numbers of the chapters whose scenarios may occur.
+
+    Returns:
+        For each call, the candidates in order of preference, because a lab may lack what the first needs, such as a
+        backup. The last candidate is always the false alert.
+    """
+    rng = random.Random(seed)
+    kinds = rng.sample([_MIX[number % len(_MIX)] for number in range(count)], count)
     pools = {"incident": (_INCIDENTS, _CHALLENGES), "challenge": (_CHALLENGES, _INCIDENTS), FALSE_ALERT: ()}
     return [
-        [case for pool in pools[kind] for case in dice.sample(pool, len(pool)) if case.chapter in chapters]
+        [scenario for pool in pools[kind] for scenario in rng.sample(pool, len(pool)) if scenario.chapter in chapters]
         + [CASES[FALSE_ALERT]]
         for kind in kinds
     ]

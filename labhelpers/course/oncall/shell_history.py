@@ -1,6 +1,6 @@
-"""Notes the commands that a person types on the nodes during a shift: in a shell, or after ``ssh NODE``.
+"""Logs the commands that a person types on the nodes during a shift: in a shell, or after ``ssh NODE``.
 
-Debian's bash reads ``/etc/bash.bashrc`` in both cases. The lab's own commands begin alike, and are left out.
+Debian's bash reads ``/etc/bash.bashrc`` in both cases. The lab's own commands share a prefix, and are left out.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 HOOK, LOG = "/etc/workshop-shift.sh", "/var/log/workshop-shift"
-ASK_SECONDS = 10.0
+COMMAND_TIMEOUT_SECONDS = 10.0
 LONGEST_CHARACTERS = 300
 
 _HOOK = rf"""
@@ -34,23 +34,44 @@ sed -i '1i . {HOOK}' /etc/bash.bashrc"""
 
 
 def begin(lab: Lab) -> None:
-    """From now on, in each new shell. Raises :class:`CommandFailedError`."""
-    lab.nodes.run(lab.topology.names, _INSTALL, timeout=ASK_SECONDS)
+    """Start logging the commands of each new shell on all nodes.
+
+    Args:
+        lab: The lab of the shift.
+
+    Raises:
+        CommandFailedError: The hook could not be installed on a node.
+    """
+    lab.nodes.run(lab.topology.names, _INSTALL, timeout=COMMAND_TIMEOUT_SECONDS)
 
 
 def so_far(lab: Lab, began: float) -> set[ShellCommand]:
-    """Those of the nodes that answer, in seconds since ``began`` (seconds since 1970), without the lab's passwords."""
-    found = set()
-    for answer in lab.nodes.try_run(lab.topology.names, f"tail -n 2000 {LOG}", timeout=ASK_SECONDS):
-        text = answer.stdout
+    """Collect the commands that were logged so far, from the nodes that answer.
+
+    Args:
+        lab: The lab of the shift.
+        began: The start of the shift, in seconds since 1970.
+
+    Returns:
+        The commands, timed in seconds since ``began``, with the lab's passwords hidden.
+    """
+    commands = set()
+    for result in lab.nodes.try_run(lab.topology.names, f"tail -n 2000 {LOG}", timeout=COMMAND_TIMEOUT_SECONDS):
+        text = result.stdout
         for secret in lab.paths.keys.glob("*.secret"):
             text = text.replace(lab.secret(secret.stem), "••••••••")
-        for at, typed in re.findall(r"^([0-9]{10}\.[0-9]+) (.+)", text, re.M):
-            shown = typed if len(typed) <= LONGEST_CHARACTERS else f"{typed[:LONGEST_CHARACTERS]} …"
-            found.add(ShellCommand(float(at) - began, answer.node, shown))
-    return found
+        for at, command_line in re.findall(r"^([0-9]{10}\.[0-9]+) (.+)", text, re.M):
+            short_line = (
+                command_line if len(command_line) <= LONGEST_CHARACTERS else f"{command_line[:LONGEST_CHARACTERS]} …"
+            )
+            commands.add(ShellCommand(float(at) - began, result.node, short_line))
+    return commands
 
 
 def end(lab: Lab) -> None:
-    """On the nodes that answer."""
-    lab.nodes.try_run(lab.topology.names, _REMOVE, timeout=ASK_SECONDS)
+    """Stop logging commands and delete the log, on the nodes that answer.
+
+    Args:
+        lab: The lab of the shift.
+    """
+    lab.nodes.try_run(lab.topology.names, _REMOVE, timeout=COMMAND_TIMEOUT_SECONDS)

@@ -1,4 +1,4 @@
-"""The file of a shift, ``shift.json``. Its times are seconds since the shift began."""
+"""The state of a shift, which is stored in ``shift.json``. Times are in seconds since the shift began."""
 
 from __future__ import annotations
 
@@ -19,13 +19,18 @@ BUDGET_SECONDS = 300.0
 """The outage that a shift may cost."""
 NOTICE_SECONDS = 120.0
 HARMLESS_SECONDS = 15.0
-"""A repair may need a switchover or a restart."""
+"""The longest outage of a harmless repair, which may need a switchover or a restart."""
 POINTS = 10
 
 
 @dataclass(slots=True)
 class Harm:
-    """Seconds without writes, and lost commits; None: they could not be counted."""
+    """The cost of a fault or of a repair.
+
+    Attributes:
+        seconds: The time without writes.
+        lost: The number of lost commits, or None if they could not be counted.
+    """
 
     seconds: float = 0.0
     lost: int | None = 0
@@ -33,6 +38,14 @@ class Harm:
 
 @dataclass(frozen=True, slots=True)
 class ShellCommand:
+    """A command that the trainee typed on a node.
+
+    Attributes:
+        at: The time at which it was typed.
+        node: The node's name.
+        text: The command line.
+    """
+
     at: float
     node: str
     text: str
@@ -40,8 +53,31 @@ class ShellCommand:
 
 @dataclass(slots=True)
 class Call:
-    """One page and what followed. ``case``, ``causes`` and ``found`` give it away, so they are empty until it is
-    closed. A time that is None has not come."""
+    """One page and what followed.
+
+    A time is None until it has come. ``case``, ``causes`` and ``found`` reveal the fault, so they are empty until the
+    call is closed.
+
+    Attributes:
+        page: The message that the trainee got.
+        fault_at: When the injection of the fault began.
+        paged_at: When the page was sent.
+        due_at: When the time for the repair ends.
+        noticed_at: When the trainee first reacted.
+        named_at: When the trainee last named a cause.
+        repaired_at: Since when the scenario's checks pass.
+        closed_at: When the call was closed.
+        answer: The cause that the trainee named last.
+        hints: The number of hints that the trainee requested.
+        hint: The text of the latest hint.
+        hints_given: The number of requests that the shift's process has answered.
+        case: The scenario's name.
+        causes: The causes that count as a right answer.
+        found: A description of what was wrong.
+        by_fault: The harm that the fault did.
+        by_repair: The harm that the repair did.
+        points: The points earned.
+    """
 
     page: str
     fault_at: float
@@ -63,23 +99,42 @@ class Call:
     points: int = 0
 
     def earned(self) -> int:
-        """1 for noticing within two minutes, 3 for the cause, 4 for the repair, 2 if it did no harm; a hint costs 1.
+        """Return the points that the trainee has earned for this call.
 
-        Whoever has not noticed a page earns nothing, even if there was nothing to repair.
+        Noticing within two minutes earns 1, the cause 3, the repair 4, and 2 more if it did no harm; a hint costs 1. A
+        page that was not noticed earns nothing, even if there was nothing to repair.
+
+        Returns:
+            The points, from 0 to ``POINTS``.
         """
         if self.noticed_at is None:
             return 0
-        repaired = self.repaired_at is not None
-        harmless = repaired and self.by_repair.lost == 0 and self.by_repair.seconds <= HARMLESS_SECONDS
-        soon = self.noticed_at - self.paged_at <= NOTICE_SECONDS
-        return max(0, soon + 3 * (self.answer in self.causes) + 4 * repaired + 2 * harmless - self.hints)
+        is_repaired = self.repaired_at is not None
+        is_harmless = is_repaired and self.by_repair.lost == 0 and self.by_repair.seconds <= HARMLESS_SECONDS
+        is_prompt = self.noticed_at - self.paged_at <= NOTICE_SECONDS
+        return max(0, is_prompt + 3 * (self.answer in self.causes) + 4 * is_repaired + 2 * is_harmless - self.hints)
 
 
 @dataclass(slots=True)
 class Logbook:
-    """``back``, ``kept_as``: the id and the name of the save from before. ``began``: seconds since 1970.
+    """The state of one shift, shared by its process and the trainee's commands.
 
-    ``hurry``: the trainee wants the next page now. ``problem``: why the shift ended early.
+    Attributes:
+        seed: The seed from which the scenarios are drawn.
+        minutes: The planned duration.
+        chapters: The numbers of the chapters whose scenarios may occur.
+        exam: True if hints, heal and goto are refused.
+        back: The id of the snapshot from before the shift.
+        kept_as: The name of that snapshot.
+        planned: The planned number of calls.
+        began: The start, in seconds since 1970; 0 until the shift has begun.
+        hurry: True if the trainee wants the next page now.
+        is_over: True once the shift has ended.
+        was_reported: True once the result was shown to the trainee.
+        problem: Why the shift ended early; otherwise empty.
+        recording: The path of the shift's recording.
+        calls: The calls so far, oldest first.
+        commands: The commands that the trainee typed on the nodes, in time order.
     """
 
     seed: int
@@ -100,32 +155,61 @@ class Logbook:
 
     @property
     def now(self) -> float:
+        """The seconds since the shift began."""
         return time.time() - self.began
 
     @property
     def open_call(self) -> Call | None:
+        """The call that is not closed yet, or None."""
         return next((call for call in self.calls if call.closed_at is None), None)
 
     @property
     def points(self) -> int:
+        """The sum of the points of all calls."""
         return sum(call.points for call in self.calls)
 
     @property
     def outage_seconds(self) -> float:
+        """The total time without writes, caused by faults and by repairs."""
         return sum(call.by_fault.seconds + call.by_repair.seconds for call in self.calls)
 
 
 def path_of(paths: LabPaths) -> Path:
+    """Return the path of a lab's shift file.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        The path of ``shift.json``, which need not exist.
+    """
     return paths.root / "shift.json"
 
 
 def last(paths: LabPaths) -> Logbook | None:
-    """The present shift, or the last one, if there is any."""
+    """Read the state of the present or the last shift, if there is one.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        The state, or None.
+    """
     return state_files.try_read(path_of(paths), Logbook)
 
 
 def read(paths: LabPaths) -> Logbook:
-    """The present shift, or the last one. Raises :class:`LabError` if there is none."""
+    """Read the state of the present or the last shift.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        The state.
+
+    Raises:
+        LabError: There is no shift.
+    """
     book = last(paths)
     if book is None:
         raise LabError(tr("No shift is under way. Begin one: {begin}", begin=command_hint("shift")))
@@ -134,7 +218,17 @@ def read(paths: LabPaths) -> Logbook:
 
 @contextmanager
 def changing(paths: LabPaths) -> Iterator[Logbook]:
-    """The logbook, which is written at the end of the block. Raises :class:`LabError`."""
+    """Lock the shift's state for a change, and write it at the end of the block.
+
+    Args:
+        paths: The lab's paths.
+
+    Yields:
+        The state, to be changed in place.
+
+    Raises:
+        LabError: There is no shift, or the lock was not released in time.
+    """
     with held(paths.root / "shift.json.lock", timeout=30):
         book = read(paths)
         yield book

@@ -12,10 +12,14 @@ TRIALS = 3
 
 @dataclass(frozen=True, slots=True)
 class AcceptanceTest:
-    """An incident, and the longest outage that the customer accepts for it, in seconds.
+    """An incident, and the longest outage that the customer accepts for it.
 
-    In ``nodes``, ``{replica}`` is the synchronous standby if there is one, and ``{other}`` the other replica. If the
-    client is not disturbed within ``shows_within`` seconds, the trial is over.
+    Attributes:
+        incident: The incident's name.
+        longest_seconds: The longest accepted outage.
+        nodes: The incident's arguments, separated by spaces. ``{leader}`` is the leader, ``{replica}`` the
+            synchronous standby if there is one, and ``{other}`` the other replica.
+        shows_within: Seconds after which the test ends if the client was not disturbed.
     """
 
     incident: str
@@ -26,9 +30,15 @@ class AcceptanceTest:
 
 @dataclass(frozen=True, slots=True)
 class CaseStudy:
-    """``always``: the trials that the usual mistakes fail; the others are ``drawn``.
+    """A customer's requirement, with its acceptance tests.
 
-    ``proxy_port``: the application uses that port of the backup server, and has no time limit.
+    Attributes:
+        wish: The requirement, in the customer's words.
+        may_lose: True if the customer accepts lost commits.
+        always: The tests that are always run, because the usual mistakes fail them.
+        drawn: The tests from which the others are drawn.
+        needs: The names of the checks that must pass before the tests.
+        proxy_port: If set, the application connects to this port of the backup server, and has no timeout.
     """
 
     wish: LazyText
@@ -39,9 +49,16 @@ class CaseStudy:
     proxy_port: int | None = None
 
     def draw(self, seed: int) -> list[AcceptanceTest]:
-        """Three trials: the same seed, the same ones in the same order."""
-        dice = random.Random(seed)
-        return dice.sample([*self.always, *dice.sample(self.drawn, TRIALS - len(self.always))], TRIALS)
+        """Select the tests to run.
+
+        Args:
+            seed: The seed of the random generator. The same seed gives the same tests in the same order.
+
+        Returns:
+            Three tests, including those of ``always``.
+        """
+        generator = random.Random(seed)
+        return generator.sample([*self.always, *generator.sample(self.drawn, TRIALS - len(self.always))], TRIALS)
 
 
 def acceptance_tests(longest_seconds: float, *incidents: str, shows_within: float = 15.0) -> tuple[AcceptanceTest, ...]:
@@ -59,5 +76,12 @@ def acceptance_tests(longest_seconds: float, *incidents: str, shows_within: floa
 
 
 def isolated_leader(longest_seconds: float) -> AcceptanceTest:
-    """Build the test that partitions the leader from all other nodes, with the longest accepted outage in seconds."""
+    """Build the test that partitions the leader from all other nodes.
+
+    Args:
+        longest_seconds: The longest outage that the customer accepts.
+
+    Returns:
+        A test that waits up to 60 s for the outage to begin.
+    """
     return AcceptanceTest("partition", longest_seconds, "{leader} {replica},{other},etcd,backup", 60.0)

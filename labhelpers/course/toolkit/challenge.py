@@ -15,15 +15,18 @@ if TYPE_CHECKING:
     from labhelpers.lab.nodes.topology import Topology
 
 A_REPLICA = ("replica",)
-"""Choices for a value: any database node that is not the leader when the challenge begins."""
-SCRIPT_SECONDS = 120.0
+"""Choices for a value: any PostgreSQL node that is not the leader when the challenge begins."""
+SCRIPT_TIMEOUT_SECONDS = 120.0
 
 
 @dataclass(frozen=True, slots=True)
 class Script:
-    """A bash script for one node, as ``user``. The drawn values are its variables.
+    """A bash script for one node. The challenge's drawn values are its environment variables.
 
-    ``where`` is a node's name, ``leader``, or the name of the drawn value that has the node.
+    Attributes:
+        where: A node's name, ``leader``, or the name of the drawn value that holds the node.
+        text: The script's source.
+        user: The user who runs it.
     """
 
     where: str
@@ -31,11 +34,29 @@ class Script:
     user: str = "root"
 
     def node(self, values: Mapping[str, str], leader: str | None) -> str:
+        """Resolve ``where`` to a node.
+
+        Args:
+            values: The challenge's drawn values, by name.
+            leader: The current leader, if there is one.
+
+        Returns:
+            The name of the node on which the script runs.
+        """
         return leader or self.where if self.where == "leader" else values.get(self.where, self.where)
 
 
 def changed(where: str, path: str, script: str) -> Script:
-    """A script that changes a file, whose path is in ``$f``. It fails if the file does not change."""
+    """Build a script that changes a file, and fails if the file does not change.
+
+    Args:
+        where: The node, as for ``Script``.
+        path: The file's path.
+        script: Shell commands that change the file ``$f``.
+
+    Returns:
+        A script that runs as root.
+    """
     return Script(where, f'f={path}\nbefore=$(md5sum <$f)\n{script}\n[ "$(md5sum <$f)" != "$before" ]')
 
 
@@ -68,13 +89,17 @@ def run_sql(*statements: str, database: str = "postgres") -> Script:
 
 @dataclass(frozen=True, slots=True)
 class RepairableFault:
-    """A fault and its repair. ``draws`` has the choices for each value.
+    """A fault and its repair.
 
-    The repair uses a drawn value only to name a node, because a trainee does not know the values.
+    Attributes:
+        cause: The fault's cause, as a trainee on call names it (``labhelpers.course.oncall.scenarios.CAUSES``).
+        wrong: The scripts that inject the fault.
+        repair: The scripts that repair it. They use a drawn value only to name a node, because a trainee does not
+            know the values.
+        draws: The choices for each random value, by its name.
     """
 
     cause: str
-    """Where it lies, as a trainee on call names it (:data:`labhelpers.course.oncall.scenarios.CAUSES`)."""
     wrong: tuple[Script, ...]
     repair: tuple[Script, ...]
     draws: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -82,9 +107,15 @@ class RepairableFault:
 
 @dataclass(frozen=True, slots=True)
 class Challenge:
-    """A challenge: its faults, and their symptom in two sentences, without a command and without the cause.
+    """A challenge: faults that the trainee has to find and repair from their symptom.
 
-    ``{name}`` in a sentence is a drawn value. ``checks`` pass before it and after it.
+    Attributes:
+        name: The name by which a trainee starts it.
+        tells: The symptom in two sentences, without a command and without the cause. ``{name}`` is a drawn value.
+        faults: The faults, in the order of their injection.
+        checks: The names of the checks that pass before the challenge and after its repair.
+        proof: The test that the repaired lab must pass.
+        chapter: The number of the chapter that declares it, set by ``ChapterSpec``.
     """
 
     name: str
@@ -93,25 +124,44 @@ class Challenge:
     checks: tuple[str, ...]
     proof: Proof = SWITCHOVERS
     chapter: str = ""
-    """The number of the chapter that declares it, set by :class:`ChapterSpec`."""
 
     def symptom(self, values: Mapping[str, str]) -> str:
+        """Describe the symptom.
+
+        Args:
+            values: The drawn values, by name.
+
+        Returns:
+            The description, in the current language.
+        """
         return self.tells.translate(**values)
 
     @property
     def draws(self) -> dict[str, Sequence[str]]:
+        """The choices for each random value of all faults, by its name."""
         return {name: choices for fault in self.faults for name, choices in fault.draws.items()}
 
     def draw(self, seed: int, topology: Topology, leader: str | None) -> dict[str, str]:
-        """Draw the values for that seed: they are the same in every lab with the same leader."""
-        dice = random.Random(f"{self.name} {seed}")
+        """Draw the random values. A seed gives the same values in every lab with the same leader.
+
+        Args:
+            seed: The seed of the random generator.
+            topology: The lab's nodes.
+            leader: The current leader, which ``A_REPLICA`` excludes.
+
+        Returns:
+            The values, by name.
+        """
+        generator = random.Random(f"{self.name} {seed}")
         replicas = topology.replicas(leader)
         return {
-            name: dice.choice(replicas if choices == A_REPLICA else choices) for name, choices in self.draws.items()
+            name: generator.choice(replicas if choices == A_REPLICA else choices)
+            for name, choices in self.draws.items()
         }
 
     @property
     def wrong(self) -> tuple[Script, ...]:
+        """The scripts that inject all faults, in order."""
         return tuple(script for fault in self.faults for script in fault.wrong)
 
     @property
@@ -121,8 +171,17 @@ class Challenge:
 
 
 def carry_out(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) -> None:
-    """Run the scripts one after the other. Raises :class:`CommandFailedError`."""
+    """Run scripts one after the other.
+
+    Args:
+        lab: The lab on whose nodes they run.
+        scripts: The scripts of faults or of repairs.
+        values: The challenge's drawn values, passed as environment variables.
+
+    Raises:
+        CommandFailedError: A script failed.
+    """
     for script in scripts:
         node = script.node(values, lab.patroni.known_leader())
         text = f"set -e -o pipefail\n{script.text}"
-        lab.nodes[node].run(text, user=script.user, login=True, env=values, timeout=SCRIPT_SECONDS)
+        lab.nodes[node].run(text, user=script.user, login=True, env=values, timeout=SCRIPT_TIMEOUT_SECONDS)

@@ -58,29 +58,49 @@ class Check:
         return None if self.chapter in (START, TASK) else self.chapter
 
     def alias(self, name: str) -> Check:
-        """Return the same check under another name, for a later chapter that repeats it."""
+        """Copy the check under another name, for a later chapter that repeats it.
+
+        Args:
+            name: The name of the copy.
+
+        Returns:
+            A check with the same title and body.
+        """
         return replace(self, name=name)
 
     def run(self, lab: Lab) -> CheckResult:
-        """Run the check once. An unreachable node or service is a finding, never an exception."""
+        """Run the check once. An unreachable node or service is a finding, never an exception.
+
+        Args:
+            lab: The lab to inspect.
+
+        Returns:
+            The check with its findings.
+        """
         return CheckResult(self, tuple(_findings(lab, self)))
 
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """What one check found. No findings: passed."""
+    """The result of running one check.
+
+    Attributes:
+        check: The check that was run.
+        findings: The problems, from cause to consequence; empty if the check passed.
+    """
 
     check: Check
     findings: tuple[Finding, ...]
 
     @property
     def passed(self) -> bool:
+        """True if there is no finding."""
         return not self.findings
 
     def to_ledger(self) -> progress_log.CheckEntry:
-        """The entry for the trainee's ledger."""
-        wrong = tuple(dict.fromkeys(finding.key for finding in self.findings))
-        return progress_log.CheckEntry(self.check.name, self.passed, wrong, chapter=self.check.own_chapter)
+        """Return the entry for the trainee's progress log."""
+        keys = tuple(dict.fromkeys(finding.key for finding in self.findings))
+        return progress_log.CheckEntry(self.check.name, self.passed, keys, chapter=self.check.own_chapter)
 
 
 def check(name: str, *, title: LazyText) -> Callable[[Body], Check]:
@@ -103,9 +123,9 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
         yield why_silent(lab, error.node) or no_answer(error)
     except LabError as error:
         node = _node_of(error)
-        silent = why_silent(lab, node) if node else None
-        if silent:
-            yield silent
+        node_problem = why_silent(lab, node) if node else None
+        if node_problem:
+            yield node_problem
             return
         yield Finding(
             "unknown",
@@ -119,7 +139,7 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
 
 
 def _node_of(error: LabError) -> str:
-    """The node that an error is about; "" if it names none."""
+    """Return the node that an error is about, or an empty string if it names none."""
     node = getattr(error, "node", None)
     if isinstance(node, str):
         return node

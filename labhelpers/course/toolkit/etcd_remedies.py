@@ -1,7 +1,7 @@
 """The remedies for findings about etcd.
 
-**Invariant.** No remedy deletes working data. If the others form a running cluster, or an arbiter holds Patroni's keys,
-only the member outside joins again, and the others keep their data.
+**Invariant.** No remedy deletes working data. If the other etcd members form a running cluster, or one of them holds
+Patroni's keys, only the member outside the cluster joins again, and the others keep their data.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from labhelpers.lab.diagnosis.etcd_members import DATA
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-FOUND_AGAIN = f"systemctl stop etcd\nrm -rf {DATA}\nsystemctl start --no-block etcd"
-MAKE_ROOM = """\
+WIPE_AND_RESTART = f"systemctl stop etcd\nrm -rf {DATA}\nsystemctl start --no-block etcd"
+RECLAIM_SPACE = """\
 revision=$(etcdctl endpoint status -w json | jq '.[0].Status.header.revision')
 etcdctl compact --physical $revision
 etcdctl defrag --cluster
@@ -29,9 +29,17 @@ etcdctl alarm disarm"""
 
 
 def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
-    """How to return an arbiter to the others' cluster: the instructions, and the commands to type."""
-    holders = _holders(lab)
-    others, members = _others(lab, node, holders)
+    """Explain how to return an etcd member to the cluster of the other members.
+
+    Args:
+        lab: The lab whose etcd members are inspected.
+        node: The etcd node that is outside the cluster.
+
+    Returns:
+        The instructions, and the cell to type.
+    """
+    holders = _nodes_with_keys(lab)
+    others, members = _working_cluster(lab, node, holders)
     if others:
         return (
             tr(
@@ -52,18 +60,18 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
         )
     return (
         tr("Only with an empty data directory. Stop all three, wipe their data, then start them together."),
-        on_cell("etcd", FOUND_AGAIN),
+        on_cell("etcd", WIPE_AND_RESTART),
     )
 
 
-def _holders(lab: Lab) -> list[str]:
-    """The arbiters whose files contain Patroni's keys. Neither a running etcd nor a majority is needed to find them."""
+def _nodes_with_keys(lab: Lab) -> list[str]:
+    """Return the etcd nodes whose files contain Patroni's keys. This needs no running etcd and no quorum."""
     facts, _ = run_probes(lab, lab.topology.etcd, {"keys": f"grep -rqaF /{lab.topology.scope}/ {DATA}"})
     return [node for node, fact in facts.items() if fact.ok("keys")]
 
 
-def _others(lab: Lab, node: str, holders: Iterable[str]) -> tuple[list[str], tuple[EtcdMember, ...]]:
-    """The arbiters whose cluster works without ``node``, and its members.
+def _working_cluster(lab: Lab, node: str, holders: Iterable[str]) -> tuple[list[str], tuple[EtcdMember, ...]]:
+    """Return the nodes and the members of the etcd cluster that works without ``node``.
 
     A cluster of one member counts only if it has Patroni's keys; otherwise it was created by mistake.
     """
@@ -79,31 +87,40 @@ def _others(lab: Lab, node: str, holders: Iterable[str]) -> tuple[list[str], tup
             continue
         clusters.setdefault(status.cluster_id, []).append(other)
     working = {
-        cluster: nodes for cluster, nodes in clusters.items()
-        if len(members[cluster]) > 1 or set(nodes) & set(holders)
-    }  # fmt: skip
+        cluster: nodes for cluster, nodes in clusters.items() if len(members[cluster]) > 1 or set(nodes) & set(holders)
+    }
     if not working:
         return [], ()
-    cluster = max(working, key=lambda each: (bool(set(working[each]) & set(holders)), len(working[each])))
+    cluster = max(
+        working, key=lambda cluster_id: (bool(set(working[cluster_id]) & set(holders)), len(working[cluster_id]))
+    )
     return working[cluster], members[cluster]
 
 
-def etcd_wide_findings(lab: Lab, troubles: Iterable[Problem]) -> Iterator[Finding]:
-    """The findings about etcd as a whole: it answers and has a majority, but nothing can be written."""
-    for trouble in troubles:
-        if trouble.kind not in _HINTS:
+def etcd_wide_findings(lab: Lab, problems: Iterable[Problem]) -> Iterator[Finding]:
+    """Report the problems of etcd as a whole: it answers and has a quorum, but accepts no writes.
+
+    Args:
+        lab: The diagnosed lab.
+        problems: The problems that the diagnosis found. Those of other kinds are skipped.
+
+    Yields:
+        A finding for each problem of space quota, corruption or authentication.
+    """
+    for problem in problems:
+        if problem.kind not in _HINTS:
             continue
-        hint, second, command = _HINTS[trouble.kind]()
+        hint, second, command = _HINTS[problem.kind]()
         expected = tr("etcd accepts writes")
         node = lab.topology.etcd[0]
-        yield Finding(trouble.kind, node, trouble.text, expected, hint, second, on_cell(node, command))
+        yield Finding(problem.kind, node, problem.text, expected, hint, second, on_cell(node, command))
 
 
 _HINTS = {
     "etcd-full": lambda: (
         tr("What does etcdctl alarm list say? See “space quota” in etcd's manual."),
         tr("Compact the old revisions, defragment, then disarm the alarm. No key loses its value."),
-        MAKE_ROOM,
+        RECLAIM_SPACE,
     ),
     "etcd-corrupt": lambda: (
         tr("What does etcdctl alarm list say, and of which member?"),

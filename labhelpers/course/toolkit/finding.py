@@ -1,4 +1,4 @@
-"""What a check reports about one mistake."""
+"""The ``Finding`` class, in which a check reports one problem."""
 
 from __future__ import annotations
 
@@ -7,10 +7,16 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that is not as it should be, in the reader's language.
+    """One problem that a check found, described in the reader's language.
 
-    ``key`` names the kind of mistake and is the same in every language: tests and statistics go by it. ``hint`` says
-    where to look, ``second`` what to do, ``command`` is what to type.
+    Attributes:
+        key: The kind of problem. It is the same in every language, and tests and statistics rely on it.
+        node: The node that has the problem.
+        found: The observed state.
+        expected: The correct state.
+        hint: The first hint: where to look.
+        second: The second hint: what to do.
+        command: The third hint: what to type.
     """
 
     key: str

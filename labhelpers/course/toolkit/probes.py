@@ -1,5 +1,4 @@
-"""Queries for checks: collects many facts from the nodes in one round trip, and makes the findings that all checks
-share."""
+"""Helpers for checks: collect facts from the nodes in one round trip, and build the findings that checks share."""
 
 from __future__ import annotations
 
@@ -9,7 +8,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import MAIN, command_hint
-from labhelpers.common.errors import PatroniRefusedError, PostgresUnreachableError, ServiceUnreachableError, letting_in
+from labhelpers.common.errors import (
+    PatroniRefusedError,
+    PostgresUnreachableError,
+    ServiceUnreachableError,
+    rest_api_access_hint,
+)
 from labhelpers.common.i18n import tr
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
@@ -23,65 +27,107 @@ _MARK = "=====workshop:"
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """What one node answered to named questions: each command's output, stripped, and its exit status."""
+    """One node's results of named probes. Indexing returns a probe's output, or an empty string.
+
+    Attributes:
+        texts: The stripped output of each command, by the probe's name.
+        statuses: The exit status of each command, by the probe's name.
+    """
 
     texts: Mapping[str, str]
     statuses: Mapping[str, int]
 
-    def __getitem__(self, question: str) -> str:
-        return self.texts.get(question, "")
+    def __getitem__(self, name: str) -> str:
+        return self.texts.get(name, "")
 
-    def ok(self, question: str) -> bool:
-        """Whether the command of that question succeeded."""
-        return self.statuses.get(question) == 0
+    def ok(self, name: str) -> bool:
+        """Return whether a probe succeeded.
+
+        Args:
+            name: The probe's name.
+
+        Returns:
+            True if its command exited with status 0.
+        """
+        return self.statuses.get(name) == 0
 
 
-def run_probes(lab: Lab, nodes: Iterable[str], questions: Mapping[str, str]) -> tuple[dict[str, Facts], list[Finding]]:
-    """Run each question's command on each node, in one round trip a node.
+def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tuple[dict[str, Facts], list[Finding]]:
+    """Run several shell commands on each node, in one round trip per node.
 
-    Returns the facts of the nodes that answered, and a finding for each that did not.
+    Args:
+        lab: The lab to inspect.
+        nodes: The names of the nodes.
+        probes: The shell commands, by a name of the caller's choice.
+
+    Returns:
+        The facts of the nodes that answered, by node, and a finding for each node that did not.
     """
     script = "".join(
         f"echo '{_MARK}{name}'\n( {command}\n) 2>/dev/null </dev/null\nstatus=$?\necho\necho \"{_MARK}$status\"\n"
-        for name, command in questions.items()
+        for name, command in probes.items()
     )
     facts: dict[str, Facts] = {}
-    silent: list[Finding] = []
+    findings: list[Finding] = []
     for result in lab.nodes.try_run(list(nodes), script, timeout=PROBE_SECONDS):
         if result.exited is None:
-            silent.append(why_silent(lab, result.node) or _silent(lab, result.node, result.error or ""))
+            findings.append(why_silent(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
         else:
             facts[result.node] = _read(result.stdout)
-    return facts, silent
+    return facts, findings
 
 
 def _read(output: str) -> Facts:
     texts: dict[str, str] = {}
     statuses: dict[str, int] = {}
-    question: str | None = None
+    name: str | None = None
     lines: list[str] = []
     for line in output.splitlines():
         if line.startswith(_MARK):
             rest = line[len(_MARK) :]
-            if question is None:
-                question, lines = rest, []
+            if name is None:
+                name, lines = rest, []
             else:
-                texts[question], statuses[question] = "\n".join(lines).strip(), int(rest or 1)
-                question = None
+                texts[name], statuses[name] = "\n".join(lines).strip(), int(rest or 1)
+                name = None
         else:
             lines.append(line)
     return Facts(texts, statuses)
 
 
 def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
-    """Each line that the script prints, with its node. Raises :class:`CommandFailedError`."""
+    """Run a script on several nodes, and iterate over the lines of its output.
+
+    Args:
+        lab: The lab to inspect.
+        nodes: The names of the nodes.
+        script: The shell script.
+        user: The user to run it as; None for the default user.
+
+    Yields:
+        The node and the line.
+
+    Raises:
+        CommandFailedError: The script failed on a node.
+    """
     for result in lab.nodes.run(list(nodes), script, user=user, timeout=PROBE_SECONDS):
         yield from ((result.node, line) for line in result.stdout.splitlines())
 
 
 def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
-    """Each row that a superuser gets in the application's database, with its node. Raises
-    :class:`CommandFailedError`."""
+    """Run a query as a superuser in the application's database, on several nodes.
+
+    Args:
+        lab: The lab to inspect.
+        nodes: The names of the PostgreSQL nodes.
+        sql: The query.
+
+    Returns:
+        An iterator over each row's node and text, as ``psql -At`` prints it.
+
+    Raises:
+        CommandFailedError: The query failed on a node; raised during the iteration.
+    """
     return printed(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
 
 
@@ -90,7 +136,15 @@ NODE_AWAY = ("node-frozen", "node-stopped", "node-absent", "node-silent")
 
 
 def node_finding(lab: Lab, node: str) -> Finding | None:
-    """The finding that the node does not run, with its remedy; None if it runs."""
+    """Report a node that does not run.
+
+    Args:
+        lab: The lab to inspect.
+        node: The node's name.
+
+    Returns:
+        The finding with its remedy, or None if the node runs or is not in this lab.
+    """
     if node not in lab.topology.names:
         return None
     state = lab.containers.state(node)
@@ -118,30 +172,52 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
 
 
 def why_silent(lab: Lab, node: str) -> Finding | None:
-    """The finding that explains why something on the node did not answer: the node does not run, or its PostgreSQL
-    answers nobody new. None if neither is the case."""
+    """Explain why a service on a node did not answer.
+
+    Args:
+        lab: The lab to inspect.
+        node: The node's name.
+
+    Returns:
+        The finding that the node does not run, or that its PostgreSQL answers no new connection; None if neither is
+        the case.
+    """
     if finding := node_finding(lab, node):
         return finding
-    databases = [node] if node in lab.topology.postgres else []
-    return next(map(hanging, without_answer(lab.nodes, databases, lab.topology)), None)
+    postgres_nodes = [node] if node in lab.topology.postgres else []
+    return next(map(hanging, without_answer(lab.nodes, postgres_nodes, lab.topology)), None)
 
 
-def hanging(trouble: Problem) -> Finding:
-    """The finding that a node's PostgreSQL answers no new connection."""
-    node = trouble.node or ""
+def hanging(problem: Problem) -> Finding:
+    """Build the finding that a node's PostgreSQL answers no new connection.
+
+    Args:
+        problem: The problem, as the diagnosis reports it.
+
+    Returns:
+        The finding, with the problem's remedy.
+    """
+    node = problem.node or ""
     return Finding(
-        trouble.kind,
+        problem.kind,
         node,
-        trouble.text,
+        problem.text,
         tr("{service} answers", service="PostgreSQL"),
         tr("In which state are its processes? ps -C postgres -o pid,stat,args"),
         tr("Let the process go on, or find out what it waits for."),
-        on_cell(node, trouble.remedy),
+        on_cell(node, problem.remedy),
     )
 
 
 def no_answer(error: ServiceUnreachableError) -> Finding:
-    """The finding that a service on a running node does not answer or refuses access."""
+    """Build the finding that a service on a running node does not answer or refuses access.
+
+    Args:
+        error: The error of the service's client.
+
+    Returns:
+        A finding with the key ``service-silent`` or ``rest-protected``.
+    """
     if isinstance(error, PatroniRefusedError):
         return Finding(
             "rest-protected",
@@ -149,7 +225,7 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
             tr("Patroni refuses the request ({reason})", reason=error.reason),
             tr("Patroni answers this machine"),
             tr("What does its file say below restapi?"),
-            letting_in(),
+            rest_api_access_hint(),
             on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml"),
         )
     unit = {"etcd": "etcd", "Patroni": "'patroni@*'", "PostgreSQL": "'postgresql@*' 'patroni@*'"}[error.service]
@@ -164,7 +240,7 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
     )
 
 
-def _silent(lab: Lab, node: str, reason: str) -> Finding:
+def _no_ssh_finding(lab: Lab, node: str, reason: str) -> Finding:
     return Finding(
         "node-silent",
         node,
@@ -177,7 +253,15 @@ def _silent(lab: Lab, node: str, reason: str) -> Finding:
 
 
 def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
-    """The findings for the nodes that do not run."""
+    """Check that nodes are running.
+
+    Args:
+        lab: The lab to inspect.
+        nodes: The names of the nodes.
+
+    Yields:
+        A finding for each node that does not run.
+    """
     for node in nodes:
         finding = node_finding(lab, node)
         if finding:
@@ -185,12 +269,27 @@ def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
 
 
 def leader_or_first(lab: Lab) -> str:
-    """The node that stands for the cluster: its leader or, without one, its first member."""
+    """Return the node that a finding about the whole cluster names.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The leader or, without one, the first PostgreSQL node.
+    """
     return lab.patroni.leader() or lab.topology.postgres[0]
 
 
 def accepts_writes(lab: Lab, node: str) -> bool:
-    """Whether the node's PostgreSQL accepts writes; one that does not answer accepts none."""
+    """Return whether a node's PostgreSQL accepts writes.
+
+    Args:
+        lab: The lab to inspect.
+        node: The name of a PostgreSQL node.
+
+    Returns:
+        False if PostgreSQL is in recovery or does not answer.
+    """
     try:
         return not lab.postgres.is_in_recovery(node)
     except PostgresUnreachableError:
@@ -198,23 +297,53 @@ def accepts_writes(lab: Lab, node: str) -> bool:
 
 
 def installed(packages: Iterable[str]) -> str:
-    """A command that prints each of the packages that is installed."""
+    """Build a shell command that lists installed packages.
+
+    Args:
+        packages: The names of the Debian packages to look for.
+
+    Returns:
+        A command that prints each installed one on a line.
+    """
     names = " ".join(shlex.quote(name) for name in packages)
     return "dpkg-query -W -f '${db:Status-Status} ${Package}\\n' " + names + " | sed -n 's/^installed //p'"
 
 
 def started(unit: str, enabled: str) -> str:
-    """The command that starts a service for good. ``enabled`` is systemd's state of it; a masked service has to be
-    unmasked first."""
+    """Build the shell commands that enable and start a service.
+
+    Args:
+        unit: The systemd unit.
+        enabled: Its state according to ``systemctl is-enabled``. A masked unit is unmasked first.
+
+    Returns:
+        The commands, one on each line.
+    """
     unmask = f"systemctl unmask {unit}\n" if enabled == "masked" else ""
     return f"{unmask}systemctl enable --now {unit}"
 
 
 def on_cell(nodes: str, command: str, options: str = "") -> str:
-    """The text of a cell: a magic line and the command below it."""
+    """Build the text of an ``%%on`` cell.
+
+    Args:
+        nodes: The nodes or groups, as the magic takes them.
+        command: The cell's body.
+        options: The magic's options.
+
+    Returns:
+        The magic's line and the command below it.
+    """
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
 
 
 def lxc_option(lab: Lab) -> str:
-    """What follows the name of an LXC command, so that it finds this lab's nodes."""
+    """Return the option with which an LXC command finds a lab's nodes.
+
+    Args:
+        lab: The lab that the command is for.
+
+    Returns:
+        ``-P`` and the path, after a space; empty for the main lab.
+    """
     return "" if lab.topology.lab == MAIN else f" -P {lab.topology.lxc_path}"

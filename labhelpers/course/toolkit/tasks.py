@@ -1,6 +1,6 @@
-"""The checks of tasks whose result does not last until the chapter's end: a frozen node, a setting for one experiment.
+"""Declares the checks of tasks whose result does not last until the chapter's end, such as a frozen node.
 
-Their names begin with ``task.``, and any chapter may use them. They judge the result, never the way. Each has two
+Their names begin with ``task.``, and any chapter may use them. They judge the result, never the method. Each has two
 hints: where to look, and the ``tool`` to use. The third is the chapter's solution.
 """
 
@@ -35,26 +35,42 @@ log() { journalctl -qu "${1:-patroni@17-main}" -o cat; }
 leads() { api primary '.role == "primary" and .state == "running"'; }
 streams() { api patroni '.replication_state == "streaming"'; }
 """
-"""What the scripts of tasks may call. They run as root."""
+"""Shell functions that the scripts of tasks may call. The scripts run as root."""
 
 Goal = Callable[["Lab"], list[str]]
-"""Returns the nodes on which it is not reached yet."""
+"""A function that returns the nodes on which a task's goal is not reached yet."""
 
 
 def on(nodes: str, test: str) -> Goal:
-    """The shell's test succeeds on each of these nodes or groups."""
+    """Build the goal that a shell command succeeds on several nodes.
 
-    def lacking(lab: Lab) -> list[str]:
+    Args:
+        nodes: The names of nodes or groups, separated by spaces.
+        test: The command, which may call the functions of ``TOOLS``.
+
+    Returns:
+        A function that returns the nodes on which the command fails or that do not answer.
+    """
+
+    def failing_nodes(lab: Lab) -> list[str]:
         names = lab.topology.expand(nodes.split())
         facts, _ = run_probes(lab, names, {"test": TOOLS + test})
         return [node for node in names if node not in facts or not facts[node].ok("test")]
 
-    return lacking
+    return failing_nodes
 
 
-def state(nodes: str, wanted: str) -> Goal:
-    """LXC shows these nodes as ``running`` or ``frozen``."""
-    return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != wanted]
+def state(nodes: str, expected: str) -> Goal:
+    """Build the goal that LXC shows several nodes in a state.
+
+    Args:
+        nodes: The names of the nodes, separated by spaces.
+        expected: ``running`` or ``frozen``.
+
+    Returns:
+        A function that returns the nodes in another state.
+    """
+    return lambda lab: [node for node in nodes.split() if lab.containers.state(node) != expected]
 
 
 def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> Check:
@@ -72,26 +88,41 @@ def task(name: str, title: LazyText, goal: Goal, hint: LazyText, tool: str) -> C
     """
 
     def body(lab: Lab) -> Iterator[Finding]:
-        here = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
+        tool_for_lab = re.sub(r"lxc-\w+", lambda name: name[0] + lxc_option(lab), tool)
         for node in goal(lab):
-            yield _open(node, tr("not done yet"), title, hint, here)
+            yield _unfinished_finding(node, tr("not done yet"), title, hint, tool_for_lab)
 
     return Check(f"{TASK}.{name}", title, body)
 
 
 @dataclass(frozen=True, slots=True)
 class LookupTask:
-    """A task that is to find something out. On ``node``, the ``script`` prints each right answer on a line."""
+    """The source of the right answers to a task in which the trainee looks something up.
+
+    Attributes:
+        node: The node on which the script runs.
+        script: A shell script that prints each right answer on a line.
+    """
 
     node: str
     script: str
 
     def answers(self, lab: Lab) -> list[str]:
-        """Raises :class:`LabError` if the lab has none at present."""
-        found = lab.nodes[self.node].try_run(TOOLS + self.script, timeout=PROBE_SECONDS).stdout.strip()
-        if found in ("", "null"):
+        """Run the script to get the right answers.
+
+        Args:
+            lab: The lab to inspect.
+
+        Returns:
+            The answers, at least one.
+
+        Raises:
+            LabError: The lab has no answer at present.
+        """
+        output = lab.nodes[self.node].try_run(TOOLS + self.script, timeout=PROBE_SECONDS).stdout.strip()
+        if output in ("", "null"):
             raise LabError(tr("The lab has no answer to this question now. Run the cells above it first."))
-        return found.splitlines()
+        return output.splitlines()
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +138,14 @@ class QuestionCheck(Check):
     judge: Callable[[Lab, str], Iterator[Finding]]
 
     def with_answer(self, answer: str) -> QuestionCheck:
-        """Return a copy of the check that judges this answer."""
+        """Bind the trainee's answer to the check.
+
+        Args:
+            answer: The text that the trainee typed.
+
+        Returns:
+            A copy of the check that judges this answer.
+        """
         return replace(self, body=lambda lab: self.judge(lab, answer))
 
 
@@ -127,18 +165,18 @@ def question(name: str, title: LazyText, lookup: LookupTask, hint: LazyText, too
 
     def judge(lab: Lab, answer: str = "") -> Iterator[Finding]:
         if not answer:
-            yield _open("", tr("no answer yet"), title, hint, tool)
-        elif _plain(answer) not in map(_plain, lookup.answers(lab)):
-            yield _open("", tr("it is not {answer}", answer=answer), title, hint, tool)
+            yield _unfinished_finding("", tr("no answer yet"), title, hint, tool)
+        elif _normalise(answer) not in map(_normalise, lookup.answers(lab)):
+            yield _unfinished_finding("", tr("it is not {answer}", answer=answer), title, hint, tool)
 
     return QuestionCheck(f"{TASK}.{name}", title, judge, lookup, judge)
 
 
-def _plain(answer: str) -> str:
-    """Without quotes, capitals, or the unit that the question has named."""
+def _normalise(answer: str) -> str:
+    """Return the answer without quotes, capitals, or the unit that the question has named."""
     return re.sub(r"^(\d+)\s*(s|seconde?s?|bytes|octets)$", r"\1", answer.strip(" \t\"'`.").casefold())
 
 
-def _open(node: str, found: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
-    last = tr("Unfold the solution below the empty cell.")
-    return Finding("task-open", node, found, str(title), str(hint), tr("Use: {tool}", tool=tool), last)
+def _unfinished_finding(node: str, observed: str, title: LazyText, hint: LazyText, tool: str) -> Finding:
+    last_hint = tr("Unfold the solution below the empty cell.")
+    return Finding("task-open", node, observed, str(title), str(hint), tr("Use: {tool}", tool=tool), last_hint)

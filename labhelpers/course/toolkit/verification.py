@@ -16,7 +16,12 @@ WELL_SECONDS = 90.0
 
 @dataclass(frozen=True, slots=True)
 class Proof:
-    """A test that leaves the lab as it was. ``hold`` raises :class:`LabError` if it fails."""
+    """A test of a repaired lab, which leaves the lab as it was.
+
+    Attributes:
+        title: The test's description, shown to the trainee.
+        hold: Runs the test, and raises ``LabError`` if it fails.
+    """
 
     title: LazyText
     hold: Callable[[Lab], None]
@@ -34,8 +39,8 @@ def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda no
     """
     leader = lab.patroni.wait_for_healthy(timeout=WELL_SECONDS).leader
     assert leader is not None
-    home = leader.node
-    for node in (*lab.topology.replicas(home), home):
+    first_leader = leader.node
+    for node in (*lab.topology.replicas(first_leader), first_leader):
         lab.patroni.switchover(node)
         lab.patroni.wait_for_healthy(timeout=WELL_SECONDS)
         then(node)

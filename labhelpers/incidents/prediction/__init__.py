@@ -1,13 +1,9 @@
 """Predicts the effect of a fault: the next leader, who can write, whether commits can be lost, and when.
 
-Nothing here knows a rule of Patroni. Its own code decides, in :mod:`labhelpers.simulation`.
+Nothing here knows a rule of Patroni: its own code decides, in ``labhelpers.simulation``. Describe the cluster as a
+``PredictionInput``, make a query for a fault, and pass the query to ``predict``.
 
-state        a lab's cluster as the simulation takes it
-question     what the simulation is asked; clusters that differ only in their names ask the same
-answers      the answer: from the table, from memory, or from a process of its own
-runs         what that process does: it simulates
-sketch       what the reading edition's simulator shows
-
+>>> from labhelpers.simulation import Fault
 >>> predict(healthy(("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")).ask(Fault("freeze", ("pg-1",)))).leaders
 ('pg-2', 'pg-3')
 """
@@ -32,4 +28,4 @@ __all__ = [
     "cached_prediction",
     "healthy",
     "predict",
-]  # fmt: skip
+]

@@ -1,9 +1,9 @@
-"""Answers a question: from the table, from this process's memory, or by simulating it.
+"""Returns the prediction for a query: from the precomputed table, from memory, or by simulating it.
 
-**Invariant.** Simulations run in a process of their own, so that no kernel, client or sampler waits for Python's lock
-behind them. That process ends when nobody reads its answers.
+**Invariant.** Simulations run in a process of their own, so that no kernel, client or sampler waits for the global
+interpreter lock behind them. That process ends when nobody reads its output.
 
-``table.json`` has the questions that the course asks most. ``python -m labhelpers.incidents.precompute`` makes it.
+``table.json`` has the queries that the course needs most. ``python -m labhelpers.incidents.precompute`` writes it.
 """
 
 from __future__ import annotations
@@ -28,81 +28,121 @@ TABLE = Path(__file__).with_name("table.json")
 _simulating = threading.Lock()
 
 
-def predict(question: SimQuery | None) -> Prediction:
-    """The prediction; a new one takes a second or two. Without a question, or if the simulation fails, it says so."""
-    if question is not None and cached_prediction(question) is None:
+def predict(query: SimQuery | None) -> Prediction:
+    """Return the prediction for a query. One that is not cached takes a second or two.
+
+    Args:
+        query: The cluster and the faults; None if they cannot be simulated.
+
+    Returns:
+        The prediction. Its mechanism is ``unknown`` without a query, or if the simulation fails.
+    """
+    if query is not None and cached_prediction(query) is None:
         with _simulating:
-            if cached_prediction(question) is None:  # another thread may have asked the same
-                [_answers()[question.key]] = simulated([(question, RUNS)])
-    return cached_prediction(question) or Prediction("unknown")
+            if cached_prediction(query) is None:  # another thread may have asked the same
+                [_answers()[query.key]] = simulated([(query, RUNS)])
+    return cached_prediction(query) or Prediction("unknown")
 
 
-def cached_prediction(question: SimQuery | None) -> Prediction | None:
-    """The prediction if it is there already, else None."""
-    return Prediction("unknown") if question is None else _read(question, _answers().get(question.key))
+def cached_prediction(query: SimQuery | None) -> Prediction | None:
+    """Return the prediction for a query if it needs no simulation.
+
+    Args:
+        query: The cluster and the faults; None gives a prediction whose mechanism is ``unknown``.
+
+    Returns:
+        The prediction, or None if it is not cached.
+    """
+    return Prediction("unknown") if query is None else _read(query, _answers().get(query.key))
 
 
-def _read(question: SimQuery, answer: str | None) -> Prediction | None:
-    return None if answer is None else decode(question.with_names(answer), Prediction)
+def _read(query: SimQuery, answer: str | None) -> Prediction | None:
+    return None if answer is None else decode(query.with_names(answer), Prediction)
 
 
 @cache
 def _answers() -> dict[str, str]:
-    """As JSON, by the question's key. The table counts only for the Patroni that made it."""
+    """Return the cached predictions as JSON, by query key. The table counts only for the Patroni that made it."""
     from patroni.version import __version__
 
     table = read(TABLE, dict)
     return {key: json.dumps(answer) for key, answer in table.get(__version__, {}).items()}
 
 
-def simulated(asked: Sequence[tuple[SimQuery, int]], *, is_urgent: bool = True) -> Generator[str, None, None]:
-    """For each question the answer from so many runs, as JSON and as soon as it is there."""
+def simulated(jobs: Sequence[tuple[SimQuery, int]], *, is_urgent: bool = True) -> Generator[str, None, None]:
+    """Simulate queries in a worker process.
+
+    Args:
+        jobs: Each query with its number of runs.
+        is_urgent: False to run the worker with ``nice``.
+
+    Yields:
+        Each prediction as JSON, in order and as soon as it is ready. If the worker fails, the mechanism is ``unknown``.
+    """
     argv = [*([] if is_urgent else ["nice"]), *python_argv("labhelpers.incidents.prediction.worker")]
-    left = list(asked)
-    while left:
-        with tempfile.TemporaryFile("w+") as questions, tempfile.TemporaryFile("w+") as errors:
-            questions.writelines(f"{runs} {question.text}\n" for question, runs in left)
-            questions.seek(0)
+    pending = list(jobs)
+    while pending:
+        with tempfile.TemporaryFile("w+") as input_file, tempfile.TemporaryFile("w+") as errors:
+            input_file.writelines(f"{runs} {query.text}\n" for query, runs in pending)
+            input_file.seek(0)
             with subprocess.Popen(
-                argv, stdin=questions, stdout=subprocess.PIPE, stderr=errors, text=True, process_group=0,
+                argv,
+                stdin=input_file,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                text=True,
+                process_group=0,
                 **as_child(for_python()),
-            ) as process:  # fmt: skip
+            ) as process:
                 try:
                     for answer in process.stdout or ():
-                        del left[0]
+                        del pending[0]
                         yield answer
                 finally:
                     process.kill()
-            if left:  # it has failed at this question, and another process gets the rest
-                del left[0]
+            if pending:  # the worker failed at this query, and another one gets the rest
+                del pending[0]
                 errors.seek(0)
-                said = errors.read().strip().rpartition("\n")[2] or f"exit {process.returncode}"
-                yield json.dumps({"mechanism": "unknown", "failure": said})
+                failure = errors.read().strip().rpartition("\n")[2] or f"exit {process.returncode}"
+                yield json.dumps({"mechanism": "unknown", "failure": failure})
 
 
 class BackgroundPredictor:
-    """Answers many questions in the background: first each from a single run, then from all."""
+    """A predictor that simulates many queries in the background: first each with a single run, then with all runs."""
 
     def __init__(self) -> None:
-        self._wanted: dict[str, SimQuery] = {}
+        self._queries: dict[str, SimQuery] = {}
         self._estimates: dict[str, str] = {}
 
-    def want(self, questions: Iterable[SimQuery | None]) -> None:
-        """Work on these from now on, and on no others. It returns at once."""
-        wanted = {question.key: question for question in questions if question is not None}
-        if wanted.keys() != self._wanted.keys():
-            self._wanted = wanted
-            threading.Thread(target=self._work, args=(wanted,), name="foresight", daemon=True).start()
+    def want(self, queries: Iterable[SimQuery | None]) -> None:
+        """Work on these queries from now on, and on no others. Return at once.
 
-    def so_far(self, question: SimQuery | None) -> Prediction | None:
-        """The best answer that there is now, or None."""
-        return cached_prediction(question) or (_read(question, self._estimates.get(question.key)) if question else None)
+        Args:
+            queries: The queries to simulate; None is ignored.
+        """
+        by_key = {query.key: query for query in queries if query is not None}
+        if by_key.keys() != self._queries.keys():
+            self._queries = by_key
+            threading.Thread(target=self._work, args=(by_key,), name="foresight", daemon=True).start()
 
-    def _work(self, wanted: dict[str, SimQuery]) -> None:
-        new = [question for key, question in wanted.items() if key not in _answers()]
-        asked = [(one, 1) for one in new if one.key not in self._estimates] + [(one, RUNS) for one in new]
-        with closing(simulated(asked, is_urgent=False)) as answers:
-            for (question, runs), answer in zip(asked, answers, strict=True):
-                (_answers() if runs == RUNS else self._estimates)[question.key] = answer
-                if self._wanted is not wanted:
+    def so_far(self, query: SimQuery | None) -> Prediction | None:
+        """Return the best prediction that is available now.
+
+        Args:
+            query: One of the queries given to ``want``.
+
+        Returns:
+            The final prediction, else the estimate from a single run, else None.
+        """
+        return cached_prediction(query) or (_read(query, self._estimates.get(query.key)) if query else None)
+
+    def _work(self, queries: dict[str, SimQuery]) -> None:
+        uncached = [query for key, query in queries.items() if key not in _answers()]
+        jobs = [(query, 1) for query in uncached if query.key not in self._estimates] + [
+            (query, RUNS) for query in uncached
+        ]
+        with closing(simulated(jobs, is_urgent=False)) as answers:
+            for (query, runs), answer in zip(jobs, answers, strict=True):
+                (_answers() if runs == RUNS else self._estimates)[query.key] = answer
+                if self._queries is not queries:
                     return

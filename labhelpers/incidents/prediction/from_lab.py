@@ -1,7 +1,7 @@
-"""A lab's cluster as the simulation takes it.
+"""Converts the state of a lab's cluster to a query for the simulation.
 
-What changes no outcome is left out, such as the number of the timeline or a lag of a moment. So the same questions come
-again, and most are answered at once.
+Details that change no outcome are left out, such as the number of the timeline or a brief lag. So the same queries
+recur, and most are answered from the cache.
 """
 
 from __future__ import annotations
@@ -20,17 +20,26 @@ from labhelpers.simulation.patroni_settings import Settings
 LONG_AGO_SECONDS = 120.0
 """An older fault has had all its effects."""
 LONGEST_TTL_SECONDS = 600
-"""A simulation lives through the whole lease, and nobody would wait for a longer one."""
+"""The longest ``ttl`` that is simulated: a run covers the whole lease, and nobody would wait for a longer one."""
 DEBIANS = Settings(
     check_timeline=True, written={"check_timeline": True, "postgresql": dict.fromkeys(OF_POSTGRESQL, True)}
 )
-"""Those of Debian's template, with which the course begins."""
+"""The settings of Debian's template, with which the course begins."""
 
 
 @dataclass(frozen=True, slots=True)
 class PredictionInput:
-    """The state before a fault. ``present``: the faults that are already there, with a time before now. ``earlier``:
-    the cluster before the first of them. ``watchdogs``: that section of each member's own file."""
+    """The state of a cluster before a fault.
+
+    Attributes:
+        cluster: The members and their roles.
+        settings: The dynamic configuration.
+        etcd_members: The names of the etcd nodes.
+        etcd_leader: The leader of etcd; None if it is unknown.
+        present: The faults that are already active, each with a time before now.
+        earlier: The cluster before the first of those faults.
+        watchdogs: The ``watchdog`` section of each member's own configuration file, by node.
+    """
 
     cluster: Cluster
     settings: Settings
@@ -41,69 +50,88 @@ class PredictionInput:
     watchdogs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def ask(self, fault: Fault) -> SimQuery | None:
-        """What does this fault do now? None: nobody has seen the cluster with a leader, or it is not simulated."""
-        first = self.earlier or self.cluster
+        """Return the query that predicts the effect of a further fault.
+
+        Args:
+            fault: The fault that would begin now.
+
+        Returns:
+            The query. None if no leader was observed, for a standby cluster, or if ``ttl`` is too long to simulate.
+        """
+        original = self.earlier or self.cluster
         is_standby = "standby_cluster" in settings_of(self.settings.written)
-        if first.leader is None or is_standby or self.settings.timing.ttl_seconds > LONGEST_TTL_SECONDS:
+        if original.leader is None or is_standby or self.settings.timing.ttl_seconds > LONGEST_TTL_SECONDS:
             return None
-        members = {member.node: member for member in (*first.members, *self.cluster.members)}
+        members = {member.node: member for member in (*original.members, *self.cluster.members)}
         machines = {*members, *self.etcd_members, CLIENT}
-        faults = [_among(machines, each) for each in (*self.present, *self._unwell(), fault)]
-        own = {
+        faults = [_among(machines, any_fault) for any_fault in (*self.present, *self._unexplained_faults(), fault)]
+        member_settings = {
             node: own_settings_of({"tags": member.tags, "watchdog": self.watchdogs.get(node)})
             for node, member in members.items()
         }
-        # The course gives Patroni the arbiters' names, and they call themselves by their addresses.
-        cluster = simulation.SimulatedCluster(own, self.etcd_members, _dynamic(self.settings), etcd_has_two_names=True)
+        # The course gives Patroni the etcd members' names, and they advertise their addresses.
+        cluster = simulation.SimulatedCluster(
+            member_settings, self.etcd_members, _dynamic(self.settings), etcd_has_two_names=True
+        )
         leader = self.cluster.leader.node if self.cluster.leader else None
-        stuck = dict.fromkeys(_on_older_timelines(first), 1)
-        has_changed = leader != first.leader.node
-        situation = simulation.InitialState(
+        stuck = dict.fromkeys(_on_older_timelines(original), 1)
+        has_changed = leader != original.leader.node
+        initial_state = simulation.InitialState(
             leader,
             timeline=1 + bool(stuck) + has_changed,
-            synchronous=tuple(member.node for member in first.replicas if member.role == "sync_standby"),
+            synchronous=tuple(member.node for member in original.replicas if member.role == "sync_standby"),
             lag_bytes={} if has_changed else dict(self._lags()),
             stuck=stuck,
-            led_before=first.leader.node if has_changed else "",
+            led_before=original.leader.node if has_changed else "",
             etcd_leader=self._etcd_leader(faults),
         )
-        return SimQuery.of(cluster, faults, situation)
+        return SimQuery.of(cluster, faults, initial_state)
 
     @property
-    def _struck(self) -> set[str]:
-        """The nodes whose state follows from the present faults. What a slow link does depends on the traffic."""
+    def _faulty_nodes(self) -> set[str]:
+        """The nodes whose state follows from the present faults. A slow link's effect depends on the traffic."""
         return {node for fault in self.present if fault.kind != "slow-link" for node in fault.struck}
 
-    def _unwell(self) -> Iterator[Fault]:
-        """Replicas without a running PostgreSQL that no fault explains: Patroni answers there, and can't take over.
+    def _unexplained_faults(self) -> Iterator[Fault]:
+        """Yield a fault for each replica whose PostgreSQL is down although no present fault explains it.
 
-        Nobody knows when they will be back, so their copies never end.
+        Patroni answers there, but can't take over. Nobody knows when such a replica will be back, so it is simulated as
+        a copy that never ends.
         """
         for member in self.cluster.replicas:
-            if not member.runs and member.node not in self._struck:
+            if not member.runs and member.node not in self._faulty_nodes:
                 yield Fault("copy", (member.node,), at=-self.settings.timing.loop_wait_seconds)
 
     def _lags(self) -> Iterator[tuple[str, int]]:
-        """Those that bar a replica. By how much makes no difference."""
-        most = self.settings.maximum_lag_bytes
+        """Yield each replica that lags too much to be promoted, with a fixed lag: the amount makes no difference."""
+        limit = self.settings.maximum_lag_bytes
         for member in self.cluster.replicas:
-            if (member.lag_bytes or 0) > most > 0 and member.node not in self._struck:
-                yield member.node, 2 * most
+            if (member.lag_bytes or 0) > limit > 0 and member.node not in self._faulty_nodes:
+                yield member.node, 2 * limit
 
     def _etcd_leader(self, faults: Sequence[Fault]) -> str:
-        """It matters only where the arbiters have different fates."""
+        """Return etcd's leader if a fault affects only some etcd members; otherwise it does not matter."""
         groups = (group for fault in faults for group in (fault.nodes, *fault.groups))
         matters = any(0 < len(set(group) & set(self.etcd_members)) < len(self.etcd_members) for group in groups)
         return (self.etcd_leader or "") if matters else ""
 
 
-def healthy(members: Sequence[str], arbiters: Sequence[str], settings: Settings = DEBIANS) -> PredictionInput:
-    """A cluster without a fault. The first of each kind leads; in synchronous mode, commits wait for the next."""
+def healthy(members: Sequence[str], etcd_members: Sequence[str], settings: Settings = DEBIANS) -> PredictionInput:
+    """Return the state of a cluster without a fault.
+
+    Args:
+        members: The PostgreSQL nodes. The first is the leader; in synchronous mode, commits wait for the next.
+        etcd_members: The etcd nodes, their leader first.
+        settings: The dynamic configuration.
+
+    Returns:
+        The state, in which every replica streams.
+    """
     leader, *replicas = members
     standbys = replicas[: settings.synchronous_nodes] if settings.synchronous == "on" else []
-    following = (Member(node, "sync_standby" if node in standbys else "replica", "streaming") for node in replicas)
-    cluster = Cluster("", (Member(leader, "leader", "running"), *following))
-    return PredictionInput(cluster, settings, tuple(arbiters), arbiters[0])
+    followers = (Member(node, "sync_standby" if node in standbys else "replica", "streaming") for node in replicas)
+    cluster = Cluster("", (Member(leader, "leader", "running"), *followers))
+    return PredictionInput(cluster, settings, tuple(etcd_members), etcd_members[0])
 
 
 def _on_older_timelines(cluster: Cluster) -> list[str]:
@@ -113,20 +141,27 @@ def _on_older_timelines(cluster: Cluster) -> list[str]:
 
 
 def _among(machines: set[str], fault: Fault) -> Fault:
-    """The fault without nodes that take no part, such as the backup server."""
+    """Return the fault without nodes that take no part, such as the backup server."""
     nodes, *groups = (tuple(node for node in group if node in machines) for group in (fault.nodes, *fault.groups))
     return replace(fault, nodes=nodes, groups=tuple(groups))
 
 
 def _dynamic(settings: Settings) -> dict[str, Any]:
-    """The dynamic configuration, with one spelling for each value that Patroni has read already."""
-    written, timing = settings_of(settings.written), settings.timing
-    postgresql = {name: value for name, value in written.get("postgresql", {}).items() if name in OF_POSTGRESQL}
+    """Return the dynamic configuration, with one spelling for each value that Patroni has read already."""
+    config, timing = settings_of(settings.written), settings.timing
+    postgresql = {name: value for name, value in config.get("postgresql", {}).items() if name in OF_POSTGRESQL}
     return {
-        **written, "postgresql": postgresql,
-        "ttl": timing.ttl_seconds, "loop_wait": timing.loop_wait_seconds, "retry_timeout": timing.retry_timeout_seconds,
-        "pause": settings.paused, "failsafe_mode": settings.failsafe, "check_timeline": settings.check_timeline,
-        "synchronous_mode": settings.synchronous, "synchronous_mode_strict": settings.strict,
-        "synchronous_node_count": settings.synchronous_nodes, "maximum_lag_on_failover": settings.maximum_lag_bytes,
+        **config,
+        "postgresql": postgresql,
+        "ttl": timing.ttl_seconds,
+        "loop_wait": timing.loop_wait_seconds,
+        "retry_timeout": timing.retry_timeout_seconds,
+        "pause": settings.paused,
+        "failsafe_mode": settings.failsafe,
+        "check_timeline": settings.check_timeline,
+        "synchronous_mode": settings.synchronous,
+        "synchronous_mode_strict": settings.strict,
+        "synchronous_node_count": settings.synchronous_nodes,
+        "maximum_lag_on_failover": settings.maximum_lag_bytes,
         "primary_start_timeout": settings.primary_start_timeout_seconds,
-    }  # fmt: skip
+    }

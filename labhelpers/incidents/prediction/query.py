@@ -1,7 +1,7 @@
-"""What the simulation is asked.
+"""The query for a simulation: a cluster, its faults and its initial state, independent of node names.
 
-**Invariant.** A question's text names each node by its part in the story. So it is the same whichever member leads, and
-one answer serves for all of them.
+**Invariant.** A query's text names each node by its role in the cluster and in the faults. So the text is the same
+whichever member leads, and one prediction serves for all of them.
 """
 
 from __future__ import annotations
@@ -17,56 +17,88 @@ from labhelpers.simulation import Fault, InitialState, SimulatedCluster
 
 @dataclass(frozen=True, slots=True)
 class SimQuery:
-    """``text``: cluster, faults and situation as JSON. ``names``: who ``node0``, ``node1``, … are in it."""
+    """The input of a simulation, with aliases in place of node names.
+
+    Attributes:
+        text: The cluster, the faults and the initial state as JSON.
+        names: The real names of ``node0``, ``node1``, … in the text.
+    """
 
     text: str
     names: tuple[str, ...]
 
     @classmethod
-    def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], situation: InitialState) -> SimQuery:
-        """What do these faults do to that cluster?"""
+    def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState) -> SimQuery:
+        """Return the query for the effect of faults on a cluster.
 
-        def part(name: str) -> tuple[object, ...]:
+        Args:
+            cluster: The members and their settings.
+            faults: The faults to simulate.
+            initial_state: The roles, timelines and lags at the start.
+
+        Returns:
+            The query, whose text does not depend on the node names.
+        """
+
+        def role(name: str) -> tuple[object, ...]:
             return (
-                name != situation.began_with, name != situation.leader, name not in situation.synchronous,
-                name != situation.etcd_leader, json.dumps(cluster.members.get(name), sort_keys=True),
-                situation.lag_bytes.get(name, 0), situation.stuck.get(name, 0),
+                name != initial_state.began_with,
+                name != initial_state.leader,
+                name not in initial_state.synchronous,
+                name != initial_state.etcd_leader,
+                json.dumps(cluster.members.get(name), sort_keys=True),
+                initial_state.lag_bytes.get(name, 0),
+                initial_state.stuck.get(name, 0),
                 [name not in group for fault in faults for group in (fault.nodes, *fault.groups)],
-            )  # fmt: skip
+            )
 
-        names = (*sorted(cluster.members, key=part), *sorted(cluster.etcd, key=part))
+        names = (*sorted(cluster.members, key=role), *sorted(cluster.etcd, key=role))
         alias = {name: f"node{number}" for number, name in enumerate(names)}
 
         def in_order(nodes: Iterable[str]) -> tuple[str, ...]:
             return tuple(sorted(nodes, key=lambda name: alias.get(name, name)))
 
-        asked = [
+        document = [
             {**asdict(cluster), "etcd": in_order(cluster.etcd), "watchdogs": in_order(cluster.watchdogs)},
             [
-                asdict(replace(one, nodes=in_order(one.nodes), groups=tuple(map(in_order, one.groups))))
-                for one in faults
+                asdict(replace(fault, nodes=in_order(fault.nodes), groups=tuple(map(in_order, fault.groups))))
+                for fault in faults
             ],
-            asdict(replace(situation, synchronous=in_order(situation.synchronous))),
+            asdict(replace(initial_state, synchronous=in_order(initial_state.synchronous))),
         ]
-        renamed = re.sub(r'"([\w.-]+)"', lambda word: f'"{alias.get(word[1], word[1])}"', json.dumps(asked))
+        renamed = re.sub(r'"([\w.-]+)"', lambda word: f'"{alias.get(word[1], word[1])}"', json.dumps(document))
         return cls(json.dumps(json.loads(renamed), sort_keys=True), names)
 
     @property
     def key(self) -> str:
-        """A short name for its text."""
+        """A short hash of the text, used as the cache key."""
         return hashlib.sha256(self.text.encode()).hexdigest()[:16]
 
     def with_names(self, text: str) -> str:
-        """Something of its answer, with the nodes' own names."""
+        """Replace the aliases in a text by the real node names.
+
+        Args:
+            text: A result of this query, such as a prediction as JSON.
+
+        Returns:
+            The text with real names.
+        """
         names = {f"node{number}": name for number, name in enumerate(self.names)}
         return re.sub(r"\bnode\d+\b", lambda alias: names.get(alias[0], alias[0]), text)
 
 
 def parts_of(text: str) -> tuple[SimulatedCluster, list[Fault], InitialState]:
-    """The arguments of :func:`labhelpers.simulation.simulate`, from a question's text."""
-    cluster, faults, situation = json.loads(text)
+    """Parse a query's text.
+
+    Args:
+        text: The ``text`` of a ``SimQuery``.
+
+    Returns:
+        The cluster, the faults and the initial state: the arguments of ``labhelpers.simulation.simulate``.
+    """
+    cluster, faults, initial_state = json.loads(text)
     return (
         SimulatedCluster(**{**cluster, "etcd": tuple(cluster["etcd"]), "watchdogs": frozenset(cluster["watchdogs"])}),
         [Fault(**fault) for fault in faults],
-        InitialState(**situation),
+        InitialState(**initial_state),
     )

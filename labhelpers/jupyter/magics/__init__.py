@@ -13,36 +13,9 @@
     %challenge NAME                 repair a fault from its symptom
     %case_study NN  %shift          configure the cluster for a customer; be on call
 
-Errors are :class:`labhelpers.common.errors.LabError`, one sentence each, never IPython's own
-``UsageError``, which nbval ignores.
+The magics raise ``LabError``, one sentence each, never IPython's own ``UsageError``, which nbval ignores.
 
-The magics:
-
-commands     ``%%on`` and ``%%host``
-files        ``%%file``
-sqlcell      ``%%sql``
-watch        ``%watch``
-predictions  ``%%predict`` and ``%outcome``
-course       ``%chapter``, ``%check``, ``%hint`` and ``%goto``
-exercise     ``%task``, ``%answer`` and ``%%solution``
-challenge    ``%challenge``, ``%case_study`` and ``%shift``
-
-Their tools:
-
-local_shell     a shell script on this machine, bounded
-prompt_answers  answers to a command's prompts, typed as a person would
-sql             SQL on nodes, and one DataFrame of all answers
-conditions      what ``%watch --until`` can wait for
-blocks          what a command prints, one block a node
-task_card       the card that notices when a task is done
-checkview       how the result of checks looks
-
-Shared parts:
-
-base           the magics' base class, and what a notebook remembers between its cells
-arguments      how a magic's line is read
-completion     completion in that line
-errors         the errors that only the magics raise, and the sentence for a variable that no cell has set yet
+``load`` registers them all. Start with ``base``, which has their base class and the notebook's state.
 """
 
 from __future__ import annotations
@@ -51,7 +24,11 @@ from typing import Any
 
 
 def load(ipython: Any) -> None:
-    """Register the magics and their completion, once in each kernel."""
+    """Register the magics and their completion, once in each kernel.
+
+    Args:
+        ipython: The kernel's interactive shell.
+    """
     from labhelpers.common.logs import configure_logging
     from labhelpers.jupyter.magics.base import NotebookSession
     from labhelpers.jupyter.magics.challenge import ChallengeMagics
@@ -72,23 +49,37 @@ def load(ipython: Any) -> None:
     explain_missing_names(ipython)
     session = getattr(ipython, "workshop_session", None) or NotebookSession()
     ipython.workshop_session = session
-    named: dict[str, Any] = {}
-    for kind in (
-        CommandMagics, FileMagics, SqlMagics, WatchMagics, CourseMagics, ExerciseMagics, ChallengeMagics,
+    magics_by_name: dict[str, Any] = {}
+    for magics_type in (
+        CommandMagics,
+        FileMagics,
+        SqlMagics,
+        WatchMagics,
+        CourseMagics,
+        ExerciseMagics,
+        ChallengeMagics,
         PredictionMagics,
-    ):  # fmt: skip
-        magics = kind(ipython, session)
+    ):
+        magics = magics_type(ipython, session)
         ipython.register_magics(magics)
         for names in magics.magics.values():
-            named.update(names)
-    ipython.register_magic_function(named["case_study"], magic_name="commission")  # its former name
+            magics_by_name.update(names)
+    ipython.register_magic_function(magics_by_name["case_study"], magic_name="commission")  # its former name
     matchers = ipython.Completer.custom_matchers
-    matchers[:] = [each for each in matchers if getattr(each, "matcher_identifier", "") != "workshop"]
-    matchers.append(make_matcher(named))
+    matchers[:] = [matcher for matcher in matchers if getattr(matcher, "matcher_identifier", "") != "workshop"]
+    matchers.append(make_matcher(magics_by_name))
 
 
 def is_typed(ipython: Any) -> bool:
-    """Whether a person executes this cell: JupyterLab sends its id (``cellId``), and nbclient, which runs batches, does
-    not."""
+    """Return whether a person, and not a batch, executes the present cell.
+
+    JupyterLab sends the cell's id (``cellId``); nbclient, which runs batches, does not.
+
+    Args:
+        ipython: The kernel's interactive shell.
+
+    Returns:
+        True if the request has a cell id.
+    """
     parent: dict[str, Any] = getattr(ipython, "get_parent", dict)()
     return "cellId" in (parent.get("metadata") or {})

@@ -2,7 +2,7 @@
 
 IPython's ``magic_arguments`` describe the options, so ``%%on?`` explains them; but its splitting keeps quotes and
 its errors are IPython's ``UsageError``, which nbval counts as passed. So the line is split here, and errors in it are
-our own :class:`UsageError`.
+our own ``UsageError``.
 """
 
 from __future__ import annotations
@@ -28,12 +28,19 @@ LONGEST_SECONDS = 86_400
 
 
 def split(line: str) -> list[str]:
-    """The words of a line, split as in a shell, except that a backslash has no special meaning.
-
-    Raises :class:`UsageError` for an unclosed quote.
+    r"""Split a line as a shell does, except that a backslash has no special meaning.
 
     >>> split(r'pg-1 --user postgres --input "pg-2\\n\\ny\\n"')
     ['pg-1', '--user', 'postgres', '--input', 'pg-2\\\\n\\\\ny\\\\n']
+
+    Args:
+        line: The text after the magic's name.
+
+    Returns:
+        The words, without their quotes.
+
+    Raises:
+        UsageError: A quote is not closed.
     """
     words = shlex.shlex(line, posix=True, punctuation_chars=False)
     words.whitespace_split = True
@@ -46,7 +53,18 @@ def split(line: str) -> list[str]:
 
 
 def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
-    """The arguments of ``magic`` in ``line``. Raises :class:`UsageError`."""
+    """Parse the line of a magic.
+
+    Args:
+        magic: The magic's method, decorated with ``magic_arguments``.
+        line: The text after the magic's name.
+
+    Returns:
+        The arguments.
+
+    Raises:
+        UsageError: The line does not match the magic's usage.
+    """
     parser: argparse.ArgumentParser = magic.parser  # type: ignore[attr-defined]
     name = magic.__name__
     name = ("%%" if name in CELL_MAGICS else "%") + name
@@ -61,7 +79,17 @@ def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
 
 
 def duration(text: str) -> float:
-    """An option's value in seconds: a number from 0 to a day. An endless wait is not allowed."""
+    """Parse an option's value as a number of seconds; an endless wait is not allowed.
+
+    Args:
+        text: The value as typed.
+
+    Returns:
+        The seconds, from 0 to one day.
+
+    Raises:
+        argparse.ArgumentTypeError: The value is not a number in that range.
+    """
     try:
         value = float(text)
     except ValueError:
@@ -78,9 +106,16 @@ def duration(text: str) -> float:
 
 
 def split_command(line: str) -> tuple[str, str]:
-    """The parts of the line before and after the ``--`` of ``%watch``. The command is kept as written.
+    """Split the line of ``%watch`` at its ``--``.
 
-    Raises :class:`UsageError` where there is no command.
+    Args:
+        line: The text after the magic's name.
+
+    Returns:
+        The options before ``--``, and the command after it as written.
+
+    Raises:
+        UsageError: There is no command.
     """
     before, dashes, command = f" {line.strip()} ".partition(" -- ")
     if not dashes or not command.strip():
@@ -91,60 +126,84 @@ def split_command(line: str) -> tuple[str, str]:
 
 
 def answers_of(text: str) -> list[str]:
-    r"""The lines that a person types: ``\n`` is the return key, which is added after the last answer if it is missing.
+    r"""Split the value of ``--input`` into the lines that a person would type.
 
     >>> answers_of(r"pg-2\n\ny\n"), answers_of("y")
     (['pg-2', '', 'y'], ['y'])
+
+    Args:
+        text: The value, in which ``\n`` is the return key. It may be missing after the last answer.
+
+    Returns:
+        One answer for each prompt.
     """
-    typed = text.replace("\\n", "\n")
-    return typed.removesuffix("\n").split("\n")
+    keystrokes = text.replace("\\n", "\n")
+    return keystrokes.removesuffix("\n").split("\n")
 
 
 def interpolate(words: Iterable[str], names: Mapping[str, Any]) -> list[str]:
-    """The words, with ``$name`` and ``{name}`` replaced by the notebook's variable of that name.
+    """Replace the words ``$name`` and ``{name}`` by the notebook's variable of that name.
 
-    A list becomes several words, so ``%%on $replicas`` works. Raises :class:`UsageError` if the notebook has no such
-    variable, or it is neither a string nor a list.
+    A list becomes several words, so ``%%on $replicas`` works.
+
+    Args:
+        words: The words of a magic's line.
+        names: The notebook's variables.
+
+    Returns:
+        The words after the replacement.
+
+    Raises:
+        UsageError: The notebook has no such variable, or it is neither a string nor a list.
     """
-    out: list[str] = []
+    expanded_words: list[str] = []
     for word in words:
         match = re.fullmatch(r"\$(\w+)|\{(\w+)\}", word)
         if not match:
-            out.append(word)
+            expanded_words.append(word)
             continue
         name = match[1] or match[2]
         if name not in names:
             raise UsageError(tr("There is no variable {name} in this notebook.", name=name))
         value = names[name]
         if isinstance(value, str):
-            out.append(value)
+            expanded_words.append(value)
         elif isinstance(value, Iterable):
-            out.extend(str(item) for item in value)
+            expanded_words.extend(str(item) for item in value)
         else:
             raise UsageError(
                 tr("The variable {name} is {value!r}: neither a string nor a list of strings.", name=name, value=value)
             )
-    return out
+    return expanded_words
 
 
 def nodes_of(lab: Lab, words: Iterable[str]) -> list[str]:
-    """The nodes that ``words`` name, in node order: nodes, groups, and the present ``leader`` or ``replicas``.
+    """Resolve the words of a magic's line to nodes.
 
-    Raises :class:`UnknownNodeError`, and :class:`UsageError` if no node is named or there is no leader.
+    Args:
+        lab: The lab whose topology and present leader are used.
+        words: Nodes, groups, ``leader`` or ``replicas``.
+
+    Returns:
+        The names of the nodes, in node order.
+
+    Raises:
+        UnknownNodeError: A word is no node, group or role.
+        UsageError: No node is named, or a role is named while there is no leader.
     """
-    named: list[str] = []
+    names: list[str] = []
     for word in words:
         if word == "leader":
-            named.append(_leader(lab))
+            names.append(_leader(lab))
         elif word == "replicas":
-            named.extend(lab.topology.replicas(_leader(lab)))
+            names.extend(lab.topology.replicas(_leader(lab)))
         else:
-            named.append(word)
-    if not named:
+            names.append(word)
+    if not names:
         raise UsageError(
             tr("Name at least one node: {names}, or etcd, postgres, backup, all.", names=", ".join(lab.topology.names))
         )
-    return lab.topology.expand(named)
+    return lab.topology.expand(names)
 
 
 def _leader(lab: Lab) -> str:

@@ -27,31 +27,42 @@ def _current_lab() -> Lab:
 class NotebookSession:
     """The state that a notebook keeps between its cells.
 
-    It never decides whether a step is done: the checks look at the nodes for that.
+    It never decides whether a step is done: the checks inspect the nodes for that.
+
+    Attributes:
+        chapter: The number of the chapter that ``%chapter`` opened.
+        task: The name of the check of the task that the trainee works on.
+        answers: The trainee's last answer to each question, by the name of its check.
+        predictions: The questions of ``%%predict``, by key.
+        hints_given: The level of the last ``%hint``, by the name of its check.
+        passed: The names of the checks that have passed in this notebook, by chapter.
+        lab: Returns the lab that ``%chapter`` opened, or else opens the default one. Raises ``LabNotFoundError``.
     """
 
     chapter: str | None = None
     task: str | None = None
-    """The check of the task that the trainee works on."""
     answers: dict[str, str] = field(default_factory=dict)
-    """The trainee's last answer to each question, by the name of its check."""
     predictions: dict[str, Quiz] = field(default_factory=dict)
     hints_given: dict[str, int] = field(default_factory=dict)
     passed: dict[str, set[str]] = field(default_factory=dict)
     lab: Callable[[], Lab] = _current_lab
-    """Gives the lab that ``%chapter`` opened, or else the default one, opened now. Raises :class:`LabNotFoundError`."""
 
     def lab_name(self) -> str:
-        """The name of that lab. It need not exist: ``%%host`` can build it."""
+        """Return the name of the notebook's lab, which need not exist yet: ``%%host`` can build it."""
         try:
             return self.lab().topology.lab
-        except LabNotFoundError as absent:
-            return absent.lab
+        except LabNotFoundError as error:
+            return error.lab
 
 
 @magics_class
 class WorkshopMagics(Magics):
-    """Magics that know the notebook's session."""
+    """The base class of the course's magics.
+
+    Args:
+        shell: The kernel's interactive shell.
+        session: The notebook's state, which all magics share.
+    """
 
     def __init__(self, shell: Any, session: NotebookSession) -> None:
         super().__init__(shell)
@@ -64,6 +75,10 @@ class WorkshopMagics(Magics):
         return namespace
 
     def write_down(self, line: progress_log.Line) -> None:
-        """Write an entry into the ledger of the notebook's lab, if a person uses the notebook."""
+        """Add an entry to the progress log of the notebook's lab, if a person uses the notebook.
+
+        Args:
+            line: The entry to add.
+        """
         if progress_log.is_kept():
             progress_log.write(LabPaths(self.session.lab_name()), line)

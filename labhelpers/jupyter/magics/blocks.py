@@ -16,25 +16,16 @@ from typing import Literal
 
 from labhelpers.common.command_output import shortened
 from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.jupyter.widgets.output import (
-    BAD,
-    FAINT,
-    GOOD,
-    MONO,
-    MUTED,
-    Canvas,
-    escape,
-    strip_terminal,
-)
+from labhelpers.jupyter.widgets.output import BAD, FAINT, GOOD, MONO, MUTED, Canvas, escape, strip_terminal
 
 LIVE_LINES = 12
-"""Lines a node shows while its command runs."""
+"""The number of lines that a block shows while its command runs."""
 FOLD_ABOVE = 40
-"""Blocks with more lines than this in total do not fit on a screen, so the long ones are folded…"""
+"""Blocks with more lines than this in total do not fit on a screen, so the long ones are folded."""
 FOLDED_LINES = 15
-"""…to this many at most, the last ones,…"""
+"""A folded block shows at most this many of its last lines."""
 FEWEST_LINES = 5
-"""…and to no fewer than these."""
+"""A folded block shows at least this many lines."""
 FEWEST_HIDDEN = 3
 """Fewer lines than this are not folded."""
 KEPT_LINES = 2_000
@@ -59,8 +50,20 @@ State = Literal["running", "done", "interrupted"]
 
 @dataclass(slots=True)
 class Block:
-    """One node's part of the output. ``exited`` is None until the command has ended, and if it never did
-    (``error``)."""
+    """One node's part of a command's output.
+
+    Attributes:
+        name: The node's name.
+        colour: The node's CSS colour.
+        state: The state of the command on this node.
+        lines: The lines that are kept, each with a flag that is true if it came from stderr.
+        characters: The number of characters in ``lines``.
+        dropped: The number of early lines that were discarded.
+        exited: The exit status; None until the command has ended, and if it never did.
+        error: Why the command has no exit status.
+        took_seconds: The command's duration.
+        failure_expected: True if the command is meant to fail.
+    """
 
     name: str
     colour: str
@@ -74,6 +77,12 @@ class Block:
     failure_expected: bool = False
 
     def add(self, line: str, stderr: bool = False) -> None:
+        """Add a line of output; the older half of the lines is discarded when the block gets too large.
+
+        Args:
+            line: The line as the command printed it.
+            stderr: True if it came from stderr.
+        """
         text = shortened(strip_terminal(line), LONGEST_LINE)
         self.lines.append((text, stderr))
         self.characters += len(text)
@@ -84,6 +93,13 @@ class Block:
             del self.lines[:half]
 
     def finish(self, exited: int | None, error: str | None, took_seconds: float) -> None:
+        """Record the end of the command, and remove blank lines at the end of its output.
+
+        Args:
+            exited: The exit status, or None if there is none.
+            error: Why there is no exit status.
+            took_seconds: The command's duration.
+        """
         self.state = "done"
         self.exited, self.error, self.took_seconds = exited, error, took_seconds
         while self.lines and not self.lines[-1][0].strip():
@@ -96,31 +112,57 @@ class Block:
 
     @property
     def failed(self) -> bool:
+        """True if the command has ended without exit status 0."""
         return self.state == "done" and self.exited != 0
 
     def remark(self, now_seconds: float = 0.0) -> tuple[str, str | None]:
-        """The remark below the output, and its colour; empty after a quick success."""
+        """Return the remark below the output.
+
+        Args:
+            now_seconds: The time since the command began, which is shown while it runs.
+
+        Returns:
+            The remark, which is empty after a quick success, and its CSS colour or None.
+        """
         if self.state == "running":
             return tr("running, {now_seconds}", now_seconds=in_seconds(now_seconds, 0)), None
         if self.state == "interrupted":
             return tr("interrupted"), BAD
-        took = f" · {in_seconds(self.took_seconds)}" if self.took_seconds >= SLOW_SECONDS else ""
+        duration_suffix = f" · {in_seconds(self.took_seconds)}" if self.took_seconds >= SLOW_SECONDS else ""
         if self.exited == 0 and self.failure_expected:
-            return tr("succeeded, but a failure was expected") + took, BAD
+            return tr("succeeded, but a failure was expected") + duration_suffix, BAD
         if self.exited == 0:
-            return took[3:], None
-        what = self.error or tr("no answer") if self.exited is None else tr("exit status {exited}", exited=self.exited)
+            return duration_suffix[3:], None
+        failure = (
+            self.error or tr("no answer") if self.exited is None else tr("exit status {exited}", exited=self.exited)
+        )
         if self.failure_expected:
-            return tr("failed, as expected: {what}", what=what) + took, GOOD
-        return what + took, BAD
+            return tr("failed, as expected: {what}", what=failure) + duration_suffix, GOOD
+        return failure + duration_suffix, BAD
 
     def hidden_lines(self, most: int) -> int:
-        """How many of its first lines are folded if it may show ``most``."""
+        """Return how many of the block's first lines are folded.
+
+        Args:
+            most: The number of lines that the block may show.
+
+        Returns:
+            The number, including discarded lines; 0 if the block is not folded.
+        """
         count = len(self.lines) + self.dropped
         hidden = count - min(FOLDED_LINES, most)
         return hidden if count > most and hidden >= FEWEST_HIDDEN else 0
 
     def as_html(self, now_seconds: float = 0.0, most: int = FOLD_ABOVE) -> str:
+        """Render the block as HTML.
+
+        Args:
+            now_seconds: The time since the command began, which is shown while it runs.
+            most: The number of lines that the block may show without being folded.
+
+        Returns:
+            The node's name, its output and the remark.
+        """
         parts = []
         texts = self.lines
         longest = max((len(text) for text, _ in texts), default=0)
@@ -128,21 +170,21 @@ class Block:
         if self.state != "done":
             texts = texts[-LIVE_LINES:]
         elif count := self.hidden_lines(most):
-            cut = count - self.dropped
-            before, texts = texts[:cut], texts[cut:]
-            gone = tr(" (the first {dropped} are not kept)", dropped=self.dropped)
+            fold_index = count - self.dropped
+            folded_lines, texts = texts[:fold_index], texts[fold_index:]
+            dropped_note = tr(" (the first {dropped} are not kept)", dropped=self.dropped)
             parts.append(
                 f'<details><summary style="{MUTED};cursor:pointer">'
                 + tr("{count} lines before these", count=count)
-                + (gone if self.dropped else "")
-                + f"</summary>{_pre(before, self.failed and not self.failure_expected, size)}</details>"
+                + (dropped_note if self.dropped else "")
+                + f"</summary>{_pre(folded_lines, self.failed and not self.failure_expected, size)}</details>"
             )
         if texts:
             parts.append(_pre(texts, self.failed and not self.failure_expected, size))
         remark, colour = self.remark(now_seconds)
         if remark:
-            look = f"color:{colour}" if colour else MUTED
-            parts.append(f'<div style="font-size:0.9em;{look}">{escape(remark)}</div>')
+            style = f"color:{colour}" if colour else MUTED
+            parts.append(f'<div style="font-size:0.9em;{style}">{escape(remark)}</div>')
         if not parts:
             quiet = tr("done, no output")
             parts.append(f'<div style="font-size:0.9em;{MUTED}">{quiet}</div>')
@@ -151,12 +193,20 @@ class Block:
             f'<div style="display:flex;flex-wrap:wrap;border-left:3px solid {edge};margin:0 0 5px 0">'
             f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
             f"{escape(self.name)}</div>"
-            f'<div style="flex:1 1 {_wanted_pixels(longest)}px;min-width:0px;overflow-x:auto;'
+            f'<div style="flex:1 1 {_needed_pixels(longest)}px;min-width:0px;overflow-x:auto;'
             f'container-type:inline-size;padding:1px 0">{"".join(parts)}</div></div>'
         )
 
     def as_text(self, width: int, most: int = FOLD_ABOVE) -> str:
-        """The same in plain text: the name at the left of the first line, the rest aligned below it."""
+        """Render the block as plain text.
+
+        Args:
+            width: The width of the column for the node's name, in characters.
+            most: The number of lines that the block may show without being folded.
+
+        Returns:
+            The name at the left of the first line, and the other lines aligned below that line.
+        """
         texts = [text for text, _ in self.lines]
         if hidden := self.hidden_lines(most):
             texts = texts[hidden - self.dropped :]
@@ -166,30 +216,32 @@ class Block:
             texts.append(f"[{remark}]")
         texts = texts or [""]
         first, *rest = texts
-        return "\n".join([f"{self.name:<{width}} {first}".rstrip(), *(f"{'':<{width}} {t}".rstrip() for t in rest)])
+        return "\n".join(
+            [f"{self.name:<{width}} {first}".rstrip(), *(f"{'':<{width}} {text_line}".rstrip() for text_line in rest)]
+        )
 
 
-def _wanted_pixels(longest: int) -> int:
-    """The width that the lines need; 0 for long ones, which are scrolled anyway."""
+def _needed_pixels(longest: int) -> int:
+    """Return the width that the lines need; 0 for long ones, which are scrolled anyway."""
     return math.ceil(longest * PIXELS_A_CHARACTER) if longest <= FITTED_CHARACTERS else 0
 
 
 def _font_size(longest: int) -> str:
-    """The font size as CSS: JupyterLab's own, or smaller so that the longest line fits (``cqi``: a hundredth of the
-    available width). It changes in steps of ten characters, so that a list that is redrawn keeps its size."""
+    """Return the font size as CSS: JupyterLab's own, or smaller so that the longest line fits."""
     if not 0 < longest <= FITTED_CHARACTERS:
         return ""
+    # Steps of ten characters, so that a redrawn list keeps its size. A cqi is a hundredth of the available width.
     ems = math.ceil(longest / 10) * 10 * PIXELS_A_CHARACTER / CODE_PIXELS
     return f"font-size:clamp({SMALLEST_PIXELS}px,calc(100cqi / {ems:.1f}),var(--jp-code-font-size,1em));"
 
 
 def _pre(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
-    """Lines as selectable text; if the command failed, the lines from stderr are highlighted."""
-    shown = []
+    """Render lines as selectable text; if the command failed, the lines from stderr are highlighted."""
+    html_lines = []
     for text, stderr in lines:
         line = escape(text)
-        shown.append(f'<span style="color:{BAD}">{line}</span>' if stderr and failed else line)
-    body = "\n".join(shown)
+        html_lines.append(f'<span style="color:{BAD}">{line}</span>' if stderr and failed else line)
+    body = "\n".join(html_lines)
     return (
         f'<pre style="margin:0;padding:0;background-color:transparent;white-space:pre;{MONO};{size}line-height:1.35">'
         f"{body}</pre>"
@@ -197,7 +249,15 @@ def _pre(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
 
 
 def note(text: str, colour: str) -> str:
-    """A muted line between or below the blocks."""
+    """Render a muted line between or below the blocks.
+
+    Args:
+        text: The line, as plain text.
+        colour: The CSS colour of its left edge.
+
+    Returns:
+        The HTML.
+    """
     return (
         f'<div style="border-left:3px solid {colour};padding:1px 10px;margin:0 0 5px 0;font-size:0.9em;'
         f'background-color:{FAINT}">{escape(text)}</div>'
@@ -205,45 +265,77 @@ def note(text: str, colour: str) -> str:
 
 
 def lines_each(lengths: Iterable[int]) -> int:
-    """How many lines each block may show so that all of them fit on a screen: short ones show everything, the long ones
-    share the rest.
+    """Return how many lines each block may show, so that all blocks fit on a screen.
+
+    Short blocks show everything, and the long ones share the rest.
 
     >>> lines_each([2, 30, 60])
     19
+
+    Args:
+        lengths: The number of lines of each block.
+
+    Returns:
+        The limit for each block, at least ``FEWEST_LINES``.
     """
-    left = FOLD_ABOVE
+    lines_left = FOLD_ABOVE
     shortest_first = sorted(lengths)
     for place, length in enumerate(shortest_first):
-        share = left // (len(shortest_first) - place)
+        share = lines_left // (len(shortest_first) - place)
         if length > share:
             return max(share, FEWEST_LINES)
-        left -= length
+        lines_left -= length
     return FOLD_ABOVE
 
 
 class BlocksView:
-    """The blocks of one command on a canvas. Lines may come from any thread."""
+    """The blocks of one command on a canvas. Lines may come from any thread.
+
+    Args:
+        canvas: The output to draw on.
+        blocks: One block for each node, in the order in which they are shown.
+        quiet: Reduce the nodes that succeed to one line.
+    """
 
     def __init__(self, canvas: Canvas, blocks: Iterable[Block], *, quiet: bool = False) -> None:
         self._canvas = canvas
         self._blocks = {block.name: block for block in blocks}
         self._quiet = quiet
         self._lock = threading.Lock()
-        self._began = time.monotonic()
+        self._started_at = time.monotonic()
         self._dirty = True
 
     def add(self, name: str, line: str, stream: str = "stdout") -> None:
+        """Add a line to a node's block.
+
+        Args:
+            name: The node's name.
+            line: The line as the command printed it.
+            stream: ``stdout`` or ``stderr``.
+        """
         with self._lock:
             self._blocks[name].add(line, stderr=stream == "stderr")
             self._dirty = True
 
     def finish(self, name: str, exited: int | None, error: str | None, took_seconds: float) -> None:
+        """Record the end of the command on a node.
+
+        Args:
+            name: The node's name.
+            exited: The exit status, or None if there is none.
+            error: Why there is no exit status.
+            took_seconds: The command's duration.
+        """
         with self._lock:
             self._blocks[name].finish(exited, error, took_seconds)
             self._dirty = True
 
     def interrupt(self) -> list[str]:
-        """Mark the nodes that were still running as interrupted, and return their names."""
+        """Mark the nodes that were still running as interrupted.
+
+        Returns:
+            Their names.
+        """
         with self._lock:
             running = [block for block in self._blocks.values() if block.state == "running"]
             for block in running:
@@ -252,21 +344,22 @@ class BlocksView:
         return [block.name for block in running]
 
     def draw(self) -> None:
+        """Draw all blocks on the canvas."""
         with self._lock:
-            shown = [
+            visible_blocks = [
                 block
                 for block in self._blocks.values()
                 if not (self._quiet and block.state == "done" and not block.failed and not block.failure_expected)
             ]
-            hushed = [block for block in self._blocks.values() if block not in shown]
-            now = time.monotonic() - self._began
+            quiet_blocks = [block for block in self._blocks.values() if block not in visible_blocks]
+            elapsed_seconds = time.monotonic() - self._started_at
             width = max((len(name) for name in self._blocks), default=0)
-            most = lines_each(block.length for block in shown)
-            html = "".join(block.as_html(now, most) for block in shown)
-            plain = [block.as_text(width, most) for block in shown]
-            if hushed:
-                took = max(block.took_seconds for block in hushed)
-                line = "✓ " + " ".join(block.name for block in hushed) + f" · {in_seconds(took)}"
+            line_limit = lines_each(block.length for block in visible_blocks)
+            html = "".join(block.as_html(elapsed_seconds, line_limit) for block in visible_blocks)
+            plain = [block.as_text(width, line_limit) for block in visible_blocks]
+            if quiet_blocks:
+                longest_seconds = max(block.took_seconds for block in quiet_blocks)
+                line = "✓ " + " ".join(block.name for block in quiet_blocks) + f" · {in_seconds(longest_seconds)}"
                 html += note(line, GOOD)
                 plain.append(line)
             self._dirty = False
@@ -276,6 +369,9 @@ class BlocksView:
         """Draw now and after each change; the last drawing is at the exit.
 
         The drawing thread runs in a copy of the cell's context, so that its output belongs to the cell.
+
+        Returns:
+            This view.
         """
         self.draw()
         self._stop = threading.Event()

@@ -15,7 +15,7 @@ from labhelpers.lab import exam_mode
 
 @magics_class
 class ChallengeMagics(WorkshopMagics):
-    """The same as the command line's."""
+    """The magics that mirror ``workshop challenge``, ``workshop case-study`` and ``workshop shift``."""
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -27,12 +27,18 @@ class ChallengeMagics(WorkshopMagics):
     @line_magic
     def challenge(self, line: str) -> None:
         """Break something in the lab, tell its symptom, and wait until you have repaired it in a terminal."""
-        given = parse(self.challenge, line)
+        args = parse(self.challenge, line)
         try:
             answer(
-                self.session.lab_name(), self.session.lab, print,
-                name=given.name, seed=given.seed, hint=given.hint, status=given.status, give_up=given.give_up,
-            )  # fmt: skip
+                self.session.lab_name(),
+                self.session.lab,
+                print,
+                name=args.name,
+                seed=args.seed,
+                hint=args.hint,
+                status=args.status,
+                give_up=args.give_up,
+            )
         except KeyboardInterrupt:
             print(reminder(self.session.lab()) or "")
 
@@ -47,8 +53,8 @@ class ChallengeMagics(WorkshopMagics):
         """Tell what a customer asks for, or test whether your settings give it."""
         from labhelpers.course.challenges import acceptance
 
-        given = parse(self.case_study, line)
-        acceptance.answer(self.session.lab, print, given.chapter, test=given.test, reset=given.reset, seed=given.seed)
+        args = parse(self.case_study, line)
+        acceptance.answer(self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed)
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -63,10 +69,10 @@ class ChallengeMagics(WorkshopMagics):
 
         from labhelpers.course.oncall import commands, report, state
 
-        given = parse(self.shift, line)
-        taught, lab = commands.chapters_in(given.chapters or commands.FIRST_YEAR), self.session.lab()
+        args = parse(self.shift, line)
+        chapters, lab = commands.chapters_in(args.chapters or commands.FIRST_YEAR), self.session.lab()
         if not commands.has_news(lab.paths):
-            commands.begin(lab, given.minutes or commands.MINUTES, given.seed, taught, exam=given.exam)
+            commands.begin(lab, args.minutes or commands.MINUTES, args.seed, chapters, exam=args.exam)
         try:
             commands.listen(lab.paths, print)
         except KeyboardInterrupt:

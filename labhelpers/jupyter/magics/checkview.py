@@ -12,15 +12,22 @@ from labhelpers.jupyter.widgets.output import BAD, GOOD, MONO, MUTED, WARN, bar,
 
 _NODE_IN_COMMAND = re.compile(r"(?<=^%%)(on|file \S+) (\S+)")
 SHOWN_FINDINGS = 4
-"""So many findings of a check are shown: repairing the first often repairs the others."""
+"""The number of findings that are shown for a check. Repairing the first often repairs the others."""
 
 
 def merged(findings: Sequence[Finding]) -> list[Finding]:
-    """Merge the same finding on several nodes into one that names them all, also in its command."""
+    """Merge the same finding on several nodes into one that names them all, also in its command.
+
+    Args:
+        findings: The findings of a check.
+
+    Returns:
+        One finding for each distinct problem, in the order of first occurrence.
+    """
     groups: dict[tuple[str, str, str], list[Finding]] = {}
     for finding in findings:
         groups.setdefault((finding.key, finding.found, finding.expected), []).append(finding)
-    shown = []
+    merged_findings = []
     for group in groups.values():
         nodes = " ".join(dict.fromkeys(finding.node for finding in group))
         first = group[0]
@@ -28,16 +35,34 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
         match = _NODE_IN_COMMAND.search(command)
         if match and match[2] == first.node:
             command = command[: match.start(2)] + nodes + command[match.end(2) :]
-        shown.append(dataclasses.replace(first, node=nodes, command=command))
-    return shown
+        merged_findings.append(dataclasses.replace(first, node=nodes, command=command))
+    return merged_findings
 
 
 def so_far(done: int, total: int) -> str:
-    """The progress in words. It counts the checks passed in this notebook, not the state of the lab."""
+    """Describe the progress in words. It counts the checks passed in this notebook, not the state of the lab.
+
+    Args:
+        done: The number of the chapter's checks that have passed.
+        total: The number of all its checks.
+
+    Returns:
+        A text such as ``1/4 passed in this notebook``.
+    """
     return tr("{done}/{total} passed in this notebook", done=done, total=total)
 
 
 def passed_html(result: CheckResult, done: int, total: int) -> str:
+    """Render a check that has passed.
+
+    Args:
+        result: The check's result.
+        done: The number of the chapter's checks that have passed.
+        total: The number of all its checks.
+
+    Returns:
+        The HTML of a one-line card with a progress bar.
+    """
     return card(
         f'<span style="color:{GOOD};font-weight:600">✓</span> {escape(str(result.check.title))}'
         f' <span style="{MUTED};{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
@@ -47,35 +72,68 @@ def passed_html(result: CheckResult, done: int, total: int) -> str:
 
 
 def failed_html(result: CheckResult, done: int, total: int, hints: int) -> str:
-    """``hints``: how many of each finding's hints are shown, the command being the last."""
+    """Render a check that has failed.
+
+    Args:
+        result: The check's result.
+        done: The number of the chapter's checks that have passed.
+        total: The number of all its checks.
+        hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
+
+    Returns:
+        The HTML of a card with a progress bar and the first findings.
+    """
     head = (
         f'<div style="margin:0 0 4px 0"><span style="color:{BAD};font-weight:600">✗</span> '
         f"<b>{escape(str(result.check.title))}</b>"
         f' <span style="{MUTED};{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
         f'<span style="float:right">{bar(done, total)} <span style="{MUTED}">{so_far(done, total)}</span></span></div>'
     )
-    shown = "".join(finding_html(finding, hints) for finding in merged(result.findings)[:SHOWN_FINDINGS])
-    return card(head + shown + more_html(result), BAD)
+    findings_html = "".join(finding_html(finding, hints) for finding in merged(result.findings)[:SHOWN_FINDINGS])
+    return card(head + findings_html + more_html(result), BAD)
 
 
 def not_yet_html(result: CheckResult) -> str:
-    """One line for a check that fails after another has failed."""
+    """Render a check that fails after another has failed.
+
+    Args:
+        result: The check's result.
+
+    Returns:
+        The HTML of a one-line card without findings.
+    """
     return card(
         f'<span style="{MUTED}">✗ {escape(str(result.check.title))}'
-        f' <span style="{MONO};font-size:0.9em">{escape(result.check.name)}</span></span>',
+        f' <span style="{MONO};font-size:0.9em">{escape(result.check.name)}</span></span>'
     )
 
 
 def more_html(result: CheckResult) -> str:
-    more = len(merged(result.findings)) - SHOWN_FINDINGS
-    if more <= 0:
+    """Render the note that a check has more findings than are shown.
+
+    Args:
+        result: The check's result.
+
+    Returns:
+        The HTML, or "" if all findings are shown.
+    """
+    hidden_count = len(merged(result.findings)) - SHOWN_FINDINGS
+    if hidden_count <= 0:
         return ""
-    text = tr("… and {more} more; begin with the first.", more=more)
+    text = tr("… and {more} more; begin with the first.", more=hidden_count)
     return f'<div style="{MUTED}">{text}</div>'
 
 
 def finding_html(finding: Finding, hints: int) -> str:
-    """One finding: where, what was found, what was expected, and as many hints as were asked for."""
+    """Render one finding.
+
+    Args:
+        finding: The finding of a check.
+        hints: How many of its hints are shown, from 0 to 3; the third is the command.
+
+    Returns:
+        The HTML of the node, what was found, what was expected, and the hints.
+    """
     label = f"{MUTED};font-size:0.9em"
     rows = (
         f'<div><b style="{MONO}">{escape(finding.node)}</b> {escape(finding.found)}</div>'
@@ -94,14 +152,20 @@ def finding_html(finding: Finding, hints: int) -> str:
 
 
 def result_text(
-    result: CheckResult,
-    hints: int,
-    *,
-    done: int | None = None,
-    total: int | None = None,
-    brief: bool = False,
+    result: CheckResult, hints: int, *, done: int | None = None, total: int | None = None, brief: bool = False
 ) -> str:
-    """The same in plain text, for terminals and for readers without HTML."""
+    """Render a check's result as plain text, for terminals and for readers without HTML.
+
+    Args:
+        result: The check's result.
+        hints: How many of each finding's hints are shown, from 0 to 3; the third is the command.
+        done: The number of the chapter's checks that have passed.
+        total: The number of all its checks. The progress is shown only if both numbers are given.
+        brief: Leave out the findings.
+
+    Returns:
+        A line for the check, followed by its first findings.
+    """
     progress = f"  {plain_bar(done, total)} {so_far(done, total)}" if done is not None and total is not None else ""
     mark = "✓" if result.passed else "✗"
     lines = [f"{mark} {result.check.name}  {result.check.title}{progress}"]
@@ -110,30 +174,53 @@ def result_text(
     for finding in merged(result.findings)[:SHOWN_FINDINGS]:
         lines.append(f"    {finding.node}: {finding.found}")
         lines.append(f"        {tr('expected:')} {finding.expected}")
-        shown = [finding.hint, finding.second][: min(hints, 2)]
-        lines += [f"        → {hint}" for hint in shown if hint]
+        hint_texts = [finding.hint, finding.second][: min(hints, 2)]
+        lines += [f"        → {hint}" for hint in hint_texts if hint]
         if finding.command and hints >= 3:
             lines += [f"          {line}" for line in finding.command.rstrip().splitlines()]
-    more = len(merged(result.findings)) - SHOWN_FINDINGS
-    if more > 0:
-        lines.append(tr("    … and {more} more", more=more))
+    hidden_count = len(merged(result.findings)) - SHOWN_FINDINGS
+    if hidden_count > 0:
+        lines.append(tr("    … and {more} more", more=hidden_count))
     return "\n".join(lines)
 
 
 def task_text(result: CheckResult) -> str:
-    """A task in one line: its goal, and whether it is reached."""
+    """Render a task as plain text.
+
+    Args:
+        result: The result of the task's check.
+
+    Returns:
+        One line with the goal, and whether it is reached.
+    """
     title = str(result.check.title)
     return f"✓ {title}" if result.passed else tr("○ Your goal: {title}", title=title)
 
 
 def task_html(result: CheckResult, findings: Sequence[Finding] = (), hints: int = 0) -> str:
-    """The same as a card, with these findings and so many of their hints."""
-    shown = "".join(finding_html(finding, hints) for finding in findings)
-    return card(f"<b>{escape(task_text(result))}</b>{shown}", GOOD if result.passed else WARN)
+    """Render a task as a card.
+
+    Args:
+        result: The result of the task's check.
+        findings: The findings to show below the goal.
+        hints: How many of each finding's hints are shown, from 0 to 3.
+
+    Returns:
+        The HTML of the card.
+    """
+    findings_html = "".join(finding_html(finding, hints) for finding in findings)
+    return card(f"<b>{escape(task_text(result))}</b>{findings_html}", GOOD if result.passed else WARN)
 
 
 def report_of(result: CheckResult) -> dict[str, object]:
-    """What a batch's report keeps of a check."""
+    """Summarise a check's result for the report of a batch.
+
+    Args:
+        result: The check's result.
+
+    Returns:
+        The check's name, title, verdict and findings, as JSON-compatible data.
+    """
     return {
         "kind": "check",
         "name": result.check.name,
@@ -144,5 +231,13 @@ def report_of(result: CheckResult) -> dict[str, object]:
 
 
 def hints_html(findings: Sequence[Finding], level: int) -> str:
-    """What ``%hint`` shows: the findings again with the hints up to ``level``."""
+    """Render the output of ``%hint``.
+
+    Args:
+        findings: The findings of the failed check.
+        level: How many of each finding's hints are shown, from 1 to 3.
+
+    Returns:
+        The HTML of a card with the first findings and their hints.
+    """
     return card("".join(finding_html(finding, level) for finding in merged(findings)[:SHOWN_FINDINGS]))

@@ -29,12 +29,20 @@ CONCEALED = "••••••••"
 
 
 def host_name() -> str:
-    """This machine's name in outputs."""
+    """Return this machine's name in outputs."""
     return tr("this VM")
 
 
 def conceal(line: str, secrets: Sequence[str]) -> str:
-    """The line with its secrets hidden, because executed notebooks are shared."""
+    """Hide the secrets in a line of output, because executed notebooks are shared.
+
+    Args:
+        line: The line as the command printed it.
+        secrets: The values to hide.
+
+    Returns:
+        The line with dots in place of each secret.
+    """
     for secret in secrets:
         if secret:
             line = line.replace(secret, CONCEALED)
@@ -54,12 +62,26 @@ def run_on_nodes(
     failure_expected: bool = False,
     quiet: bool = False,
 ) -> None:
-    """Run ``script`` on the nodes side by side and show it. ``timeout`` in seconds.
+    """Run a script on several nodes in parallel, and show one block of output for each.
 
-    Raises :class:`CommandFailedError` after all blocks are shown (:class:`CommandSucceededError` where a failure was
-    expected), and :class:`CellInterruptedError` where a person stopped it.
+    Args:
+        lab: The lab that has the nodes.
+        names: The names of the nodes.
+        script: The shell script.
+        canvas: The output to draw on.
+        user: The user who runs the script, as after a login; root by default.
+        timeout: Seconds that each node has.
+        answers: Lines to type at the script's prompts. With them, the script gets a terminal.
+        secrets: Environment variables whose values are hidden in the output.
+        failure_expected: The script must fail on every node.
+        quiet: Reduce the nodes that succeed to one line.
+
+    Raises:
+        CommandFailedError: The script failed on a node. Raised after all blocks are shown.
+        CommandSucceededError: The script succeeded on a node although a failure was expected.
+        CellInterruptedError: A person stopped the cell.
     """
-    hidden = list((secrets or {}).values())
+    secret_values = list((secrets or {}).values())
     blocks = [Block(name, colour_of(name, lab.topology), failure_expected=failure_expected) for name in names]
     mark = f"workshop-{uuid.uuid4().hex[:12]}"
     script = f"export WORKSHOP_RUN={mark}; {script}\n# {mark}"
@@ -67,19 +89,19 @@ def run_on_nodes(
     with BlocksView(canvas, blocks, quiet=quiet) as view:
 
         def on_line(node: str, line: str, stream: str) -> None:
-            view.add(node, conceal(line, hidden), stream)
+            view.add(node, conceal(line, secret_values), stream)
 
         try:
             results = lab.nodes.try_run(
                 names, command, user=user, login=True, timeout=timeout, env=dict(secrets or {}), on_line=on_line
             )
         except KeyboardInterrupt:
-            running = view.interrupt()
-            lab.nodes.try_run(running, end_marked(mark), timeout=5)
-            raise CellInterruptedError(running) from None
+            running_nodes = view.interrupt()
+            lab.nodes.try_run(running_nodes, end_marked(mark), timeout=5)
+            raise CellInterruptedError(running_nodes) from None
         for result in results:
             view.finish(result.node, result.exited, result.error, result.seconds)
-    _judge(results, failure_expected)
+    _raise_on_unexpected_result(results, failure_expected)
 
 
 def run_on_this_machine(
@@ -92,7 +114,22 @@ def run_on_this_machine(
     failure_expected: bool = False,
     quiet: bool = False,
 ) -> None:
-    """The same on this machine: ``timeout`` in seconds, and the same errors."""
+    """Run a script on this machine, and show its output as one block.
+
+    Args:
+        script: The shell script.
+        canvas: The output to draw on.
+        lab: The name of the lab that the script's commands use.
+        timeout: Seconds that the script has.
+        answers: Lines to type at the script's prompts. With them, the script gets a terminal.
+        failure_expected: The script must fail.
+        quiet: Reduce the output to one line if the script succeeds.
+
+    Raises:
+        CommandFailedError: The script failed.
+        CommandSucceededError: The script succeeded although a failure was expected.
+        CellInterruptedError: A person stopped the cell.
+    """
     name = host_name()
     command = typed(script, answers) if answers is not None else script
     block = Block(name, colour_of(name, None), failure_expected=failure_expected)
@@ -102,26 +139,31 @@ def run_on_this_machine(
         except KeyboardInterrupt:
             raise CellInterruptedError(view.interrupt()) from None
         view.finish(name, result.exited, result.error, result.seconds)
-    _judge([result], failure_expected)
+    _raise_on_unexpected_result([result], failure_expected)
 
 
 def end_marked(mark: str) -> str:
-    """A script that ends all processes with ``mark``: the shell has it in its last line, its children have it in their
-    environment.
+    """Return a script that terminates all processes of one run of ``%%on``.
 
     When the connection closes, the node ends the script's own processes. Those that changed their user or got their own
     terminal may run on until the timeout.
+
+    Args:
+        mark: The run's marker. The shell has it in its last line, its children have it in their environment.
+
+    Returns:
+        The shell script.
     """
-    hidden = f"{mark[:-1]}[{mark[-1]}]"  # so that this script does not find itself
+    pattern = f"{mark[:-1]}[{mark[-1]}]"  # so that this script does not find itself
     return (
-        f"pkill -TERM -f '{hidden}'\n"
+        f"pkill -TERM -f '{pattern}'\n"
         "for process in /proc/[0-9]*; do\n"
-        f"  grep -qsz 'WORKSHOP_RUN={hidden}' $process/environ && kill -TERM ${{process#/proc/}}\n"
+        f"  grep -qsz 'WORKSHOP_RUN={pattern}' $process/environ && kill -TERM ${{process#/proc/}}\n"
         "done 2>/dev/null; true"
     )
 
 
-def _judge(results: Sequence[CommandResult], failure_expected: bool) -> None:
+def _raise_on_unexpected_result(results: Sequence[CommandResult], failure_expected: bool) -> None:
     if failure_expected:
         succeeded = [result.node for result in results if result.ok]
         if succeeded:
@@ -132,7 +174,7 @@ def _judge(results: Sequence[CommandResult], failure_expected: bool) -> None:
 
 @magics_class
 class CommandMagics(WorkshopMagics):
-    """The shell on nodes and on this machine."""
+    """The magics ``%%on`` and ``%%host``."""
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -207,7 +249,18 @@ class CommandMagics(WorkshopMagics):
 
 
 def secrets_of(words: Sequence[str], lab: Lab) -> dict[str, str]:
-    """``VAR=NAME`` → the variables and the lab's secrets of those names. Raises :class:`UsageError`."""
+    """Resolve the values of ``--secret``.
+
+    Args:
+        words: The values, each of the form ``VAR=NAME``.
+        lab: The lab that has the secrets of those names.
+
+    Returns:
+        The secrets, by the name of their environment variable.
+
+    Raises:
+        UsageError: A value does not have that form.
+    """
     secrets = {}
     for word in words:
         variable, equals, name = word.partition("=")

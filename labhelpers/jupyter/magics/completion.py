@@ -16,31 +16,30 @@ from labhelpers.jupyter.magics.arguments import HOST
 from labhelpers.lab.nodes.topology import ROLES, load_topology
 
 ON_NODES = ("on", "file", "sql", "watch")
-CONDITIONS = (
-    "leader",
-    "healthy",
-    "no-leader",
-    "streaming=2",
-    "failed",
-    "leader=",
-    "leader!=",
-    "member-gone=",
-)
+CONDITIONS = ("leader", "healthy", "no-leader", "streaming=2", "failed", "leader=", "leader!=", "member-gone=")
 USERS = ("postgres", "root")
 
 
 def words_for(magic: str, before: str, options: Iterable[str]) -> list[str]:
-    """The words that may stand after ``before`` in the line of ``magic``.
+    """Return the words that may come next in the line of a magic.
 
     >>> words_for("on", "pg-1 --user ", [])
     ['postgres', 'root']
+
+    Args:
+        magic: The magic's name, without percent signs.
+        before: The text between that name and the cursor.
+        options: The magic's options, such as ``--user``.
+
+    Returns:
+        The candidates, not yet filtered by the word that is being typed.
     """
-    last = (before.split() or [""])[-1]
+    previous_word = (before.split() or [""])[-1]
     if before and not before.endswith(" "):
-        last = (before.split()[:-1] or [""])[-1]
-    if last == "--user":
+        previous_word = (before.split()[:-1] or [""])[-1]
+    if previous_word == "--user":
         return list(USERS)
-    if last == "--until":
+    if previous_word == "--until":
         nodes = load_topology().postgres
         return [
             word + (node if word.endswith("=") else "")
@@ -51,34 +50,39 @@ def words_for(magic: str, before: str, options: Iterable[str]) -> list[str]:
         extra = [HOST] if magic == "watch" else []
         return [*load_topology().names, *ROLES, "all", "leader", "replicas", *extra, *options]
     if magic in ("check", "hint"):
-        return [each.name for chapter in chapters() for each in checks_of(chapter)]
+        return [check.name for chapter in chapters() for check in checks_of(chapter)]
     if magic in ("chapter", "goto"):
         return chapter_numbers()
     return list(options)
 
 
-def make_matcher(
-    magics: dict[str, Callable[..., Any]],
-) -> Callable[[CompletionContext], SimpleMatcherResult]:
-    """A matcher for the magics of these names."""
+def make_matcher(magics: dict[str, Callable[..., Any]]) -> Callable[[CompletionContext], SimpleMatcherResult]:
+    """Create the completion matcher for the course's magics.
+
+    Args:
+        magics: The magics' methods, by name.
+
+    Returns:
+        A matcher for IPython's ``custom_matchers``.
+    """
 
     @context_matcher(identifier="workshop", priority=1000)
     def matcher(context: CompletionContext) -> SimpleMatcherResult:
-        nothing: SimpleMatcherResult = {"completions": [], "suppress": False}
+        no_match: SimpleMatcherResult = {"completions": [], "suppress": False}
         line = context.text_until_cursor.lstrip()
         if not line.startswith("%"):
-            return nothing
+            return no_match
         name, space, before = line.lstrip("%").partition(" ")
         if not space or name not in magics:
-            return nothing
+            return no_match
         parser = getattr(magics[name], "parser", None)
         options = [option for action in parser._actions for option in action.option_strings] if parser else []
-        typed = "" if before.endswith(" ") or not before else before.split()[-1]
-        found = [word for word in words_for(name, before, options) if word.startswith(typed)]
+        fragment = "" if before.endswith(" ") or not before else before.split()[-1]
+        candidates = [word for word in words_for(name, before, options) if word.startswith(fragment)]
         return {
-            "completions": [SimpleCompletion(text=word, type="magic") for word in found],
-            "matched_fragment": typed,
-            "suppress": bool(found),
+            "completions": [SimpleCompletion(text=word, type="magic") for word in candidates],
+            "matched_fragment": fragment,
+            "suppress": bool(candidates),
         }
 
     return matcher

@@ -1,11 +1,13 @@
-"""The conditions that ``%watch --until`` can wait for. Patroni and etcd are asked directly; the shown text is not used.
+"""The conditions that ``%watch --until`` can wait for.
+
+Patroni and etcd are queried directly; the output of the watched command is not used.
 
     leader            there is a running leader
     leader=pg-2       this node is the leader
     leader!=pg-1      another node is the leader
-    healthy           a leader, and every other database streams on its timeline, also by its own account
-    streaming=2       so many replicas stream
-    no-leader         nobody holds the key, and nobody accepts writes
+    healthy           a leader, and every other member streams on its timeline and confirms that itself
+    streaming=2       at least this many replicas stream
+    no-leader         nobody holds the leader key, and nobody accepts writes
     member-gone=pg-1  Patroni no longer lists it
     failed            the watched command fails
 
@@ -28,8 +30,15 @@ _FORM = re.compile(r"(?P<name>[a-z-]+?)(?:(?P<sign>!?=)(?P<value>[\w-]+))?")
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
-    """One look at the cluster. ``cluster`` is None where Patroni did not answer; ``reason`` then says why."""
+class Observation:
+    """The state of the cluster at one poll.
+
+    Attributes:
+        cluster: Patroni's view of the cluster, or None if Patroni did not answer.
+        reason: Why Patroni did not answer; empty if it did.
+        command_failed: True if the watched command failed.
+        lab: The lab, for conditions that need further queries.
+    """
 
     cluster: Cluster | None
     reason: str
@@ -37,67 +46,110 @@ class Seen:
     lab: Any
 
 
-def look(lab: Any, *, command_failed: bool) -> Seen:
+def look(lab: Any, *, command_failed: bool) -> Observation:
+    """Poll Patroni once.
+
+    Args:
+        lab: The lab whose cluster is polled.
+        command_failed: True if the last run of the watched command failed.
+
+    Returns:
+        The observation. An error is recorded in it, not raised.
+    """
     try:
-        return Seen(lab.patroni.cluster(), "", command_failed, lab)
+        return Observation(lab.patroni.cluster(), "", command_failed, lab)
     except LabError as error:
-        return Seen(None, str(error), command_failed, lab)
+        return Observation(None, str(error), command_failed, lab)
 
 
-def describe(seen: Seen) -> str:
-    """The cluster in one line, for the error of a wait in vain."""
-    return str(seen.cluster or seen.reason)
+def describe(observation: Observation) -> str:
+    """Describe an observation in one line, for the message of a timeout.
+
+    Args:
+        observation: The last poll.
+
+    Returns:
+        The cluster's state, or why Patroni did not answer.
+    """
+    return str(observation.cluster or observation.reason)
 
 
-Condition = Callable[[Seen], bool]
+Condition = Callable[[Observation], bool]
 
 
-def leads(seen: Seen) -> str | None:
-    """The leader that accepts writes."""
-    return seen.lab.patroni.running_leader(seen.cluster) if seen.cluster else None
+def leads(observation: Observation) -> str | None:
+    """Return the leader that accepts writes.
+
+    Args:
+        observation: The latest poll.
+
+    Returns:
+        The leader's name, or None if there is no running leader.
+    """
+    return observation.lab.patroni.running_leader(observation.cluster) if observation.cluster else None
 
 
-def streaming(seen: Seen) -> int:
-    """The replicas that stream on the leader's timeline."""
-    return len(health(seen.cluster, ()).streaming) if seen.cluster else 0
+def streaming(observation: Observation) -> int:
+    """Count the replicas that stream on the leader's timeline.
+
+    Args:
+        observation: The latest poll.
+
+    Returns:
+        Their number; 0 if Patroni did not answer.
+    """
+    return len(health(observation.cluster, ()).streaming) if observation.cluster else 0
 
 
-def is_healthy(seen: Seen) -> bool:
-    """Everybody whose Patroni runs this cluster leads or streams."""
-    return seen.cluster is not None and bool(seen.lab.patroni.is_healthy(seen.cluster))
+def is_healthy(observation: Observation) -> bool:
+    """Return whether every member whose Patroni runs this cluster is the leader or streams.
+
+    Args:
+        observation: The latest poll.
+
+    Returns:
+        False also if Patroni did not answer.
+    """
+    return observation.cluster is not None and bool(observation.lab.patroni.is_healthy(observation.cluster))
 
 
-def nobody_leads(seen: Seen) -> bool:
-    """Whether there is no key in etcd (or no etcd to ask), and no answering database accepts writes.
+def nobody_leads(observation: Observation) -> bool:
+    """Return whether the cluster has no leader, according to both etcd and the members.
 
-    Both are asked: a frozen leader accepts no writes although its key still exists, and without etcd a leader continues
-    until its lease ends.
+    Both are queried: a frozen leader accepts no writes although its leader key still exists, and without etcd a leader
+    continues until its lease expires.
+
+    Args:
+        observation: The latest poll; only its lab is used.
+
+    Returns:
+        True if etcd has no leader key (or does not answer), and no member that answers accepts writes.
     """
     with suppress_and_log(LabError):  # without etcd, the members decide
-        if seen.lab.etcd.leader_key() is not None:
+        if observation.lab.etcd.leader_key() is not None:
             return False
-    for name in seen.lab.topology.postgres:
-        status = seen.lab.patroni.node_status(name, timeout=1)
+    for name in observation.lab.topology.postgres:
+        status = observation.lab.patroni.node_status(name, timeout=1)
         if status and status.get("role") in WRITABLE_ROLES:
             return False
     return True
 
 
-def _one(text: str, known: tuple[str, ...]) -> Condition:
+def _parse_condition(text: str, nodes: tuple[str, ...]) -> Condition:
     match = _FORM.fullmatch(text)
     name, sign, value = (match["name"], match["sign"], match["value"]) if match else (text, None, None)
-    if name in ("leader", "member-gone") and value is not None and value not in known:
+    if name in ("leader", "member-gone") and value is not None and value not in nodes:
         raise UsageError(
-            tr("--until {text}: there is no {value} among {known}.", text=text, value=value, known=", ".join(known))
+            tr("--until {text}: there is no {value} among {known}.", text=text, value=value, known=", ".join(nodes))
         )
     if name == "leader" and sign == "=":
-        return lambda seen: leads(seen) == value
+        return lambda observation: leads(observation) == value
     if name == "leader" and sign == "!=":
-        return lambda seen: leads(seen) not in (None, value)
+        return lambda observation: leads(observation) not in (None, value)
     if name == "member-gone" and sign == "=":
-        return lambda seen: seen.cluster is not None and seen.cluster.on(value or "") is None
+        return lambda observation: observation.cluster is not None and observation.cluster.on(value or "") is None
     if name == "streaming" and sign == "=" and value and value.isdigit():
-        return lambda seen: streaming(seen) >= int(value)
+        return lambda observation: streaming(observation) >= int(value)
     if sign is None and name in _PLAIN:
         return _PLAIN[name]
     raise UsageError(
@@ -110,14 +162,25 @@ def _one(text: str, known: tuple[str, ...]) -> Condition:
 
 
 _PLAIN: dict[str, Condition] = {
-    "leader": lambda seen: leads(seen) is not None,
+    "leader": lambda observation: leads(observation) is not None,
     "healthy": is_healthy,
     "no-leader": nobody_leads,
-    "failed": lambda seen: seen.command_failed,
+    "failed": lambda observation: observation.command_failed,
 }
 
 
-def condition(text: str, known: tuple[str, ...]) -> Condition:
-    """The condition that ``text`` names; ``known`` are the database nodes. Raises :class:`UsageError`."""
-    parts = [_one(part.strip(), known) for part in text.split(",")]
-    return lambda seen: all(part(seen) for part in parts)
+def condition(text: str, nodes: tuple[str, ...]) -> Condition:
+    """Parse the value of ``--until``.
+
+    Args:
+        text: One condition, or several with commas between them.
+        nodes: The names of the PostgreSQL nodes.
+
+    Returns:
+        A function that tells whether all the conditions hold for an observation.
+
+    Raises:
+        UsageError: A part is not a condition, or names an unknown node.
+    """
+    parts = [_parse_condition(part.strip(), nodes) for part in text.split(",")]
+    return lambda observation: all(part(observation) for part in parts)

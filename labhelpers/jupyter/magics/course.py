@@ -1,5 +1,7 @@
-"""The magics ``%chapter``, ``%check``, ``%hint`` and ``%goto``: start a chapter, check its steps, get hints, change the
-lab's state."""
+"""The magics ``%chapter``, ``%check``, ``%hint`` and ``%goto``, which lead through a chapter.
+
+They start a chapter, check its steps, give hints, and change the lab's state.
+"""
 
 from __future__ import annotations
 
@@ -42,15 +44,31 @@ from labhelpers.lab import progress_log
 from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
 SETTLE_SECONDS = 20.0
-"""How long a cluster that was just started may take to become healthy before ``%chapter`` reports it."""
-LASTING = ("paused", "member-name", "rest-protected", "etcd-full", "etcd-auth", "etcd-corrupt", "postgres-hangs")
+"""Seconds that a cluster which was just started gets to become healthy before ``%chapter`` reports it."""
+PERSISTENT_FINDINGS = (
+    "paused",
+    "member-name",
+    "rest-protected",
+    "etcd-full",
+    "etcd-auth",
+    "etcd-corrupt",
+    "postgres-hangs",
+)
 """Findings that waiting does not repair and that need no ``%goto``: they are reported at once, with the command."""
 
 
 def start_state(lab: Any, chapter: str) -> list[CheckResult]:
-    """The checks of the state that the chapter starts from. A cluster that is still starting gets some time.
+    """Check the state that a chapter starts from.
 
-    A lab that is clearly in another state (a node is down, the chapter is already done) is reported at once.
+    A cluster that is still starting gets some time. A lab that is clearly in another state (a node is down, the chapter
+    is already done) is reported at once.
+
+    Args:
+        lab: The lab to check.
+        chapter: The chapter's number, such as ``05``.
+
+    Returns:
+        The results of the last attempt.
     """
     results: list[CheckResult] = []
 
@@ -59,7 +77,7 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
         results = start_results(lab, chapter)
         if not results or results[-1].passed or results[-1].check.name != "start.healthy":
             return True
-        return any(each.key in LASTING for each in results[-1].findings)
+        return any(finding.key in PERSISTENT_FINDINGS for finding in results[-1].findings)
 
     with suppress_and_log(WaitTimeoutError):
         wait_until(is_settled, what=chapter, timeout=SETTLE_SECONDS, every=1.0)
@@ -67,7 +85,15 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
 
 
 def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError | None:
-    """The error that says what the chapter lacks and how to get there; None if nothing is missing."""
+    """Return the error that says what a chapter's start state lacks, and how to get there.
+
+    Args:
+        chapter: The chapter's number.
+        results: The results of ``start_state``.
+
+    Returns:
+        The error for the first finding, or None if there is no finding.
+    """
     findings = [finding for result in results for finding in result.findings]
     if not findings:
         return None
@@ -81,12 +107,17 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError
                 chapter=chapter,
             )
         )
-    if first.key in LASTING:
-        typed = first.command.partition("\n")[2]
+    if first.key in PERSISTENT_FINDINGS:
+        command = first.command.partition("\n")[2]
         return WrongStateError(
-            tr("Chapter {chapter} can't start: {found}. Type this on {node}, then run this cell again: {typed}",
-               chapter=chapter, found=first.found, node=first.node, typed=typed)
-        )  # fmt: skip
+            tr(
+                "Chapter {chapter} can't start: {found}. Type this on {node}, then run this cell again: {typed}",
+                chapter=chapter,
+                found=first.found,
+                node=first.node,
+                typed=command,
+            )
+        )
     if first.key in NODE_AWAY and first.command:
         return WrongStateError(
             tr(
@@ -123,35 +154,38 @@ class CourseMagics(WorkshopMagics):
         Where it can't, the cell fails after the lab is open, so that "run all" stops before it does harm while a
         trainee who resumes in the middle can continue with the next cell.
         """
-        named = parse(self.chapter, line).number
-        number = f"{named:0>2}" if named else named
-        known = chapter_numbers()
-        if known and number not in known:
-            raise UnknownChapterError(number, known)
+        argument = parse(self.chapter, line).number
+        number = f"{argument:0>2}" if argument else argument
+        numbers = chapter_numbers()
+        if numbers and number not in numbers:
+            raise UnknownChapterError(number, numbers)
         lab = self.session.lab()
         self.session.chapter = number
         if progress_log.is_kept():
             progress_log.begin(number)
         self.names["lab"] = lab
         auto_undo.ensure(lab, os.getpid())
-        cut_off = unfinished_text(lab.name)
-        if cut_off:
-            print(cut_off)
+        interruption = unfinished_text(lab.name)
+        if interruption:
+            print(interruption)
         require_no_challenge(lab)
         results = start_state(lab, number)
         error = wrong_state(number, results)
-        nodes_are = list(lab.containers.states().values())
-        running = nodes_are.count("running")
+        node_states = list(lab.containers.states().values())
+        running_count = node_states.count("running")
         name = tr("Chapter {number}", number=number)
         nodes = tr(
-            "lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=len(nodes_are)
+            "lab {lab}, {running} of {total} nodes running",
+            lab=lab.topology.lab,
+            running=running_count,
+            total=len(node_states),
         )
         start = start_text(number, results, wrong=error is not None)
-        colour = WARN if error or running < len(nodes_are) else GOOD
+        colour = WARN if error or running_count < len(node_states) else GOOD
         body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
         plain = f"{name} · {nodes} · {start}"
-        if known and error is None and (other := start_states.other_start(lab, number)):
-            body, plain = f"{body}<br>{escape(other)}", f"{plain}\n{other}"
+        if numbers and error is None and (other_start := start_states.other_start(lab, number)):
+            body, plain = f"{body}<br>{escape(other_start)}", f"{plain}\n{other_start}"
         NotebookCanvas().draw(card(body, colour), plain)
         if error:
             raise error
@@ -166,30 +200,32 @@ class CourseMagics(WorkshopMagics):
     )
     @line_magic
     def check(self, line: str) -> None:
-        """Look at the nodes: is the step done? If not, what is wrong, where, and a first hint."""
-        wanted = self._checks(parse(self.check, line).name)
-        if not wanted:
+        """Check on the nodes whether a step is done; if not, show what is wrong, where, and a first hint."""
+        checks = self._checks(parse(self.check, line).name)
+        if not checks:
             return
         lab = self.session.lab()
         require_no_challenge(lab)
         results: list[CheckResult] = []
         html, plain = "", []
         canvas = NotebookCanvas()
-        for result in check_in_order(lab, [each.name for each in wanted], self.session.answers):
-            first_failure = not result.passed and all(before.passed for before in results)
+        for result in check_in_order(lab, [check.name for check in checks], self.session.answers):
+            first_failure = not result.passed and all(earlier.passed for earlier in results)
             results.append(result)
             self.write_down(result.to_ledger())
-            done, total = self._progress(result)
+            passed_count, total = self._progress(result)
             if result.passed:
-                html += checkview.passed_html(result, done, total)
+                html += checkview.passed_html(result, passed_count, total)
             elif first_failure:
-                html += checkview.failed_html(result, done, total, hints=1)
+                html += checkview.failed_html(result, passed_count, total, hints=1)
             else:  # most often a consequence: repair the first, then check again
                 html += checkview.not_yet_html(result)
             plain.append(
-                checkview.result_text(result, 1, done=done, total=total, brief=not (result.passed or first_failure))
+                checkview.result_text(
+                    result, 1, done=passed_count, total=total, brief=not (result.passed or first_failure)
+                )
             )
-            report = [checkview.report_of(each) for each in results]
+            report = [checkview.report_of(item) for item in results]
             canvas.draw_bundle({"text/html": html, "text/plain": "\n".join(plain)}, report=report)
         if any(not result.passed for result in results):
             raise CheckFailedError(results)
@@ -204,31 +240,34 @@ class CourseMagics(WorkshopMagics):
     )
     @line_magic
     def hint(self, line: str) -> None:
-        """The next hint for a check that fails: first where to look, then what to do, then the command."""
-        wanted = self._checks(parse(self.hint, line).name or self.session.task)
-        if not wanted:
+        """Show the next hint for a check that fails: first where to look, then what to do, then the command."""
+        checks = self._checks(parse(self.hint, line).name or self.session.task)
+        if not checks:
             return
         lab = self.session.lab()
         require_no_challenge(lab)
-        results = (check_patiently(lab, each.name, self.session.answers) for each in wanted)
-        failing = next((result for result in results if not result.passed), None)
-        if failing is None:
-            said = tr("No hint is needed: the check passes.")
-            NotebookCanvas().draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), said)
+        results = (check_patiently(lab, check.name, self.session.answers) for check in checks)
+        failed_result = next((result for result in results if not result.passed), None)
+        if failed_result is None:
+            message = tr("No hint is needed: the check passes.")
+            NotebookCanvas().draw(card(f'<span style="color:{GOOD}">✓</span> {escape(message)}', GOOD), message)
             return
-        name = failing.check.name
+        name = failed_result.check.name
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
-        self.write_down(progress_log.HintEntry(name, level, chapter=failing.check.own_chapter))
-        html = checkview.hints_html(failing.findings, level)
-        NotebookCanvas().draw(html, checkview.result_text(failing, level))
+        self.write_down(progress_log.HintEntry(name, level, chapter=failed_result.check.own_chapter))
+        html = checkview.hints_html(failed_result.findings, level)
+        NotebookCanvas().draw(html, checkview.result_text(failed_result, level))
 
     @no_var_expand
     @magic_arguments.magic_arguments()
     @magic_arguments.argument("target", metavar="CHAPTER|SAVE", help="a chapter's number, or the name of a save")
     @line_magic
     def goto(self, line: str) -> None:
-        """Put the lab in the state that a chapter starts from, or back to a save. The present state is kept first."""
+        """Put the lab in the state that a chapter starts from, or back to a snapshot.
+
+        The present state is saved first.
+        """
         target = parse(self.goto, line).target
         canvas = NotebookCanvas()
 
@@ -242,9 +281,16 @@ class CourseMagics(WorkshopMagics):
         self.session.passed.clear()
 
     def _checks(self, name: str | None) -> list[Check]:
-        """The checks meant by a check's name, a chapter's number, or nothing (the open chapter's).
+        """Return the checks meant by a check's name, a chapter's number, or None (the open chapter).
 
-        Empty if the chapter has none, which is then reported. Raises :class:`UsageError` and :class:`LabError`.
+        If the chapter has no checks, a message says so and the list is empty.
+
+        Returns:
+            The checks.
+
+        Raises:
+            UsageError: The name is unknown.
+            LabError: No name is given and no chapter is open.
         """
         if name and "." in name:
             return [find_check(name)]
@@ -253,23 +299,32 @@ class CourseMagics(WorkshopMagics):
             raise LabError(
                 tr("No chapter is open in this notebook. Run its first cell, %chapter, then this one again.")
             )
-        found = checks_of(chapter)
-        if not found and chapter not in chapter_numbers():
+        checks = checks_of(chapter)
+        if not checks and chapter not in chapter_numbers():
             return [find_check(f"{chapter}.")]
-        if not found:
-            said = nothing_to_check(chapter)
-            NotebookCanvas().draw(card(escape(said)), said)
-        return found
+        if not checks:
+            message = nothing_to_check(chapter)
+            NotebookCanvas().draw(card(escape(message)), message)
+        return checks
 
     def _progress(self, result: CheckResult) -> tuple[int, int]:
-        """How many of the chapter's steps have passed in this notebook so far, and how many there are."""
-        passed = self.session.passed.setdefault(result.check.chapter, set())
-        (passed.add if result.passed else passed.discard)(result.check.name)
-        return len(passed), len(checks_of(result.check.chapter))
+        """Return how many of the chapter's checks have passed in this notebook, and how many there are."""
+        passed_names = self.session.passed.setdefault(result.check.chapter, set())
+        (passed_names.add if result.passed else passed_names.discard)(result.check.name)
+        return len(passed_names), len(checks_of(result.check.chapter))
 
 
 def start_text(chapter: str, results: Sequence[CheckResult], *, wrong: bool) -> str:
-    """The state that the chapter starts from, in a few words."""
+    """Describe a chapter's start state in a few words.
+
+    Args:
+        chapter: The chapter's number.
+        results: The results of ``start_state``.
+        wrong: True if the lab is not in that state.
+
+    Returns:
+        The text for the card of ``%chapter``.
+    """
     if not load_chapter(chapter).requires:
         return tr("starts from any state")
     titles = ", ".join(str(result.check.title) for result in results[1:] or results)

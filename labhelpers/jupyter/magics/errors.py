@@ -1,4 +1,4 @@
-"""The errors that only the magics raise, and the sentence for a variable that no cell has set yet."""
+"""The errors that only the magics raise, and a plain message for a variable that no cell has set yet."""
 
 from __future__ import annotations
 
@@ -11,16 +11,20 @@ from labhelpers.common.i18n import tr
 
 
 class CellInterruptedError(LabError):
-    """A person stopped a running cell."""
+    """A person stopped a running cell.
+
+    Args:
+        nodes: The nodes on which the command was stopped.
+    """
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
-        listed = ", ".join(self.nodes)
+        node_list = ", ".join(self.nodes)
         super().__init__(
             tr(
                 "Interrupted: the command was stopped on {listed}. The nodes and the notebook still work; run "
                 "the cell again when you like.",
-                listed=listed,
+                listed=node_list,
             )
         )
 
@@ -30,11 +34,15 @@ class WrongStateError(LabError):
 
 
 def explain_missing_names(ipython: Any) -> None:
-    """Show a missing variable as a sentence from now on; papermill and nbval still see the cell fail."""
-    ipython.set_custom_exc((NameError,), _show)
+    """Show a cell's ``NameError`` as one sentence from now on; papermill and nbval still see the cell fail.
+
+    Args:
+        ipython: The kernel's interactive shell.
+    """
+    ipython.set_custom_exc((NameError,), _show_name_error)
 
 
-def _show(
+def _show_name_error(
     ipython: Any, kind: type[NameError], error: NameError, trace: TracebackType, tb_offset: int | None = None
 ) -> list[str] | None:
     innermost = trace
@@ -44,9 +52,9 @@ def _show(
         ipython.showtraceback((kind, error, trace), tb_offset=tb_offset)
         return None
     name = error.name or str(error)
-    said = tr(
+    message = tr(
         "NameError: this notebook has no {name} yet. A cell above makes it: run that one first, then this one.",
         name=name,
     )
-    ipython._showtraceback(kind, error, [said])
-    return [said]
+    ipython._showtraceback(kind, error, [message])
+    return [message]

@@ -21,16 +21,16 @@ from labhelpers.lab import progress_log
 if TYPE_CHECKING:
     from labhelpers.jupyter.magics.task_card import TaskCard
 
-DONE_SECONDS = 20.0
-"""How long a trainee's own solution may take to show, such as a new copy of a replica. A second one would disturb
-it."""
-SOLVED_SECONDS = 90.0
-"""How long the chapter's own solution may take to show."""
+TRAINEE_TIMEOUT_SECONDS = 20.0
+"""Seconds to wait for a trainee's own solution to take effect, such as a new copy of a replica. Running the
+chapter's solution meanwhile would disturb it."""
+SOLUTION_TIMEOUT_SECONDS = 90.0
+"""Seconds to wait for the chapter's solution to take effect."""
 
 
 @magics_class
 class ExerciseMagics(WorkshopMagics):
-    """The magics of tasks."""
+    """The magics ``%task``, ``%answer`` and ``%%solution``."""
 
     _card: TaskCard | None = None
 
@@ -61,11 +61,11 @@ class ExerciseMagics(WorkshopMagics):
     @line_magic
     def answer(self, line: str) -> None:
         """Answer the question of the present task, as in the field on its card."""
-        given, name = " ".join(parse(self.answer, line).words), self.session.task
+        text, name = " ".join(parse(self.answer, line).words), self.session.task
         if name is None or not isinstance(find_check(name), QuestionCheck):
             raise UsageError(tr("No question is open. Run the cell %task below the question first."))
-        self.session.answers[name] = given
-        result = self._look(name, 0.0)
+        self.session.answers[name] = text
+        result = self._check(name, 0.0)
         if not result.passed:
             raise CheckFailedError([result])
         NotebookCanvas().draw(task_html(result), task_text(result))
@@ -77,35 +77,37 @@ class ExerciseMagics(WorkshopMagics):
     def solution(self, line: str, cell: str) -> None:
         """Run the cell only while that check fails, then wait until it passes: a trainee's own work stays.
 
-        The solution of a question only looks, so it always runs.
+        The solution of a question changes nothing, so it always runs.
         """
         check = find_check(parse(self.solution, line).name)
         name = check.name
         self.session.task = None
         canvas = NotebookCanvas()
         if isinstance(check, QuestionCheck):
-            if not self._look(name, 0.0).passed:
+            if not self._check(name, 0.0).passed:
                 self.write_down(progress_log.SolutionEntry(name))
             self._run(name, cell)
-            _say(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab())[0]))
+            _show_note(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab())[0]))
             return
-        if not in_batch():  # there, nobody has just tried
-            _say(canvas, tr("Looking for up to {seconds:g} s whether it is done …", seconds=DONE_SECONDS))
-        if self._look(name, 0.0 if in_batch() else DONE_SECONDS).passed:
-            said = tr("Already done: the solution is not needed.")
-            canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(said)}', GOOD), f"✓ {said}")
+        if not in_batch():  # in a batch, no trainee has just tried the task
+            _show_note(
+                canvas, tr("Looking for up to {seconds:g} s whether it is done …", seconds=TRAINEE_TIMEOUT_SECONDS)
+            )
+        if self._check(name, 0.0 if in_batch() else TRAINEE_TIMEOUT_SECONDS).passed:
+            message = tr("Already done: the solution is not needed.")
+            canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(message)}', GOOD), f"✓ {message}")
             return
-        _say(canvas, tr("{name} does not pass yet: running the solution.", name=name))
+        _show_note(canvas, tr("{name} does not pass yet: running the solution.", name=name))
         self.write_down(progress_log.SolutionEntry(name))
         if self._card:
             self._card.close()
         self._run(name, cell)
-        result = self._look(name, SOLVED_SECONDS)
+        result = self._check(name, SOLUTION_TIMEOUT_SECONDS)
         if not result.passed:
             raise CheckFailedError([result])
         NotebookCanvas().draw(task_html(result), task_text(result))
 
-    def _look(self, name: str, timeout: float) -> CheckResult:
+    def _check(self, name: str, timeout: float) -> CheckResult:
         result = run_check(self.session.lab(), name, timeout=timeout, answers=self.session.answers)
         if self._card:
             self._card.show(result)
@@ -117,5 +119,5 @@ class ExerciseMagics(WorkshopMagics):
         exec(compile(self.shell.transform_cell(cell), f"<solution of {name}>", "exec"), self.names)
 
 
-def _say(canvas: NotebookCanvas, text: str) -> None:
+def _show_note(canvas: NotebookCanvas, text: str) -> None:
     canvas.draw(card(f'<span style="{MUTED}">{escape(text)}</span>'), text)

@@ -23,7 +23,15 @@ _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 
 
 def fields_of(topology: Any, node: str) -> dict[str, str]:
-    """The fields for a file on a node: its name and address, all addresses, and the cluster's names."""
+    """Return the values that ``{{ field }}`` can stand for in a file on a node.
+
+    Args:
+        topology: The lab's topology.
+        node: The node that gets the file.
+
+    Returns:
+        By field name: the node's name and address, all addresses, and the names of the lab and the cluster.
+    """
     fields = {f"addresses.{spec.name}": spec.address for spec in topology.nodes}
     fields.update(
         node=node,
@@ -40,16 +48,24 @@ def fields_of(topology: Any, node: str) -> dict[str, str]:
 
 
 def render(body: str, fields: Mapping[str, str]) -> str:
-    """The body with each ``{{ field }}`` replaced, ending with one line feed. Nothing else is replaced.
+    """Fill in each ``{{ field }}`` of a file. Nothing else is replaced.
 
-    Raises :class:`UsageError` for an unknown field.
+    Args:
+        body: The cell's text.
+        fields: The values, by field name.
+
+    Returns:
+        The file's text, ending with one line feed.
+
+    Raises:
+        UsageError: A field is unknown.
     """
 
     def value(match: re.Match[str]) -> str:
         if match[1] not in fields:
-            listed = ", ".join(sorted(fields))
+            field_names = ", ".join(sorted(fields))
             raise UsageError(
-                tr("There is no value {{{{ {name} }}}}. The values are: {listed}.", name=match[1], listed=listed)
+                tr("There is no value {{{{ {name} }}}}. The values are: {listed}.", name=match[1], listed=field_names)
             )
         return fields[match[1]]
 
@@ -57,7 +73,15 @@ def render(body: str, fields: Mapping[str, str]) -> str:
 
 
 def appended(present: str, addition: str) -> str:
-    """``present`` with ``addition`` at its end, unless it already contains that."""
+    """Append lines to a file's text, unless it already contains them.
+
+    Args:
+        present: The file's present text.
+        addition: The lines to add.
+
+    Returns:
+        The file's new text.
+    """
     lines = addition.strip("\n")
     if f"\n{lines}\n" in f"\n{present}\n":
         return present
@@ -67,7 +91,14 @@ def appended(present: str, addition: str) -> str:
 
 
 def merged(diffs: Mapping[str, str]) -> list[tuple[list[str], str]]:
-    """The changes, grouped by equal ones: ``(nodes, change)`` in node order. The change has no file headers."""
+    """Group the nodes on which a file changed in the same way.
+
+    Args:
+        diffs: The unified diff of each node.
+
+    Returns:
+        Pairs of nodes and their change, in node order. The change has no file or hunk headers.
+    """
     groups: dict[str, list[str]] = {}
     for node, diff in diffs.items():
         change = "\n".join(line for line in diff.splitlines()[2:] if not line.startswith("@@"))
@@ -76,48 +107,74 @@ def merged(diffs: Mapping[str, str]) -> list[tuple[list[str], str]]:
 
 
 def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, folded: bool = False) -> str:
-    """The nodes, and what changed on them; ``folded``: only how many lines, until it is opened."""
-    head = f"{MUTED};font-size:0.9em"
+    """Render the change of a file on some nodes.
+
+    Args:
+        nodes: The nodes that had this change.
+        change: The lines of the diff; empty if nothing changed.
+        path: The file's path.
+        colour: The CSS colour of the block's edge.
+        folded: Show only the number of lines until the block is opened.
+
+    Returns:
+        The HTML of one block.
+    """
+    heading_style = f"{MUTED};font-size:0.9em"
     lines = []
     for line in change.splitlines():
-        look = {"+": f"color:{GOOD}", "-": f"color:{BAD}"}.get(line[:1], MUTED)
-        lines.append(f'<span style="{look}">{escape(line)}</span>')
+        style = {"+": f"color:{GOOD}", "-": f"color:{BAD}"}.get(line[:1], MUTED)
+        lines.append(f'<span style="{style}">{escape(line)}</span>')
     body = (
         f'<pre style="margin:0;padding:0;background-color:transparent;white-space:pre;{MONO};line-height:1.35">'
         + "\n".join(lines)
         + "</pre>"
         if lines
-        else f'<div style="{head}">{tr("no change")}</div>'
+        else f'<div style="{heading_style}">{tr("no change")}</div>'
     )
     if folded and lines:
         count = plural("{count} changed line", "{count} changed lines", len(lines))
-        summary = f'<summary style="{head};cursor:pointer">{escape(path)} · {count}</summary>'
-        told = f"<details>{summary}{body}</details>"
+        summary = f'<summary style="{heading_style};cursor:pointer">{escape(path)} · {count}</summary>'
+        content = f"<details>{summary}{body}</details>"
     else:
-        told = f'<div style="{head}">{escape(path)}</div>{body}'
+        content = f'<div style="{heading_style}">{escape(path)}</div>{body}'
     return (
         f'<div style="display:flex;border-left:3px solid {colour};margin:0 0 5px 0">'
         f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
         f"{'<br>'.join(escape(node) for node in nodes)}</div>"
-        f'<div style="flex:1 1 auto;min-width:0px;overflow-x:auto">{told}</div></div>'
+        f'<div style="flex:1 1 auto;min-width:0px;overflow-x:auto">{content}</div></div>'
     )
 
 
 def write_on_nodes(
     lab: Any, names: Sequence[str], path: str, body: str, *, owner: str, mode: str, append: bool
 ) -> dict[str, str | LabError]:
-    """Write the file on the nodes side by side: one that does not answer does not delay the others.
+    """Write a file on nodes in parallel, so that one that does not answer does not delay the others.
 
-    Returns each node's change ("" if there was none), or why it failed. Everything is rendered before anything is
-    written. Raises :class:`CellInterruptedError` where a person stopped it.
+    The file is rendered for all nodes before anything is written.
+
+    Args:
+        lab: The lab that has the nodes.
+        names: The names of the nodes.
+        path: The file's absolute path.
+        body: The file's text, with its ``{{ field }}`` placeholders.
+        owner: The file's ``user:group``.
+        mode: The file's mode, in octal.
+        append: Add the text to the end of the file, unless the file already contains it.
+
+    Returns:
+        For each node, its diff ("" if nothing changed) or the error with which it failed.
+
+    Raises:
+        UsageError: A field is unknown.
+        CellInterruptedError: A person stopped the cell.
     """
     texts = {name: render(body, fields_of(lab.topology, name)) for name in names}
 
     def change(name: str) -> str | LabError:
         node = lab.nodes[name]
         try:
-            wanted = appended(present(node, path), texts[name]) if append else texts[name]
-            return str(node.write(path, wanted, owner=owner, mode=mode))
+            content = appended(present(node, path), texts[name]) if append else texts[name]
+            return str(node.write(path, content, owner=owner, mode=mode))
         except LabError as error:
             return error
 
@@ -133,19 +190,29 @@ def write_on_nodes(
 
 
 def present(node: Any, path: str) -> str:
-    """The file's text, "" where there is none. Raises :class:`CommandFailedError` if it can't be read, because its text
-    would be lost when the file is replaced."""
-    there = node.try_run(f"test -e {shlex.quote(path)}")
-    if there.exited == 1:
+    """Read a file on a node.
+
+    Args:
+        node: The node, from ``lab.nodes``.
+        path: The file's path.
+
+    Returns:
+        The file's text, or "" if it does not exist.
+
+    Raises:
+        CommandFailedError: The file can't be read. Its text would be lost if it were replaced.
+    """
+    result = node.try_run(f"test -e {shlex.quote(path)}")
+    if result.exited == 1:
         return ""
-    if not there.ok:
-        raise CommandFailedError([there])
+    if not result.ok:
+        raise CommandFailedError([result])
     return str(node.read(path))
 
 
 @magics_class
 class FileMagics(WorkshopMagics):
-    """Files on nodes."""
+    """The magic ``%%file``."""
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -156,8 +223,11 @@ class FileMagics(WorkshopMagics):
     @magic_arguments.argument("--append", action="store_true", help="add to the file's end what is not in it yet")
     @cell_magic
     def file(self, line: str, cell: str) -> None:
-        """Write the cell to a file on nodes. {{ node }}, {{ address }}, {{ addresses.e1 }}, {{ scope }},
-        {{ network }} and their like are filled in for each node; the change is shown."""
+        """Write the cell to a file on nodes, and show the change.
+
+        {{ node }}, {{ address }}, {{ addresses.e1 }}, {{ scope }}, {{ network }} and their like are filled in for each
+        node.
+        """
         args = parse(self.file, line)
         if not args.path.startswith("/"):
             raise UsageError(tr("{path}: write an absolute path.", path=args.path))
@@ -165,15 +235,17 @@ class FileMagics(WorkshopMagics):
             raise UsageError(tr("--mode {mode}: write an octal mode, such as 644.", mode=args.mode))
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
-        written = write_on_nodes(lab, names, args.path, cell, owner=args.owner, mode=args.mode, append=args.append)
+        results = write_on_nodes(lab, names, args.path, cell, owner=args.owner, mode=args.mode, append=args.append)
         html, plain = "", []
-        changes = merged({name: said for name, said in written.items() if isinstance(said, str)})
-        left = FOLD_ABOVE
+        changes = merged({name: result for name, result in results.items() if isinstance(result, str)})
+        lines_left = FOLD_ABOVE
         for nodes, change in changes:
-            left -= len(change.splitlines()) + 1
-            html += diff_html(nodes, change, args.path, colour_of(nodes[0], lab.topology), folded=left < 0)
+            lines_left -= len(change.splitlines()) + 1
+            html += diff_html(nodes, change, args.path, colour_of(nodes[0], lab.topology), folded=lines_left < 0)
             plain.append(f"{' '.join(nodes)}  {args.path}\n{change or tr('no change')}")
         if html:
             NotebookCanvas().draw(html, "\n".join(plain))
-        if details := "; ".join(f"{name}: {said}" for name, said in written.items() if isinstance(said, LabError)):
+        if details := "; ".join(
+            f"{name}: {result}" for name, result in results.items() if isinstance(result, LabError)
+        ):
             raise LabError(tr("{path} could not be written. {details}", path=args.path, details=details))

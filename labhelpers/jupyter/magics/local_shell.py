@@ -1,5 +1,7 @@
-"""Runs a shell script on this machine, streams its output, and ends all its processes at the timeout or an
-interrupt."""
+"""Runs a shell script on this machine and streams its output.
+
+All processes of the script are terminated at the timeout or at an interrupt.
+"""
 
 from __future__ import annotations
 
@@ -23,37 +25,52 @@ GRACE_SECONDS = 2.0
 
 
 def host_environment(lab: str) -> dict[str, str]:
-    """The environment of a script: that of the lab's kernels, without a pager or a terminal's colours."""
+    """Return the environment of a script: that of the lab's kernels, without a pager or terminal colours.
+
+    Args:
+        lab: The lab's name.
+
+    Returns:
+        The environment variables.
+    """
     return {**environment(lab), "PAGER": "cat", "SYSTEMD_PAGER": "cat", "TERM": "dumb", "PYTHONUNBUFFERED": "1"}
 
 
-def run_on_host(
-    script: str,
-    *,
-    name: str,
-    lab: str,
-    timeout: float,
-    on_line: OnLine | None = None,
-) -> CommandResult:
-    """Run ``script`` with bash. ``timeout`` is in seconds; a failure is in the result (``name``'s), not raised.
+def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: OnLine | None = None) -> CommandResult:
+    """Run a script with bash on this machine.
 
-    A KeyboardInterrupt ends the script and everything that it started, then passes on.
+    A ``KeyboardInterrupt`` terminates the script and everything that it started, and is then raised again.
+
+    Args:
+        script: The shell script.
+        name: The name of this machine in the result and in the calls of ``on_line``.
+        lab: The name of the lab that the script's commands use.
+        timeout: Seconds after which the script is terminated.
+        on_line: Called with ``name``, each line of output, and ``stdout`` or ``stderr``.
+
+    Returns:
+        The result. A failure or a timeout is recorded in it, not raised.
     """
-    began = time.monotonic()
+    started_at = time.monotonic()
     streams = {label: _stream(name, label, on_line) for label in ("stdout", "stderr")}
-    exited = run_streaming(
-        ["bash", "-c", script], streams, timeout=timeout, end=_end,
-        stdin=subprocess.DEVNULL, start_new_session=True, env=host_environment(lab),
-    )  # fmt: skip
-    late = tr("stopped after {timeout:g} s", timeout=timeout)
+    exit_status = run_streaming(
+        ["bash", "-c", script],
+        streams,
+        timeout=timeout,
+        end=_end,
+        stdin=subprocess.DEVNULL,
+        start_new_session=True,
+        env=host_environment(lab),
+    )
+    timeout_message = tr("stopped after {timeout:g} s", timeout=timeout)
     return CommandResult(
         name,
         script,
-        exited,
+        exit_status,
         streams["stdout"].text,
         streams["stderr"].text,
-        time.monotonic() - began,
-        late if exited is None else None,
+        time.monotonic() - started_at,
+        timeout_message if exit_status is None else None,
     )
 
 
@@ -71,12 +88,12 @@ def _end(process: subprocess.Popen[bytes]) -> None:
             break
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
-    if _group_lives(process.pid):
+    if _group_exists(process.pid):
         with suppress_and_log(LabError):
             as_root(["kill", "-TERM", "--", f"-{process.pid}"], timeout=5, check=False)
 
 
-def _group_lives(group: int) -> bool:
+def _group_exists(group: int) -> bool:
     try:
         os.killpg(group, 0)
     except ProcessLookupError:

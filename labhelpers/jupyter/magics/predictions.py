@@ -28,46 +28,58 @@ class PredictionMagics(WorkshopMagics):
     def predict(self, line: str, cell: str) -> None:
         """Ask for a prediction. The cell is YAML: question, answers, default."""
         args = parse(self.predict, line)
-        asked = questions.parse_question(args.key, cell)
-        before = self.session.predictions.get(args.key)
-        if before is not None and before.touched and before.answers == asked.answers:
-            asked.chosen, asked.touched = before.chosen, True
-        self.session.predictions[args.key] = asked
-        questions.ask(asked)
+        quiz = questions.parse_question(args.key, cell)
+        previous_quiz = self.session.predictions.get(args.key)
+        if previous_quiz is not None and previous_quiz.touched and previous_quiz.answers == quiz.answers:
+            quiz.chosen, quiz.touched = previous_quiz.chosen, True
+        self.session.predictions[args.key] = quiz
+        questions.ask(quiz)
 
     @no_var_expand
     @line_magic
     def outcome(self, line: str) -> None:
-        """%outcome KEY [--known] [--unit U] [--must CONDITION] EXPRESSION: what was predicted under KEY beside the
-        value of the expression. With --must the cell fails where the value is not what the chapter says. With --known
-        the value is called the answer, since nothing was measured."""
-        asked = split_outcome(line)
-        must = questions.condition_of(f"%outcome {asked.key}", asked.must) if asked.must else None
-        measured = evaluate(asked.expression, self.names)
-        found = self.session.predictions.get(asked.key)
-        if found is not None:
-            questions.close(found)
+        """Show what was predicted under KEY beside the value of an expression.
+
+        %outcome KEY [--known] [--unit U] [--must CONDITION] EXPRESSION
+
+        With --must the cell fails where the value is not what the chapter says. With --known the value is called the
+        answer, since nothing was measured.
+        """
+        args = split_outcome(line)
+        must = questions.condition_of(f"%outcome {args.key}", args.must) if args.must else None
+        measured = evaluate(args.expression, self.names)
+        quiz = self.session.predictions.get(args.key)
+        if quiz is not None:
+            questions.close(quiz)
         NotebookCanvas().draw(
-            questions.outcome_html(found, asked.key, measured, asked.unit, known=asked.known),
-            questions.outcome_text(found, measured, asked.unit, known=asked.known),
+            questions.outcome_html(quiz, args.key, measured, args.unit, known=args.known),
+            questions.outcome_text(quiz, measured, args.unit, known=args.known),
         )
         if must is not None and not must.is_right(measured):
             raise LabError(
                 tr(
                     "%outcome {key}: measured {measured}, and after the cells above it must be {must}. Did they all"
                     " run, in order? From the start of the chapter: %goto and its number.",
-                    key=asked.key,
-                    measured=questions.measured_text(measured, asked.unit),
-                    must=asked.must,
+                    key=args.key,
+                    measured=questions.measured_text(measured, args.unit),
+                    must=args.must,
                 )
             )
-        if found is not None and (answer := questions.to_ledger(found, measured, asked.unit)):
+        if quiz is not None and (answer := questions.to_ledger(quiz, measured, args.unit)):
             self.write_down(answer)
 
 
 @dataclass(frozen=True, slots=True)
 class OutcomeLine:
-    """The parts of a line of ``%outcome``. ``must`` is a value, or a condition over ``value``; "" if not given."""
+    """The parts of a line of ``%outcome``.
+
+    Attributes:
+        key: The name of the prediction.
+        expression: The Python expression, as written.
+        unit: The unit of its value; "" if not given.
+        must: The required value, or a condition over ``value``; "" if not given.
+        known: True if the value is called the answer, because nothing was measured.
+    """
 
     key: str
     expression: str
@@ -80,11 +92,21 @@ _OPTION = re.compile(r"""--(?P<name>unit|must)\s+(?:"(?P<double>[^"]*)"|'(?P<sin
 
 
 def split_outcome(line: str) -> OutcomeLine:
-    """The parts of the line; the expression is kept as written. Raises :class:`UsageError`."""
+    """Parse the line of ``%outcome``.
+
+    Args:
+        line: The text after the magic's name.
+
+    Returns:
+        Its parts. The expression is kept as written.
+
+    Raises:
+        UsageError: The key or the expression is missing.
+    """
     key, _, rest = line.strip().partition(" ")
     rest = rest.strip()
-    known = rest.split(" ", 1)[0] == "--known"
-    rest = rest.removeprefix("--known").lstrip() if known else rest
+    is_known = rest.split(" ", 1)[0] == "--known"
+    rest = rest.removeprefix("--known").lstrip() if is_known else rest
     options: dict[str, str] = {}
     while match := _OPTION.match(rest):
         options[match["name"]] = match["double"] or match["single"] or match["plain"] or ""
@@ -93,12 +115,22 @@ def split_outcome(line: str) -> OutcomeLine:
         raise UsageError(
             tr("%outcome: write a key and an expression, such as: %outcome duration --unit s outage.seconds")
         )
-    return OutcomeLine(key, rest, **options, known=known)
+    return OutcomeLine(key, rest, **options, known=is_known)
 
 
 def evaluate(expression: str, names: dict[str, Any]) -> Any:
-    """The expression's value in the notebook. A :class:`LabError` is passed on; other errors become
-    :class:`LabError`."""
+    """Evaluate a Python expression in the notebook.
+
+    Args:
+        expression: The expression of ``%outcome``.
+        names: The notebook's variables.
+
+    Returns:
+        The value; a scalar of numpy or pandas is converted to Python's own type.
+
+    Raises:
+        LabError: The expression raised an error. A ``LabError`` is passed on unchanged.
+    """
     try:
         value = eval(expression, names)
     except LabError:

@@ -45,5 +45,13 @@ sys.exit(code if code >= 0 else 128 - code)
 
 
 def typed(script: str, answers: Sequence[str]) -> str:
-    """A shell script that runs ``script`` at a terminal and types ``answers`` at its prompts."""
+    """Wrap a script so that it runs at a terminal, and its prompts are answered.
+
+    Args:
+        script: The shell script.
+        answers: The lines to type, one at each prompt.
+
+    Returns:
+        A shell script that runs the driver.
+    """
     return f"exec python3 -c {shlex.quote(DRIVER)} {shlex.quote(json.dumps([script, list(answers)]))}"

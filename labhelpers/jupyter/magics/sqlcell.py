@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @magics_class
 class SqlMagics(WorkshopMagics):
-    """SQL on nodes."""
+    """The magic ``%%sql``."""
 
     @no_var_expand
     @magic_arguments.magic_arguments()

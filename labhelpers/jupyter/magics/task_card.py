@@ -19,16 +19,19 @@ from labhelpers.lab import progress_log
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LOOK_EVERY_SECONDS = 2.0
-LOOK_FOR_SECONDS = 3600.0
-"""A notebook that was left open does not ask the nodes all night."""
+POLL_SECONDS = 2.0
+POLL_TIMEOUT_SECONDS = 3600.0
+"""Polling stops after this time, so that a notebook that was left open does not query the nodes all night."""
 
 
 class TaskCard:
-    """Shows the ``result`` of a task's check and keeps it up to date.
+    """The widget that shows the result of a task's check and keeps it up to date.
 
-    ``open_lab`` gives connections of its own, because a cell's command may occupy the notebook's. ``answers`` is the
-    notebook session's record of answers, which the card shares with ``%answer`` and ``%hint``.
+    Args:
+        result: The check's first result.
+        open_lab: Opens the lab with connections of its own, because a cell's command may occupy the notebook's.
+        write_down: Adds an entry to the progress log.
+        answers: The notebook session's answers by check, which the card shares with ``%answer`` and ``%hint``.
     """
 
     def __init__(
@@ -56,11 +59,15 @@ class TaskCard:
             threading.Thread(target=self._watch, name="workshop-task", daemon=True).start()
 
     def close(self) -> None:
-        """Stop looking at the nodes."""
+        """Stop polling the nodes."""
         self._closed.set()
 
     def show(self, result: CheckResult) -> None:
-        """Take a newer result of its check. A task that was done stays done."""
+        """Show a newer result of the card's check. A task that was done stays done.
+
+        Args:
+            result: The result; that of another check is ignored.
+        """
         if result.check.name == self._name and not self._result.passed:
             self._result = result
             if result.passed and not self._closed.is_set():
@@ -69,9 +76,9 @@ class TaskCard:
             self._draw()
 
     def _watch(self) -> None:
-        end = time.monotonic() + LOOK_FOR_SECONDS
+        deadline = time.monotonic() + POLL_TIMEOUT_SECONDS
         with closing(self._open_lab()) as lab:
-            while not self._closed.wait(LOOK_EVERY_SECONDS) and time.monotonic() < end:
+            while not self._closed.wait(POLL_SECONDS) and time.monotonic() < deadline:
                 self.show(run_check(lab, self._name))
 
     def _answer(self, text: str) -> None:
@@ -87,6 +94,6 @@ class TaskCard:
 
     def _draw(self) -> None:
         was_answered = self._answers.get(self._name)
-        shown = merged(self._result.findings)[:1] if self._hints or was_answered else []
-        self._text.value = task_html(self._result, shown, self._hints)
+        findings = merged(self._result.findings)[:1] if self._hints or was_answered else []
+        self._text.value = task_html(self._result, findings, self._hints)
         self._controls.layout.display = "none" if self._result.passed else None

@@ -1,5 +1,4 @@
-"""``%watch``: repeats a command every second and updates its output in place, until a condition holds or the time is
-up."""
+"""``%watch``: repeats a command and updates its output in place, until a condition holds or the time is up."""
 
 from __future__ import annotations
 
@@ -22,7 +21,7 @@ from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.widgets.output import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
-COMMAND_SECONDS = 15.0
+COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""
 
 
@@ -37,58 +36,69 @@ def watch(
     timeout: float = 60.0,
     every: float = 1.0,
 ) -> float:
-    """Show ``command`` of ``node`` each ``every`` seconds until the condition holds; return the seconds it took.
+    """Run a command repeatedly and show its latest output, until a condition holds or the time is up.
 
     A command that takes longer than half of ``every`` is repeated less often, after a pause as long as its run.
 
     In a batch nobody sees what the last output replaces, so the command runs only for that one.
 
-    Without a condition it ends after ``timeout`` seconds. Raises :class:`WaitTimeoutError` with the last thing seen,
-    :class:`CellInterruptedError` at Ctrl-C, and :class:`UsageError` if ``until`` is not a condition.
+    Args:
+        lab: The lab whose cluster is polled for the condition.
+        node: The node that runs the command, or ``host_name()`` for this machine.
+        command: The shell command.
+        canvas: The output to draw on.
+        user: The user who runs the command on a node; root by default.
+        until: The condition, as for ``--until``. Without one, the watch ends after ``timeout``.
+        timeout: Seconds to watch at most. With a condition, it is multiplied by the slow-machine factor.
+        every: Seconds between the starts of two runs.
+
+    Returns:
+        The seconds that the watch took.
+
+    Raises:
+        WaitTimeoutError: The condition did not hold in time. The message has the last state of the cluster.
+        CellInterruptedError: A person stopped the cell.
+        UsageError: ``until`` is not a condition.
     """
     holds = condition(until, lab.topology.postgres) if until else None
-    bound = timeout * timeout_factor() if until else timeout
-    unseen = "failed" not in str(until) and in_batch()
-    began = time.monotonic()
+    limit_seconds = timeout * timeout_factor() if until else timeout
+    only_last_run = "failed" not in str(until) and in_batch()
+    started_at = time.monotonic()
     block = Block(node, colour_of(node, lab.topology))
     try:
         while True:
-            frame_began = time.monotonic()
-            if not unseen:
+            frame_started_at = time.monotonic()
+            if not only_last_run:
                 block = _frame(lab, node, command, user)
             failed = block.failed
             block.failure_expected = failed and until is not None and "failed" in until
-            elapsed = time.monotonic() - began
-            _draw(canvas, block, _progress(elapsed, bound, until))
-            seen = look(lab, command_failed=failed) if holds else None
-            elapsed = time.monotonic() - began
-            if holds and seen and holds(seen):
-                took = in_seconds(elapsed)
-                if unseen or not failed:  # the shown output is older than the condition: show what made it true
+            elapsed = time.monotonic() - started_at
+            _draw(canvas, block, _progress(elapsed, limit_seconds, until))
+            observation = look(lab, command_failed=failed) if holds else None
+            elapsed = time.monotonic() - started_at
+            if holds and observation and holds(observation):
+                elapsed_text = in_seconds(elapsed)
+                if only_last_run or not failed:  # the shown output is older than the condition: show what made it true
                     block = _frame(lab, node, command, user)
-                _draw(canvas, block, tr("✓ {until} after {took}", until=until, took=took), GOOD)
+                _draw(canvas, block, tr("✓ {until} after {took}", until=until, took=elapsed_text), GOOD)
                 return elapsed
-            if elapsed >= bound:
-                if unseen:
+            if elapsed >= limit_seconds:
+                if only_last_run:
                     block = _frame(lab, node, command, user)
-                if not (until and seen):
-                    _draw(
-                        canvas,
-                        block,
-                        tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)),
-                    )
+                if not (until and observation):
+                    _draw(canvas, block, tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)))
                     return elapsed
                 _draw(
                     canvas,
                     block,
-                    tr("✗ not {until} within {bound}", until=until, bound=in_seconds(bound, 0)),
+                    tr("✗ not {until} within {bound}", until=until, bound=in_seconds(limit_seconds, 0)),
                     WARN,
                 )
-                raise WaitTimeoutError(until, bound, describe(seen))
-            looked_for = time.monotonic() - frame_began
-            # The watch's own pace, not a wait. A slow command pauses as long as it ran, so that watching causes little
+                raise WaitTimeoutError(until, limit_seconds, describe(observation))
+            frame_seconds = time.monotonic() - frame_started_at
+            # The refresh interval, not a wait. A slow command pauses as long as it ran, so that watching causes little
             # load.
-            time.sleep(max(every - looked_for, looked_for))
+            time.sleep(max(every - frame_seconds, frame_seconds))
     except KeyboardInterrupt:
         block.state = "interrupted"
         _draw(canvas, block, tr("stopped by you"), WARN)
@@ -98,9 +108,9 @@ def watch(
 def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
     block = Block(node, colour_of(node, lab.topology))
     if node == host_name():
-        result: Any = run_on_host(command, name=node, lab=lab.topology.lab, timeout=COMMAND_SECONDS)
+        result: Any = run_on_host(command, name=node, lab=lab.topology.lab, timeout=COMMAND_TIMEOUT_SECONDS)
     else:
-        (result,) = lab.nodes.try_run([node], command, user=user, login=True, timeout=COMMAND_SECONDS)
+        (result,) = lab.nodes.try_run([node], command, user=user, login=True, timeout=COMMAND_TIMEOUT_SECONDS)
     for line in result.stdout.splitlines():
         block.add(line)
     for line in result.stderr.splitlines():
@@ -109,9 +119,11 @@ def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
     return block
 
 
-def _progress(elapsed: float, bound: float, until: str | None) -> str:
-    so_far = tr("watching, {elapsed} of {bound} at most", elapsed=in_seconds(elapsed, 0), bound=in_seconds(bound, 0))
-    return so_far + (tr("; until: {until}", until=until) if until else "")
+def _progress(elapsed: float, limit_seconds: float, until: str | None) -> str:
+    text = tr(
+        "watching, {elapsed} of {bound} at most", elapsed=in_seconds(elapsed, 0), bound=in_seconds(limit_seconds, 0)
+    )
+    return text + (tr("; until: {until}", until=until) if until else "")
 
 
 def _draw(canvas: Canvas, block: Block, text: str, colour: str | None = None) -> None:
@@ -120,7 +132,7 @@ def _draw(canvas: Canvas, block: Block, text: str, colour: str | None = None) ->
 
 @magics_class
 class WatchMagics(WorkshopMagics):
-    """A live view."""
+    """The magic ``%watch``."""
 
     @no_var_expand
     @magic_arguments.magic_arguments()
@@ -140,22 +152,16 @@ class WatchMagics(WorkshopMagics):
     )
     @line_magic
     def watch(self, line: str) -> None:
-        """Show a command's output in place, each second, until a condition holds: %watch NODE [options] -- COMMAND"""
-        before, command = split_command(line)
-        args = parse(self.watch, before)
+        """Show a command's output in place, each second, until a condition holds.
+
+        %watch NODE [options] -- COMMAND
+        """
+        options, command = split_command(line)
+        args = parse(self.watch, options)
         lab = self.session.lab()
         if args.node == HOST:
             node = host_name()
         else:
             (node,) = nodes_of(lab, interpolate([args.node], self.names))[:1]
         timeout = args.within if args.within is not None else (60.0 if args.until else 10.0)
-        watch(
-            lab,
-            node,
-            command,
-            NotebookCanvas(),
-            user=args.user,
-            until=args.until,
-            timeout=timeout,
-            every=args.every,
-        )
+        watch(lab, node, command, NotebookCanvas(), user=args.user, until=args.until, timeout=timeout, every=args.every)

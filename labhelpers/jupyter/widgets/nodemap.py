@@ -12,17 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.interactive import in_batch
-from labhelpers.jupyter.widgets.output import (
-    BAD,
-    FAINT,
-    GOOD,
-    LINE,
-    MONO,
-    MUTED,
-    NotebookCanvas,
-    colour_of,
-    escape,
-)
+from labhelpers.jupyter.widgets.output import BAD, FAINT, GOOD, LINE, MONO, MUTED, NotebookCanvas, colour_of, escape
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 
@@ -34,19 +24,16 @@ FOLLOW_FOR_SECONDS = 3 * 3600.0
 
 
 def group_titles() -> dict[str, tuple[str, str]]:
-    """Each role's title and what it is for."""
+    """Return the translated title and purpose of each group of nodes, by role."""
     return {
         "etcd": (tr("etcd members"), tr("etcd: who is leader?")),
-        "postgres": (
-            tr("PostgreSQL nodes"),
-            tr("PostgreSQL and Patroni"),
-        ),
+        "postgres": (tr("PostgreSQL nodes"), tr("PostgreSQL and Patroni")),
         "backup": (tr("Backups"), tr("pgBackRest: copies")),
     }
 
 
 def state_words() -> dict[str, tuple[str, str, str]]:
-    """LXC's states: a mark, the word, and a colour that repeats the mark."""
+    """Return a mark, a translated word and a colour for each of LXC's container states."""
     return {
         "running": ("●", tr("running"), GOOD),
         "frozen": ("❄", tr("frozen"), BAD),
@@ -56,13 +43,13 @@ def state_words() -> dict[str, tuple[str, str, str]]:
 
 
 def _member_words(status: LabStatus, name: str) -> str:
-    """Patroni's state of a database node; "" if unknown."""
+    """Return a PostgreSQL node's role, state and timeline according to Patroni; "" if unknown."""
     for member in status.cluster.members if status.cluster else ():
         if member.name == name:
-            leads = name == _leader(status)
-            role = tr("leader") if leads else tr("replica")
-            usual = ("running",) if leads else ("streaming", "running")
-            parts = [role] + ([member.state] if member.state not in usual else [])
+            is_leader = name == _leader(status)
+            role = tr("leader") if is_leader else tr("replica")
+            normal_states = ("running",) if is_leader else ("streaming", "running")
+            parts = [role] + ([member.state] if member.state not in normal_states else [])
             if member.timeline:
                 parts.append(f"TL {member.timeline}")
             return " · ".join(parts)
@@ -74,12 +61,23 @@ def _leader(status: LabStatus) -> str | None:
 
 
 def card_html(node: NodeStatus, words: str, colour: str, *, leads: bool) -> str:
+    """Render one node of the map.
+
+    Args:
+        node: The node's name, address and container state.
+        words: Its role and state according to Patroni; may be empty.
+        colour: The node's colour, as CSS.
+        leads: True for the leader, which gets a coloured border.
+
+    Returns:
+        The HTML of the node's box.
+    """
     mark, state, mark_colour = state_words()[node.state]
-    lively = node.state == "running"
+    is_running = node.state == "running"
     border = colour if leads else LINE
     return (
-        f'<div style="border:{2 if leads else 1}px {"solid" if lively else "dashed"} {border};border-radius:6px;'
-        f'padding:6px 9px;margin:0 7px 8px 0;min-width:7.4em;{"" if lively else "opacity:0.8"}">'
+        f'<div style="border:{2 if leads else 1}px {"solid" if is_running else "dashed"} {border};border-radius:6px;'
+        f'padding:6px 9px;margin:0 7px 8px 0;min-width:7.4em;{"" if is_running else "opacity:0.8"}">'
         f'<div><span style="color:{colour}">■</span> <b style="{MONO}">{escape(node.name)}</b></div>'
         f'<div><span style="color:{mark_colour}">{mark}</span> {escape(state)}</div>'
         f'<div style="{MUTED};{MONO};font-size:0.85em">{escape(node.address)}</div>'
@@ -89,7 +87,15 @@ def card_html(node: NodeStatus, words: str, colour: str, *, leads: bool) -> str:
 
 
 def map_html(status: LabStatus, topology: Topology) -> str:
-    """The map of a lab in that state."""
+    """Render the map as HTML.
+
+    Args:
+        status: The state of the lab's nodes and cluster.
+        topology: The lab's nodes, which determine the colours.
+
+    Returns:
+        The three groups of nodes, and a line about the lab.
+    """
     groups = ""
     for role, (title, purpose) in group_titles().items():
         nodes = [node for node in status.nodes if node.role == role]
@@ -122,7 +128,14 @@ def map_html(status: LabStatus, topology: Topology) -> str:
 
 
 def map_text(status: LabStatus) -> str:
-    """The map as lines of text."""
+    """Render the map as plain text.
+
+    Args:
+        status: The state of the lab's nodes and cluster.
+
+    Returns:
+        A title for each group, and a line for each node.
+    """
     lines = []
     for role, (title, _) in group_titles().items():
         lines.append(title)
@@ -138,14 +151,20 @@ _follower: threading.Event | None = None
 
 
 def show(lab: Lab) -> None:
-    """Show the map. In JupyterLab it follows the lab until another map is shown, for three hours at most."""
+    """Show the map of a lab's nodes.
+
+    In JupyterLab the map stays up to date until another map is shown, for three hours at most.
+
+    Args:
+        lab: The lab to show.
+    """
     global _follower
     if _follower is not None:
         _follower.set()
     canvas = NotebookCanvas()
 
     def draw() -> None:
-        status = lab_status(lab.topology, troubles=False)
+        status = lab_status(lab.topology, find_problems=False)
         canvas.draw(map_html(status, lab.topology), map_text(status))
 
     draw()
@@ -157,8 +176,8 @@ def show(lab: Lab) -> None:
 
 def _follow(draw: Any, stop: threading.Event) -> None:
     """Draw the map every two seconds, and retry if the lab does not answer."""
-    until = time.monotonic() + FOLLOW_FOR_SECONDS
-    while not stop.wait(FOLLOW_EVERY_SECONDS) and time.monotonic() < until:
+    deadline = time.monotonic() + FOLLOW_FOR_SECONDS
+    while not stop.wait(FOLLOW_EVERY_SECONDS) and time.monotonic() < deadline:
         try:
             draw()
         except Exception:

@@ -31,18 +31,40 @@ _ESCAPES = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)
 
 
 def escape(text: object) -> str:
-    """``text``, escaped for HTML."""
+    """Escape a value for HTML, including its quotes.
+
+    Args:
+        text: Any value; it is converted with ``str``.
+
+    Returns:
+        Text that is safe in an element or an attribute.
+    """
     return html.escape(str(text), quote=True)
 
 
 def strip_terminal(line: str) -> str:
-    """A line as a terminal shows it in the end: without colour codes, and only the last state of a redrawn line."""
+    """Reduce a line to the text that a terminal would finally show.
+
+    Args:
+        line: A line of a command's output.
+
+    Returns:
+        The line without escape sequences; of a redrawn line, only its last state.
+    """
     line = _ESCAPES.sub("", line.rstrip("\r\n"))
     return line.rsplit("\r", 1)[-1]
 
 
 def colour_of(node: str, topology: Topology | None) -> str:
-    """The colour that ``node`` keeps throughout the course."""
+    """Return the colour that a node has throughout the course.
+
+    Args:
+        node: The node's name.
+        topology: The lab's nodes. Without it, the result is the grey of the etcd members.
+
+    Returns:
+        A CSS colour.
+    """
     if topology is not None and node in topology.postgres:
         return member_colour(node, topology.postgres)
     if topology is not None and node not in topology.etcd:
@@ -51,7 +73,15 @@ def colour_of(node: str, topology: Topology | None) -> str:
 
 
 def card(body: str, colour: str = LINE) -> str:
-    """A quiet box with a coloured edge at its left."""
+    """Wrap HTML in a light box with a coloured left edge.
+
+    Args:
+        body: The content, as HTML.
+        colour: The edge's CSS colour.
+
+    Returns:
+        The HTML of the box.
+    """
     return (
         f'<div style="border-left:3px solid {colour};background-color:{FAINT};padding:6px 12px;margin:2px 0;'
         f'max-width:60em">{body}</div>'
@@ -59,7 +89,15 @@ def card(body: str, colour: str = LINE) -> str:
 
 
 def bar(done: int, total: int) -> str:
-    """A progress bar of ``total`` steps as text, which every renderer can show."""
+    """Render a progress bar from characters, which every renderer can show.
+
+    Args:
+        done: The number of completed steps.
+        total: The number of all steps.
+
+    Returns:
+        The HTML, with one square for each step.
+    """
     return (
         f'<span style="letter-spacing:1px;color:{GOOD}">{"■" * done}</span>'
         f'<span style="letter-spacing:1px;opacity:0.35">{"■" * (total - done)}</span>'
@@ -67,13 +105,29 @@ def bar(done: int, total: int) -> str:
 
 
 def plain_bar(done: int, total: int) -> str:
+    """Render a progress bar as plain text.
+
+    Args:
+        done: The number of completed steps.
+        total: The number of all steps.
+
+    Returns:
+        One square for each step, filled if the step is completed.
+    """
     return "■" * done + "□" * (total - done)
 
 
 class Canvas(Protocol):
     """A place in the output that can be drawn again."""
 
-    def draw(self, html: str, plain: str) -> None: ...
+    def draw(self, html: str, plain: str) -> None:
+        """Replace the output.
+
+        Args:
+            html: The new output as HTML.
+            plain: The same as plain text.
+        """
+        ...
 
 
 class NotebookCanvas:
@@ -88,12 +142,15 @@ class NotebookCanvas:
         self._last: Mapping[str, Any] | None = None
 
     def draw(self, html: str, plain: str) -> None:
+        """Replace the output with this HTML and its plain text form."""
         self.draw_bundle({"text/html": html, "text/plain": plain})
 
     def draw_bundle(self, bundle: Mapping[str, Any], *, report: object = None) -> None:
-        """Draw a MIME bundle; nothing is sent if it has not changed.
+        """Replace the output with a MIME bundle; nothing is sent if it has not changed.
 
-        ``report`` is data for a batch's report (see :func:`labhelpers.course.execution.execute.findings`).
+        Args:
+            bundle: The output's forms, by MIME type.
+            report: Data for a batch's report, which is stored in the output's metadata.
         """
         from IPython.display import display
 
@@ -112,6 +169,12 @@ def draw_widget(canvas: NotebookCanvas, widget: Any, html: str, plain: str) -> N
     """Show a widget whose output can also be read without a kernel, as HTML and as text.
 
     A notebook opened elsewhere is untrusted and shows the HTML. A batch keeps only the HTML and the text.
+
+    Args:
+        canvas: The output to draw on.
+        widget: The ipywidgets widget.
+        html: The static form as HTML.
+        plain: The static form as plain text.
     """
     bundle: dict[str, Any] = {"text/html": html, "text/plain": plain}
     if not in_batch():

@@ -5,7 +5,7 @@
     panel.heal()                        # what the Heal button does
 
 A click's handler only passes the work to a thread, so the kernel never waits, and a second click has no effect. Another
-thread looks at the lab once a second; everything shown comes from there. Beside the notebook, the panel also shows the
+thread polls the lab once a second and updates everything that is shown. Beside the notebook, the panel also shows the
 chart of the lab's recording.
 """
 
@@ -41,105 +41,112 @@ from labhelpers.recording import chart_place
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-LOOK_EVERY_SECONDS = 1.0
-LOOK_EVERY_SECONDS_IN_BATCH = 5.0
-"""Nobody watches a batch. After each press the panel looks at the lab anyway."""
+POLL_SECONDS = 1.0
+BATCH_POLL_SECONDS = 5.0
+"""The polling interval in a batch, which nobody watches. The panel also polls after each press."""
 PREDICT_EVERY_SECONDS = 10
-"""While an incident is young, a further one has another effect with every second."""
+"""The precision of an incident's age in predictions. Shortly after an incident began, the effect of a second one
+changes with every second."""
 LOG_LINES = 5
 MORE_MINUTES = 5.0
-TURN_SECONDS = 1.0
+DEBOUNCE_SECONDS = 1.0
 """A click so soon after a card's button has changed is ignored: it was meant for the former button."""
-PRESS_WITHIN_SECONDS = 180.0
+PRESS_TIMEOUT_SECONDS = 180.0
 
 
 class Panel:
-    """One lab's panel; create it with :func:`open`."""
+    """The incident panel of one lab; create it with ``open``.
+
+    Args:
+        lab: The lab in which the buttons inject incidents.
+
+    Attributes:
+        view: The panel's widgets.
+    """
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self._engine = incidents.engine(lab)
         self._lock = threading.Lock()
-        self._taken: set[str] = set()
+        self._busy_keys: set[str] = set()
         self._healing = False
         self._message = ""
-        self._turned: dict[str, float] = {}
-        self._result = LatestOutage(lab)
-        self._looking = threading.Lock()
+        self._changed_at: dict[str, float] = {}
+        self._latest_outage = LatestOutage(lab)
+        self._refresh_lock = threading.Lock()
         self._leaders: list[tuple[float, str]] = []
         self._worker = ThreadPoolExecutor(max_workers=2, thread_name_prefix="panel-worker")
         self._closed = threading.Event()
-        self._nudged = threading.Event()
+        self._wake_up = threading.Event()
         self._predictor = BackgroundPredictor()
         self._canvas = NotebookCanvas()
         self._sidecar: Any = None
         self._state: PanelState | None = None
         self.view = PanelView(
-            lab.topology,
-            on_card=self._button_clicked,
-            on_more=self._more_clicked,
-            on_heal=self._heal_clicked,
+            lab.topology, on_card=self._button_clicked, on_more=self._more_clicked, on_heal=self._heal_clicked
         )
         self.look()
 
-    # For buttons and batches. A click returns at once, with the work in progress; None: it has already begun.
+    # For buttons and batches. A click returns a future at once, or None if the work has already begun.
 
     def _button_clicked(self, key: str) -> Future[Incident | None] | None:
-        """Do what the button says, which may be a second old; None also if its text has only just changed."""
-        shown = next((card for card in self._state.cards if card.key == key), None) if self._state else None
-        if shown is None or key in self._just_turned():
+        """Do what the button's label says, which may be a second old; ignore a click just after it changed."""
+        shown_card = next((card for card in self._state.cards if card.key == key), None) if self._state else None
+        if shown_card is None or key in self._just_changed():
             return None
-        return self._turn(key, shown.incident_id)
+        return self._toggle(key, shown_card.incident_id)
 
-    def _just_turned(self) -> set[str]:
+    def _just_changed(self) -> set[str]:
         now = time.monotonic()
-        return {kind for kind, at in list(self._turned.items()) if now - at < TURN_SECONDS}
+        return {kind for kind, at in list(self._changed_at.items()) if now - at < DEBOUNCE_SECONDS}
 
-    def _turn(self, kind: str, running: str | None, *nodes: str) -> Future[Incident | None] | None:
+    def _toggle(self, kind: str, incident_id: str | None, *nodes: str) -> Future[Incident | None] | None:
         """Inject the incident, or undo it if it is running."""
-        if running:
-            return self._hand_over(kind, lambda: self._undo(running))
-        return self._hand_over(kind, lambda: incidents.inject(self.lab, kind, *nodes))
+        if incident_id:
+            return self._submit(kind, lambda: self._undo(incident_id))
+        return self._submit(kind, lambda: incidents.inject(self.lab, kind, *nodes))
 
     def _more_clicked(self, kind: str) -> Future[Incident] | None:
-        running = self._running(kind)
-        if running is None:
+        incident_id = self._running_id(kind)
+        if incident_id is None:
             return None
-        return self._hand_over(kind, lambda: incidents.extend(self.lab, running, MORE_MINUTES))
+        return self._submit(kind, lambda: incidents.extend(self.lab, incident_id, MORE_MINUTES))
 
     def _heal_clicked(self) -> Future[HealReport] | None:
-        return self._hand_over("heal", self._heal)
+        return self._submit("heal", self._heal)
 
-    def _hand_over(self, key: str, work: Callable[[], Any]) -> Future[Any] | None:
+    def _submit(self, key: str, work: Callable[[], Any]) -> Future[Any] | None:
         with self._lock:
-            if key in self._taken or self._healing:
+            if key in self._busy_keys or self._healing:
                 return None
-            self._taken.add(key)
+            self._busy_keys.add(key)
             self._healing = key == "heal"
-        self.view.take(key)
-        return self._worker.submit(self._do, key, work)
+        self.view.mark_busy(key)
+        return self._worker.submit(self._run_work, key, work)
 
-    def _do(self, key: str, work: Callable[[], Any]) -> Any:
+    def _run_work(self, key: str, work: Callable[[], Any]) -> Any:
         try:
             self._message = ""
             return work()
-        except LabError as problem:
-            self._message = escape(problem)
+        except LabError as error:
+            self._message = escape(error)
             raise
-        except Exception as problem:
-            self._message = escape(f"{type(problem).__name__}: {problem}")
+        except Exception as error:
+            self._message = escape(f"{type(error).__name__}: {error}")
             raise
         finally:
-            self._try_to_look()  # so that a further click finds the card's present state
-            self._turned[key] = time.monotonic()
+            self._try_refresh()  # so that a further click finds the card's present state
+            self._changed_at[key] = time.monotonic()
             with self._lock:
-                self._taken.discard(key)
+                self._busy_keys.discard(key)
                 self._healing = self._healing and key != "heal"
-            self._nudged.set()
+            self._wake_up.set()
 
-    def _running(self, key: str) -> str | None:
-        """The id of the card's running incident."""
-        return next((each.id for each in incidents.active(self.lab) if key in (each.kind, each.id)), None)
+    def _running_id(self, key: str) -> str | None:
+        """Return the id of the card's running incident, if any."""
+        return next(
+            (incident.id for incident in incidents.active(self.lab) if key in (incident.kind, incident.id)), None
+        )
 
     def _undo(self, incident_id: str) -> None:
         incidents.heal(self.lab, incident_id)
@@ -147,7 +154,7 @@ class Panel:
     def _heal(self) -> HealReport:
         def progress(sentence: str) -> None:
             self._message = tr("Healing: {sentence}", sentence=escape(sentence))
-            self._nudged.set()
+            self._wake_up.set()
 
         require_no_challenge(self.lab)
         ensure_up_after_reboot(self.lab, progress)
@@ -158,84 +165,102 @@ class Panel:
     # For a batch: the same actions, but they wait for the end.
 
     def press(self, kind: str, *nodes: str) -> Incident | None:
-        """Press the card's button and wait until it is done; the incident, or None where one was undone.
+        """Press a card's button, and wait until the incident is injected or undone.
 
-        It strikes the node that the card names, unless ``nodes`` names others (empty names are ignored). Raises what
-        the incident raises.
+        Args:
+            kind: The incident's name in the catalogue.
+            *nodes: The nodes to affect instead of those that the card names. Empty names are ignored.
+
+        Returns:
+            The injected incident, or None if a running one was undone.
+
+        Raises:
+            LabError: The incident is unknown or not possible, or the button's work is already in progress.
+            WaitTimeoutError: The work did not finish in time.
         """
         incidents.kind_of(kind)
-        return self._wait_for(self._turn(kind, self._running(kind), *filter(None, nodes)), kind)
+        return self._wait_for(self._toggle(kind, self._running_id(kind), *filter(None, nodes)), kind)
 
     def heal(self) -> HealReport:
-        """Press Heal and wait for its end."""
+        """Press Heal, and wait until healing has finished.
+
+        Returns:
+            The report of what was healed.
+
+        Raises:
+            LabError: Healing is already in progress, or a challenge is running.
+            WaitTimeoutError: Healing did not finish in time.
+        """
         return self._wait_for(self._heal_clicked(), "heal")
 
     def _wait_for(self, work: Future[Any] | None, key: str) -> Any:
         if work is None:
             raise LabError(tr("{key}: already in progress.", key=key))
-        bound = PRESS_WITHIN_SECONDS * timeout_factor()
+        timeout = PRESS_TIMEOUT_SECONDS * timeout_factor()
         try:
-            return work.result(timeout=bound)
+            return work.result(timeout=timeout)
         except TimeoutError:
             if work.done():
                 raise  # raised by this panel itself
-            what = tr("{key} to be done", key=key)
-            raise WaitTimeoutError(what, bound, unescape(self._message.replace("<br>", " "))) from None
+            description = tr("{key} to be done", key=key)
+            raise WaitTimeoutError(description, timeout, unescape(self._message.replace("<br>", " "))) from None
 
-    # One look a second.
+    # Polling.
 
     def look(self) -> None:
-        """Look at the lab and draw its state."""
-        with self._looking:
-            self._look()
+        """Poll the lab once, and update the panel."""
+        with self._refresh_lock:
+            self._refresh()
 
-    def _look(self) -> None:
-        situation = self._engine.lab_state()
+    def _refresh(self) -> None:
+        lab_state = self._engine.lab_state()
         now = time.monotonic()
-        if situation.leader and (not self._leaders or self._leaders[-1][1] != situation.leader):
-            self._leaders = [*self._leaders[-20:], (now, situation.leader)]
+        if lab_state.leader and (not self._leaders or self._leaders[-1][1] != lab_state.leader):
+            self._leaders = [*self._leaders[-20:], (now, lab_state.leader)]
         busy = tr("Healing goes on.") if self._healing else ""
-        before = {card.key: card.incident_id for card in self._state.cards} if self._state else {}
-        roughly = replace(situation, exact_to_seconds=PREDICT_EVERY_SECONDS)
-        self._state = panel_state(roughly, busy=busy, answer=self._predictor.so_far)
+        previous_ids = {card.key: card.incident_id for card in self._state.cards} if self._state else {}
+        rounded_state = replace(lab_state, exact_to_seconds=PREDICT_EVERY_SECONDS)
+        self._state = panel_state(rounded_state, busy=busy, answer=self._predictor.so_far)
         if not in_batch():
             self._predictor.want(card.question for card in sorted(self._state.cards, key=lambda card: not card.runs))
         for card in self._state.cards:
-            if before.get(card.key) != card.incident_id:
-                self._turned[card.key] = now
+            if previous_ids.get(card.key) != card.incident_id:
+                self._changed_at[card.key] = now
         with self._lock:
-            taken = self._taken | self._just_turned()
-        latest = self._result.update(situation, self._leaders)
+            busy_keys = self._busy_keys | self._just_changed()
+        clock = self._latest_outage.update(lab_state, self._leaders)
         lines = tail(self.lab.paths.log, LOG_LINES)
-        self.view.show(self._state, latest, self._message, lines, taken=taken)
+        self.view.show(self._state, clock, self._message, lines, taken=busy_keys)
 
-    def _try_to_look(self) -> None:
+    def _try_refresh(self) -> None:
         try:
             self.look()
-        except Exception as problem:  # shown in the panel; the next look tries again
-            self.view.tell(self._result.clock, escape(problem))
+        except Exception as error:  # shown in the panel; the next poll tries again
+            self.view.show_message(self._latest_outage.clock, escape(error))
 
-    def _keep_looking(self) -> None:
-        rounds, every = 0, LOOK_EVERY_SECONDS_IN_BATCH if in_batch() else LOOK_EVERY_SECONDS
+    def _poll(self) -> None:
+        polls, interval = 0, BATCH_POLL_SECONDS if in_batch() else POLL_SECONDS
         while not self._closed.is_set():
-            self._nudged.wait(every)
-            self._nudged.clear()
+            self._wake_up.wait(interval)
+            self._wake_up.clear()
             if self._closed.is_set():
                 return
             try:
                 if not self.lab.paths.exists:
-                    self.view.tell(self._result.clock, tr("The lab is gone."))
+                    self.view.show_message(self._latest_outage.clock, tr("The lab is gone."))
                     return
-                if rounds % 5 == 0:
+                if polls % 5 == 0:
                     incidents.auto_undo.ensure(self.lab, os.getpid())
                 self.look()
-            except Exception as problem:  # a failed look is reported, and the thread continues
-                self.view.tell(self._result.clock, escape(problem))
-            rounds += 1
+            except Exception as error:  # a failed poll is reported, and the thread continues
+                self.view.show_message(self._latest_outage.clock, escape(error))
+            polls += 1
 
     def draw_summary(self) -> None:
-        """Draw the summary that stays in the notebook: the lab as it was when the panel was opened, without the effects
-        of later cells."""
+        """Draw the summary that stays in the notebook.
+
+        It shows the lab as it was when the panel was opened, without the effects of later cells.
+        """
         if self._state is None:
             return
         lines = tail(self.lab.paths.log, LOG_LINES)
@@ -249,11 +274,11 @@ class Panel:
     def show(self) -> None:
         """Show the panel, in JupyterLab beside the notebook, else in the cell, and keep it up to date."""
         if _has_jupyterlab():
-            self._sidecar = _beside(self.view.widget)
+            self._sidecar = _open_sidecar(self.view.widget)
             chart_place.offer_chart_place(self.lab.name, self.view.show_figure)
         self.draw_summary()
         context = contextvars.copy_context()
-        threading.Thread(target=context.run, args=(self._keep_looking,), name="panel", daemon=True).start()
+        threading.Thread(target=context.run, args=(self._poll,), name="panel", daemon=True).start()
 
     def close(self) -> None:
         """Stop the updates; the summary stays in the notebook."""
@@ -262,7 +287,7 @@ class Panel:
         self._closed.set()
         self._predictor.want(())
         chart_place.withdraw_chart_place(self.lab.name, self.view.show_figure)
-        self._nudged.set()
+        self._wake_up.set()
         self._worker.shutdown(wait=False)
         self.view.close()
         if self._sidecar is not None:
@@ -270,12 +295,12 @@ class Panel:
 
 
 def _has_jupyterlab() -> bool:
-    """Whether JupyterLab started this kernel: its server passes the session's name, papermill and nbval do not."""
+    """Return whether JupyterLab started this kernel: it passes the session's name, papermill and nbval do not."""
     return not in_batch() and "JPY_SESSION_NAME" in os.environ
 
 
-def _beside(widget: Any) -> Any:
-    """At the right edge of JupyterLab's main area, over its whole height."""
+def _open_sidecar(widget: Any) -> Any:
+    """Show the widget at the right edge of JupyterLab's main area, over its whole height."""
     from IPython.display import display
 
     from labhelpers.jupyter.widgets.side_area import EdgeSidecar
@@ -290,11 +315,20 @@ _open_panels: dict[str, Panel] = {}
 
 
 def open(lab: Lab) -> Panel:
-    """The lab's panel. One that was open is closed, and passes its chart on: a cell may be run again."""
-    before, figure = _open_panels.pop(lab.name, None), None
-    if before is not None:
-        figure = before.view.take_figure()
-        before.close()
+    """Open and show the incident panel of a lab.
+
+    A panel that is already open for the lab is closed and passes its chart on, so the cell may be run again.
+
+    Args:
+        lab: The lab in which the buttons inject incidents.
+
+    Returns:
+        The new panel.
+    """
+    previous_panel, figure = _open_panels.pop(lab.name, None), None
+    if previous_panel is not None:
+        figure = previous_panel.view.take_figure()
+        previous_panel.close()
     incidents.auto_undo.ensure(lab, os.getpid())
     panel = _open_panels[lab.name] = Panel(lab)
     if figure is not None:
@@ -304,17 +338,39 @@ def open(lab: Lab) -> Panel:
 
 
 def current() -> Panel:
-    """The panel that is open. Raises :class:`LabError` where none is."""
+    """Return the panel that was opened last.
+
+    Raises:
+        LabError: No panel is open.
+    """
     if not _open_panels:
         raise LabError(tr("No panel is open. Run the cell that opens it."))
     return next(reversed(_open_panels.values()))
 
 
 def press(kind: str, *nodes: str) -> Incident | None:
-    """Press a card's button of the open panel."""
+    """Press a card's button on the open panel, and wait until the incident is injected or undone.
+
+    Args:
+        kind: The incident's name in the catalogue.
+        *nodes: The nodes to affect instead of those that the card names. Empty names are ignored.
+
+    Returns:
+        The injected incident, or None if a running one was undone.
+
+    Raises:
+        LabError: No panel is open, or the incident can't be injected or undone.
+    """
     return current().press(kind, *nodes)
 
 
 def heal() -> HealReport:
-    """Press Heal on the open panel."""
+    """Press Heal on the open panel, and wait until healing has finished.
+
+    Returns:
+        The report of what was healed.
+
+    Raises:
+        LabError: No panel is open, or the lab can't be healed now.
+    """
     return current().heal()

@@ -1,4 +1,7 @@
-"""The panel's HTML and its style: JupyterLab's own CSS variables, so that light and dark themes need no code."""
+"""Renders the incident panel as HTML, and its summary as HTML and text.
+
+The style uses JupyterLab's own CSS variables, so that light and dark themes need no code.
+"""
 
 from __future__ import annotations
 
@@ -74,6 +77,15 @@ STYLE = """
 
 
 def tiles_html(state: PanelState, topology: Topology) -> str:
+    """Render the row of node tiles.
+
+    Args:
+        state: The panel's contents.
+        topology: The lab's nodes, which determine the colours.
+
+    Returns:
+        The HTML of a list with one tile for each node.
+    """
     tiles = "".join(_tile_html(tile, colour_of(tile.node, topology)) for tile in state.tiles)
     label = tr("The nodes now")
     return f'<div class="workshop-tiles" role="list" aria-label="{label}">{tiles}</div>'
@@ -89,40 +101,65 @@ def _tile_html(tile: Tile, colour: str) -> str:
 
 
 def card_html(card: Card) -> str:
-    off = "" if card.enabled or card.runs else ' class="off"'
+    """Render the text of a card.
+
+    Args:
+        card: The incident's card.
+
+    Returns:
+        The HTML of its title, text and note, without the buttons.
+    """
+    attribute = "" if card.enabled or card.runs else ' class="off"'
     link = f" {source_link(card.source)}" if card.source else ""
     note = f'<p class="note">{_kept_together(card.note)}{link}</p>' if card.note else ""
-    what = "explains" if card.enabled and not card.runs else ""
-    return f'<div{off}><b>{escape(card.title)}</b><p class="{what}">{_kept_together(card.text)}</p>{note}</div>'
+    css = "explains" if card.enabled and not card.runs else ""
+    return f'<div{attribute}><b>{escape(card.title)}</b><p class="{css}">{_kept_together(card.text)}</p>{note}</div>'
 
 
 def _kept_together(text: str) -> str:
-    """The text as HTML, without line breaks inside a node's name or between a number and its unit."""
-    whole = r"\b(?:[a-z]+-\d+|\d[\d.,–]* (?:s|min))\b"
-    return re.sub(whole, r'<span style="white-space:nowrap">\g<0></span>', escape(text))
+    """Return the text as HTML, without line breaks inside a node's name or between a number and its unit."""
+    unbreakable = r"\b(?:[a-z]+-\d+|\d[\d.,–]* (?:s|min))\b"
+    return re.sub(unbreakable, r'<span style="white-space:nowrap">\g<0></span>', escape(text))
 
 
 def source_link(url: str) -> str:
-    """A link to the line of Patroni that decides."""
-    where = tr("The line in Patroni's source")
-    word = tr("source")
-    return f'<a href="{escape(url)}" target="_blank" rel="noopener" title="{where}">{word}</a>'
+    """Render a link to the line in Patroni's source that decides an outcome.
+
+    Args:
+        url: The address of that line.
+
+    Returns:
+        The HTML of a link that opens in a new tab.
+    """
+    tooltip = tr("The line in Patroni's source")
+    label = tr("source")
+    return f'<a href="{escape(url)}" target="_blank" rel="noopener" title="{tooltip}">{label}</a>'
 
 
 def clock_html(clock: Clock | None, message: str) -> str:
-    """The clock or the last result, and below it ``message`` (HTML). Screen readers do not read a running clock out."""
-    counting = f'<div role="timer">{clock_sentence(clock)}{_bar(clock)}</div>' if clock and clock.counts else ""
+    """Render the clock or the last result, with a message below it.
+
+    Screen readers do not read a running clock out.
+
+    Args:
+        clock: The clock, or None to show only the message.
+        message: The message as HTML, which is not escaped again; may be empty.
+
+    Returns:
+        The HTML.
+    """
+    timer = f'<div role="timer">{clock_sentence(clock)}{_bar(clock)}</div>' if clock and clock.counts else ""
     result = f"<div>{clock_sentence(clock)}{_bar(clock)}</div>" if clock and not clock.counts else ""
-    words = f'<div class="workshop-message">{message}</div>' if message else ""
-    return f'{counting}<div role="status" aria-live="polite">{result}{words}</div>'
+    message_html = f'<div class="workshop-message">{message}</div>' if message else ""
+    return f'{timer}<div role="status" aria-live="polite">{result}{message_html}</div>'
 
 
 def _bar(clock: Clock) -> str:
     if clock.band is None or clock.undisturbed:
         return ""
     seconds = clock.waited_seconds or clock.new_leader_after_seconds or clock.elapsed_seconds
-    whole = max(clock.band[1] * 1.15, seconds)
-    low, high, now = (100 * value / whole for value in (*clock.band, seconds))
+    scale_seconds = max(clock.band[1] * 1.15, seconds)
+    low, high, now = (100 * value / scale_seconds for value in (*clock.band, seconds))
     return (
         f'<div class="workshop-bar"><i style="left:{low:.1f}%;width:{high - low:.1f}%;background:#e9c46a"></i>'
         f'<i style="left:0;width:{now:.1f}%;background:{BAD};opacity:.8;height:3px;top:2px"></i></div>'
@@ -130,6 +167,14 @@ def _bar(clock: Clock) -> str:
 
 
 def log_html(lines: Sequence[str]) -> str:
+    """Render the last events.
+
+    Args:
+        lines: Lines of the event log, as plain text.
+
+    Returns:
+        The HTML, with a placeholder if there are no lines.
+    """
     empty = tr("Nothing has happened yet.")
     body = "\n".join(escape(line) for line in lines) or empty
     label = tr("Last events")
@@ -137,21 +182,32 @@ def log_html(lines: Sequence[str]) -> str:
 
 
 def summary_html(state: PanelState, topology: Topology, lines: Sequence[str]) -> str:
-    """The summary for the executed notebook, in plain tags and inline styles, which need no kernel."""
+    """Render the summary that stays in the executed notebook.
+
+    Args:
+        state: The panel's contents.
+        topology: The lab's nodes, which determine the colours.
+        lines: The last lines of the event log.
+
+    Returns:
+        HTML with plain tags and inline styles, which needs no kernel.
+    """
     cells = "".join(
         f'<td style="border:1px solid {LINE};padding:3px 9px;text-align:left;background-color:transparent">'
         f'<span style="color:{colour_of(tile.node, topology)}">{_mark(tile)}</span> {escape(tile.node)}<br>'
         f"<b>{escape(tile.line)}</b></td>"
         for tile in state.tiles
     )
-    running = [card for card in state.cards if card.runs]
-    what = "".join(f"<li>{escape(card.title)} — {escape(card.text)}</li>" for card in running)
-    now = (
-        f'<ul style="margin:4px 0">{what}</ul>' if what else f'<div style="{MUTED};margin:4px 0">{_quiet(state)}</div>'
+    running_cards = [card for card in state.cards if card.runs]
+    items = "".join(f"<li>{escape(card.title)} — {escape(card.text)}</li>" for card in running_cards)
+    status = (
+        f'<ul style="margin:4px 0">{items}</ul>'
+        if items
+        else f'<div style="{MUTED};margin:4px 0">{_quiet(state)}</div>'
     )
     log = "<br>".join(escape(line) for line in lines)
     events = f'<div style="{MONO};font-size:0.9em;background-color:{FAINT};padding:6px 10px">{log}</div>' if log else ""
-    return f'<table style="border-collapse:collapse;margin:0"><tr>{cells}</tr></table>{now}{events}'
+    return f'<table style="border-collapse:collapse;margin:0"><tr>{cells}</tr></table>{status}{events}'
 
 
 def _mark(tile: Tile) -> str:
@@ -165,6 +221,15 @@ def _quiet(state: PanelState) -> str:
 
 
 def summary_text(state: PanelState, lines: Sequence[str]) -> str:
+    """Render the summary as plain text.
+
+    Args:
+        state: The panel's contents.
+        lines: The last lines of the event log.
+
+    Returns:
+        One line for the nodes, one for each running incident, and the events.
+    """
     tiles = " | ".join(f"{tile.node} {tile.line}" for tile in state.tiles)
     running = [f"{card.title} — {card.text}" for card in state.cards if card.runs]
     return "\n".join([tiles, *running, *lines])

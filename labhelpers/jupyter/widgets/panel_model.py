@@ -1,4 +1,4 @@
-"""The incident panel's contents as plain data, computed from a look at the lab."""
+"""Computes the contents of the incident panel, as plain data, from the lab's state."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from labhelpers.jupyter.widgets.output import escape
 from labhelpers.recording.outage import Outage
 
 FIRST_CARDS = 8
-"""So many cards are always visible; the others are folded below."""
+"""The number of cards that are always visible; the others are folded below."""
 
 Answer = Callable[[SimQuery | None], Prediction | None]
 Shape = Literal["running", "leader", "frozen", "stopped", "unknown"]
@@ -25,7 +25,13 @@ Shape = Literal["running", "leader", "frozen", "stopped", "unknown"]
 
 @dataclass(frozen=True, slots=True)
 class Tile:
-    """A node's present state. The shape repeats what the colour says."""
+    """A node's present state, as the panel shows it.
+
+    Attributes:
+        node: The node's name.
+        line: Its role or state, in a few words.
+        shape: The tile's style, which tells the state without relying on colour.
+    """
 
     node: str
     line: str
@@ -34,28 +40,55 @@ class Tile:
 
 @dataclass(frozen=True, slots=True)
 class Card:
-    """An incident's card: what its button would do, what is running, or why it can't be injected."""
+    """An incident's card: what its button would do, what is running, or why it can't be injected.
 
-    key: str  # the incident's name in the catalogue; its id if the catalogue has no card for it
+    Attributes:
+        key: The incident's name in the catalogue, or its id if the catalogue has no card for it.
+        title: The heading.
+        text: The explanation, since when the incident runs, or why it is not possible.
+        note: The prediction, or when the incident will be undone.
+        button: The button's label.
+        tooltip: The button's tooltip.
+        enabled: True if the button can be pressed.
+        incident_id: The id of the running incident, which the button then undoes; otherwise None.
+        source: The URL of the line in Patroni's source that decides the outcome.
+        is_further: True if the incident has no card in the catalogue.
+        question: The query for the simulator's prediction.
+    """
+
+    key: str
     title: str
     text: str
-    note: str  # the prediction, or what will happen next
+    note: str
     button: str
     tooltip: str
     enabled: bool
-    incident_id: str | None = None  # set while it is running: the button then undoes it
-    source: str = ""  # the address of the line of Patroni that decides
-    is_further: bool = False  # it has no card in the catalogue
+    incident_id: str | None = None
+    source: str = ""
+    is_further: bool = False
     question: SimQuery | None = None
 
     @property
     def runs(self) -> bool:
+        """True while the card's incident is running."""
         return self.incident_id is not None
 
 
 @dataclass(frozen=True, slots=True)
 class Clock:
-    """The latest incident against its prediction, in seconds since it began; after its end, its result."""
+    """The progress of the latest incident against its prediction; after its end, its result.
+
+    Attributes:
+        incident_id: The incident's id.
+        title: The incident's title.
+        elapsed_seconds: The time since the incident began.
+        prediction: The prediction, if one is available.
+        new_leader: The member that became leader during the incident, if any.
+        new_leader_after_seconds: The time from the beginning of the incident until the new leader was observed.
+        waited_seconds: How long the recording's client waited; None if it still waits, or there is no recording.
+        undisturbed: True if the recording's client could always write.
+        over: True if the incident has ended.
+    """
 
     incident_id: str
     title: str
@@ -63,18 +96,18 @@ class Clock:
     prediction: Prediction | None
     new_leader: str | None = None
     new_leader_after_seconds: float | None = None
-    waited_seconds: float | None = None  # the recording's client; None: it still waits, or there is no recording
-    undisturbed: bool = False  # the recording's client could always write
+    waited_seconds: float | None = None
+    undisturbed: bool = False
     over: bool = False
 
     @property
     def counts(self) -> bool:
-        """Whether the clock is still running."""
+        """True while the clock is still running."""
         return not self.over and self.waited_seconds is None and self.new_leader is None
 
     @property
     def band(self) -> tuple[float, float] | None:
-        """The interval that was predicted, in seconds; None if no outage is predicted, or nothing can be."""
+        """The predicted interval in seconds; None if no outage is predicted, or no prediction is possible."""
         if self.prediction is None or not self.prediction.has_interval:
             return None
         return self.prediction.low_seconds, self.prediction.high_seconds
@@ -82,44 +115,60 @@ class Clock:
 
 @dataclass(frozen=True, slots=True)
 class PanelState:
+    """The tiles and cards of the panel at one moment.
+
+    Attributes:
+        tiles: One tile for each node.
+        cards: The catalogue's cards, then those of other running incidents.
+        anything_to_heal: True if an incident is running, or a node is not.
+    """
+
     tiles: tuple[Tile, ...]
     cards: tuple[Card, ...]
     anything_to_heal: bool
 
 
-def panel_state(situation: LabState, *, busy: str = "", answer: Answer = cached_prediction) -> PanelState:
-    """``busy``: a sentence on the work in progress, during which no button can be pressed. ``answer`` gives the
-    predictions that are there already."""
+def panel_state(lab_state: LabState, *, busy: str = "", answer: Answer = cached_prediction) -> PanelState:
+    """Compute the contents of the panel.
+
+    Args:
+        lab_state: The lab's present state.
+        busy: A sentence about the work in progress, during which no button can be pressed; empty if there is none.
+        answer: Returns the prediction for a query if it is already available.
+
+    Returns:
+        The tiles and the cards.
+    """
     return PanelState(
-        tiles=tuple(_tile(node, situation) for node in situation.topology.names),
-        cards=tuple(_card(kind, situation, busy, answer) for kind in CATALOGUE.values())
-        + tuple(_running_card(entry, busy, is_further=True) for entry in _further(situation)),
-        anything_to_heal=bool(situation.active) or any(s != "running" for s in situation.states.values()),
+        tiles=tuple(_tile(node, lab_state) for node in lab_state.topology.names),
+        cards=tuple(_card(kind, lab_state, busy, answer) for kind in CATALOGUE.values())
+        + tuple(_running_card(entry, busy, is_further=True) for entry in _incidents_without_card(lab_state)),
+        anything_to_heal=bool(lab_state.active) or any(state != "running" for state in lab_state.states.values()),
     )
 
 
-def _tile(node: str, situation: LabState) -> Tile:
-    state = situation.states.get(node, "absent")
+def _tile(node: str, lab_state: LabState) -> Tile:
+    state = lab_state.states.get(node, "absent")
     if state == "frozen":
-        entry = situation.entry_on(node)
+        entry = lab_state.entry_on(node)
         since = f" {_duration(entry.age_seconds)}" if entry else ""
         return Tile(node, tr("frozen") + since, "frozen")
     if state != "running":
         word = tr("stopped") if state == "stopped" else tr("absent")
         return Tile(node, word, "stopped")
-    role = situation.topology.node(node).role
+    role = lab_state.topology.node(node).role
     if role == "etcd":
-        leads = node == situation.etcd_leader
+        leads = node == lab_state.etcd_leader
         return Tile(node, tr("etcd leader") if leads else "etcd", "running")
     if role == "postgres":
-        return _member_tile(node, situation)
+        return _member_tile(node, lab_state)
     return Tile(node, tr("ready"), "running")
 
 
-def _member_tile(node: str, situation: LabState) -> Tile:
-    member = situation.cluster.on(node) if situation.cluster else None
+def _member_tile(node: str, lab_state: LabState) -> Tile:
+    member = lab_state.cluster.on(node) if lab_state.cluster else None
     if member is None:
-        word = tr("role unknown") if situation.cluster is None else tr("not a member")
+        word = tr("role unknown") if lab_state.cluster is None else tr("not a member")
         return Tile(node, word, "unknown")
     timeline = f" · TL {member.timeline}" if member.timeline is not None else ""
     if member.is_leader:
@@ -130,49 +179,60 @@ def _member_tile(node: str, situation: LabState) -> Tile:
     return Tile(node, f"{member.state}{timeline}", "unknown")
 
 
-def _card(kind: IncidentSpec, situation: LabState, busy: str, answer: Answer) -> Card:
-    running = [entry for entry in situation.active if entry.kind == kind.id]
+def _card(kind: IncidentSpec, lab_state: LabState, busy: str, answer: Answer) -> Card:
+    running = [entry for entry in lab_state.active if entry.kind == kind.id]
     if running:
         return _running_card(running[0], busy)
     try:
-        groups = choose(kind.id, kind.target, situation)
-    except IncidentNotPossibleError as problem:
-        reason = tr("Not now: {why}.", why=problem.why)
+        groups = choose(kind.id, kind.target, lab_state)
+    except IncidentNotPossibleError as error:
+        reason = tr("Not now: {why}.", why=error.why)
         button = kind.button.translate(nodes=tr("it"))
         return Card(kind.id, str(kind.title), reason, "", button, reason, enabled=False)
-    where = named(*groups)
-    text = kind.explanation.translate(nodes=where)
-    question = kind.question(situation, *groups)
+    node_names = named(*groups)
+    text = kind.explanation.translate(nodes=node_names)
+    question = kind.question(lab_state, *groups)
     prediction = answer(question)
-    words = predicted(prediction) or tr("Simulating …")
+    prediction_text = predicted(prediction) or tr("Simulating …")
     return Card(
-        kind.id, str(kind.title), text, words, kind.button.translate(nodes=where), busy or f"{text} {words}",
-        enabled=not busy, source=prediction.url if prediction else "", question=question,
-    )  # fmt: skip
+        kind.id,
+        str(kind.title),
+        text,
+        prediction_text,
+        kind.button.translate(nodes=node_names),
+        busy or f"{text} {prediction_text}",
+        enabled=not busy,
+        source=prediction.url if prediction else "",
+        question=question,
+    )
 
 
 def _running_card(entry: Incident, busy: str, *, is_further: bool = False) -> Card:
-    """The card of a running incident; a further one has none in the catalogue's order, and may be of no kind there."""
+    """Return the card of a running incident, whose kind need not be in the catalogue."""
     kind, nodes = CATALOGUE.get(entry.kind), " ".join(entry.nodes)
     return Card(
         entry.id if is_further else entry.kind,
         str(kind.title) if kind else title_of(entry.kind).capitalize(),
-        _since(entry), _until(entry),
+        _since(entry),
+        _until(entry),
         kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw ") + nodes,
-        busy or tr("Undo this one"), enabled=not busy, incident_id=entry.id, is_further=is_further,
+        busy or tr("Undo this one"),
+        enabled=not busy,
+        incident_id=entry.id,
+        is_further=is_further,
         question=entry.question,
-    )  # fmt: skip
+    )
 
 
-def _further(situation: LabState) -> list[Incident]:
-    """Running incidents without a card in the catalogue: those made by hand, and a second one of the same kind."""
-    seen: set[str] = set()
-    further: list[Incident] = []
-    for entry in situation.active:
-        if entry.kind not in CATALOGUE or entry.kind in seen:
-            further.append(entry)
-        seen.add(entry.kind)
-    return further
+def _incidents_without_card(lab_state: LabState) -> list[Incident]:
+    """Return the running incidents that were made by hand, or are the second of their kind."""
+    kinds: set[str] = set()
+    entries: list[Incident] = []
+    for entry in lab_state.active:
+        if entry.kind not in CATALOGUE or entry.kind in kinds:
+            entries.append(entry)
+        kinds.add(entry.kind)
+    return entries
 
 
 def _since(entry: Incident) -> str:
@@ -182,79 +242,130 @@ def _since(entry: Incident) -> str:
 
 
 def _until(entry: Incident) -> str:
-    left = entry.remaining_seconds
-    if left <= 0:
+    remaining_seconds = entry.remaining_seconds
+    if remaining_seconds <= 0:
         return tr("Its time is over: it is being undone.")
-    return tr("Undone by itself in {left}.", left=_duration(left))
+    return tr("Undone by itself in {left}.", left=_duration(remaining_seconds))
 
 
 def _duration(seconds: float) -> str:
-    """``34 s``, ``4 min 26 s``."""
-    whole = max(0, round(seconds))
-    minutes, rest = divmod(whole, 60)
+    """Format seconds as ``34 s`` or ``4 min 26 s``."""
+    whole_seconds = max(0, round(seconds))
+    minutes, rest = divmod(whole_seconds, 60)
     return f"{minutes} min {rest:02d} s" if minutes else f"{rest} s"
 
 
-def clock(situation: LabState, leaders: Sequence[tuple[float, str]], outage: Outage | None = None) -> Clock | None:
-    """The clock of the latest running incident. ``leaders``: the observed leaders, and since when (monotonic seconds);
-    ``outage``: its outage, if there is a recording.
+def clock(lab_state: LabState, leaders: Sequence[tuple[float, str]], outage: Outage | None = None) -> Clock | None:
+    """Return the clock of the latest running incident.
+
+    Args:
+        lab_state: The lab's present state.
+        leaders: The observed leaders, oldest first, as pairs of a time (monotonic seconds) and a name.
+        outage: The incident's outage, if there is a recording.
+
+    Returns:
+        The clock, or None if no incident of the catalogue is running.
     """
-    entry = latest(situation)
+    entry = latest(lab_state)
     if entry is None:
         return None
-    old = [name for at, name in leaders if at <= entry.since_monotonic][-1:] or entry.nodes
-    new = next(((at, name) for at, name in leaders if at > entry.since_monotonic and name not in old), None)
-    running = Clock(
-        entry.id, title_of(entry.kind), entry.age_seconds, cached_prediction(entry.question),
-        new_leader=new[1] if new else None,
-        new_leader_after_seconds=new[0] - entry.since_monotonic if new else None,
-    )  # fmt: skip
-    return told(running, outage)
+    old_leaders = [name for at, name in leaders if at <= entry.since_monotonic][-1:] or entry.nodes
+    takeover = next(
+        ((at, name) for at, name in leaders if at > entry.since_monotonic and name not in old_leaders), None
+    )
+    estimate = Clock(
+        entry.id,
+        title_of(entry.kind),
+        entry.age_seconds,
+        cached_prediction(entry.question),
+        new_leader=takeover[1] if takeover else None,
+        new_leader_after_seconds=takeover[0] - entry.since_monotonic if takeover else None,
+    )
+    return with_outage(estimate, outage)
 
 
-def latest(situation: LabState) -> Incident | None:
-    """The running incident of the catalogue that was injected last."""
-    return next((entry for entry in reversed(situation.active) if entry.kind in CATALOGUE), None)
+def latest(lab_state: LabState) -> Incident | None:
+    """Return the running incident of the catalogue that was injected last.
+
+    Args:
+        lab_state: The lab's present state.
+
+    Returns:
+        The incident, or None if none is running.
+    """
+    return next((entry for entry in reversed(lab_state.active) if entry.kind in CATALOGUE), None)
 
 
-def told(clock: Clock, outage: Outage | None) -> Clock:
-    """The clock, corrected by the recording's client, which is more exact than the observed roles."""
+def with_outage(clock: Clock, outage: Outage | None) -> Clock:
+    """Correct a clock with the measurement of the recording's client, which is more exact than the observed roles.
+
+    Args:
+        clock: The clock as estimated from the roles.
+        outage: The measured outage, or None without a recording.
+
+    Returns:
+        The corrected clock; the same one without an outage.
+    """
     if outage is None:
         return clock
-    waited = outage.client_seconds
-    leader = outage.new_leader if waited is not None else clock.new_leader
-    return replace(clock, waited_seconds=waited, new_leader=leader, undisturbed=outage.undisturbed)
+    waited_seconds = outage.client_seconds
+    leader = outage.new_leader if waited_seconds is not None else clock.new_leader
+    return replace(clock, waited_seconds=waited_seconds, new_leader=leader, undisturbed=outage.undisturbed)
 
 
 def ended(clock: Clock, outage: Outage | None) -> Clock:
-    """The result that stays when the incident is over."""
-    return replace(told(clock, outage), over=True)
+    """Return the result that the panel keeps showing after an incident.
+
+    Args:
+        clock: The incident's last clock.
+        outage: The measured outage, or None without a recording.
+
+    Returns:
+        The corrected clock, marked as over.
+    """
+    return replace(with_outage(clock, outage), over=True)
 
 
 def clock_sentence(clock: Clock) -> str:
-    """The clock in words, as HTML."""
+    """Describe a clock in words.
+
+    Args:
+        clock: The running clock, or a result.
+
+    Returns:
+        The progress or result, followed by the prediction, as HTML.
+    """
     title, elapsed = escape(clock.title), _duration(clock.elapsed_seconds)
     if clock.waited_seconds is not None:
         waited = f"<b>{in_seconds(clock.waited_seconds)}</b>"
-        said = tr("Clients waited {waited}", waited=waited)
+        sentence = tr("Clients waited {waited}", waited=waited)
         if clock.new_leader:
             leader = f"<b>{escape(clock.new_leader)}</b>"
-            said += tr(", now served by {leader}", leader=leader)
-        said += "."
+            sentence += tr(", now served by {leader}", leader=leader)
+        sentence += "."
     elif clock.new_leader and clock.new_leader_after_seconds is not None:
         after = f"{clock.new_leader_after_seconds:.0f} s"
-        said = tr("<b>{new_leader}</b> leads after <b>{after}</b>.", new_leader=escape(clock.new_leader), after=after)
+        sentence = tr(
+            "<b>{new_leader}</b> leads after <b>{after}</b>.", new_leader=escape(clock.new_leader), after=after
+        )
     elif clock.over and clock.undisturbed:
-        said = tr("{title}: clients noticed nothing.", title=title)
+        sentence = tr("{title}: clients noticed nothing.", title=title)
     elif clock.over:
-        said = tr("{title}: over after <b>{elapsed}</b>.", title=title, elapsed=elapsed)
+        sentence = tr("{title}: over after <b>{elapsed}</b>.", title=title, elapsed=elapsed)
     else:
-        said = tr("{title}: <b>{elapsed}</b>.", title=title, elapsed=elapsed)
-    return f"{said} {escape(predicted(clock.prediction))}".rstrip()
+        sentence = tr("{title}: <b>{elapsed}</b>.", title=title, elapsed=elapsed)
+    return f"{sentence} {escape(predicted(clock.prediction))}".rstrip()
 
 
 def predicted(prediction: Prediction | None) -> str:
-    """The predicted outcome, as a sentence."""
+    """Describe a predicted outcome in one sentence.
+
+    Args:
+        prediction: The prediction; that of a single run is called a first estimate.
+
+    Returns:
+        The sentence; empty without a prediction.
+    """
     if prediction is None:
         return ""
     return (tr("First estimate: ") if prediction.all_runs == 1 else tr("Predicted: ")) + prediction.short()

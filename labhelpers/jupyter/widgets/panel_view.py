@@ -1,4 +1,6 @@
-"""The panel's widgets. They are created once; then only their texts change. They contain no logic.
+"""The ipywidgets of the incident panel.
+
+They are created once, then only their texts change. They contain no logic.
 
 A widget sends a value to the browser only if it differs from the one before.
 """
@@ -18,16 +20,19 @@ from labhelpers.lab.nodes.topology import Topology
 
 
 class CardView:
-    """One card: its text, its button, and one for more time."""
+    """The widgets of one card: its text, its button, and a button for more time.
+
+    Args:
+        key: The card's key, which is passed to the callbacks.
+        on_click: Called at a click on the main button.
+        on_more: Called at a click on the button for more time.
+    """
 
     def __init__(self, key: str, on_click: Callable[[str], Any], on_more: Callable[[str], Any]) -> None:
         self.text = w.HTML()
         self.button = w.Button(description="…")
         self.button.add_class("workshop-go")
-        self.more = w.Button(
-            description=tr("+5 min"),
-            tooltip=tr("Give it five minutes more"),
-        )
+        self.more = w.Button(description=tr("+5 min"), tooltip=tr("Give it five minutes more"))
         self.more.layout.display = "none"
         self.widget = w.VBox([self.text, w.HBox([self.button, self.more])])
         self.widget.add_class("workshop-card")
@@ -35,21 +40,34 @@ class CardView:
         self.more.on_click(lambda _: on_more(key))
 
     def show(self, card: Card, *, taken: bool, pressed: bool) -> None:
-        """``pressed``: the trainee's last click was here. The button is not disabled then, because it would lose the
-        focus."""
+        """Update the widgets from a card.
+
+        Args:
+            card: The card's present contents.
+            taken: True while the work of a click on this card is in progress.
+            pressed: True if the trainee's last click was here. The button is not disabled then, because it would lose
+                the focus.
+        """
         self.text.value = card_html(card)
         self.button.description = card.button
         self.button.tooltip = card.tooltip
-        dead = not pressed and (taken or not card.enabled)
-        self.button.disabled = dead
-        self.more.disabled = dead
+        is_disabled = not pressed and (taken or not card.enabled)
+        self.button.disabled = is_disabled
+        self.more.disabled = is_disabled
         _mark_busy(self.button, taken or not card.enabled)
         (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
         self.more.layout.display = None if card.runs else "none"
 
 
 class PanelView:
-    """The whole panel as one widget."""
+    """The whole panel as one widget.
+
+    Args:
+        topology: The lab's nodes, which determine the tiles' colours.
+        on_card: Called with a card's key at a click on its main button.
+        on_more: Called with a card's key at a click on its button for more time.
+        on_heal: Called at a click on Heal.
+    """
 
     def __init__(
         self,
@@ -70,8 +88,7 @@ class PanelView:
         self._folded = w.Accordion(children=[self._rest], titles=(tr("More incidents"),), selected_index=None)
         self._clock = w.HTML(layout=w.Layout(flex="1 1 160px", min_width="0"))
         self._heal = w.Button(
-            description=tr("Heal everything"),
-            tooltip=tr("Undo every incident and repair what was done by hand"),
+            description=tr("Heal everything"), tooltip=tr("Undo every incident and repair what was done by hand")
         )
         self._heal.add_class("workshop-heal")
         self._heal.on_click(lambda _: on_heal())
@@ -86,15 +103,23 @@ class PanelView:
         self.widget.add_class("workshop-panel")
 
     def show_figure(self, figure: Any) -> None:
-        """Keep this chart in view below the buttons, instead of the one before."""
-        before = self.take_figure()
-        if before is not None and before is not figure:
-            before.close()
+        """Show a chart below the buttons, and close the previous one.
+
+        Args:
+            figure: The chart's widget.
+        """
+        previous_figure = self.take_figure()
+        if previous_figure is not None and previous_figure is not figure:
+            previous_figure.close()
         self._chart.children = (figure,)
         self.widget.add_class("charted")
 
     def take_figure(self) -> Any:
-        """Take the chart out of the panel, to show it elsewhere; None if there is none."""
+        """Remove the chart from the panel, so that it can be shown elsewhere.
+
+        Returns:
+            The chart's widget, or None if there is none.
+        """
         figure = next(iter(self._chart.children), None)
         self._chart.children = ()
         self.widget.remove_class("charted")
@@ -103,6 +128,15 @@ class PanelView:
     def show(
         self, state: PanelState, clock: Clock | None, message: str, lines: Sequence[str], *, taken: set[str]
     ) -> None:
+        """Update all widgets.
+
+        Args:
+            state: The tiles and the cards.
+            clock: The clock or the last result, if any.
+            message: The HTML to show below the clock.
+            lines: The last lines of the event log.
+            taken: The keys of the busy buttons; ``heal`` stands for the Heal button.
+        """
         with self._lock:
             self._arrange(state.cards)
             self._tiles.value = tiles_html(state, self._topology)
@@ -112,13 +146,22 @@ class PanelView:
             _mark_busy(self._heal, "heal" in taken)
             self._log.value = log_html(lines)
 
-    def tell(self, clock: Clock | None, message: str) -> None:
-        """Show only a message, because the lab could not be looked at."""
+    def show_message(self, clock: Clock | None, message: str) -> None:
+        """Update only the clock and the message, when the lab could not be polled.
+
+        Args:
+            clock: The last clock, if any.
+            message: The HTML to show below the clock.
+        """
         with self._lock:
             self._clock.value = clock_html(clock, message)
 
-    def take(self, key: str) -> None:
-        """Accept the click: its button looks busy until the work is done."""
+    def mark_busy(self, key: str) -> None:
+        """Acknowledge a click: its button looks busy until the work is done.
+
+        Args:
+            key: A card's key, or ``heal``.
+        """
         if key == "heal":
             _mark_busy(self._heal, True)
         elif key in self._cards:
@@ -134,16 +177,24 @@ class PanelView:
         if list(self._cards) == keys:
             return
         self._cards = {key: self._cards.get(key) or CardView(key, self._card_pressed, self._on_more) for key in keys}
-        further = [self._cards[card.key].widget for card in cards if card.is_further]
-        usual = [self._cards[card.key].widget for card in cards if not card.is_further]
-        self._first.children = [*further, *usual[:FIRST_CARDS]]
-        self._rest.children = usual[FIRST_CARDS:]
+        extra_cards = [self._cards[card.key].widget for card in cards if card.is_further]
+        catalogue_cards = [self._cards[card.key].widget for card in cards if not card.is_further]
+        self._first.children = [*extra_cards, *catalogue_cards[:FIRST_CARDS]]
+        self._rest.children = catalogue_cards[FIRST_CARDS:]
 
     def button(self, key: str) -> w.Button:
-        """The card's button, for tests that press it without a browser."""
+        """Return a card's button, for tests that press it without a browser.
+
+        Args:
+            key: The card's key.
+
+        Returns:
+            The card's main button.
+        """
         return self._cards[key].button
 
     def close(self) -> None:
+        """Close the panel's widget and its chart."""
         figure = self.take_figure()
         if figure is not None:
             figure.close()

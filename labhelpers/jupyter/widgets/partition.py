@@ -1,10 +1,12 @@
-"""The partition explorer: choose the sides of a cut, read what the simulation predicts, then cut and compare.
+"""The partition explorer: predicts the effect of a network partition, injects it, and compares the two.
+
+Typical use in a notebook:
 
     explorer = partition.Explorer(lab)
-    explorer.run("leader", "etcd")                # cut, wait for the effect, heal, compare
-    explorer.run("leader,replica", "rest")        # nobody is left out
-    explorer.show()                               # a map that does the same: each click puts a node on the next side
-    explorer.table()                              # all cuts of this notebook, with what was predicted and seen
+    explorer.run("leader", "etcd")          # partition, wait for the effect, heal, compare
+    explorer.run("leader,replica", "rest")  # every node is on a side
+    explorer.show()                         # a map that does the same: each click puts a node on the next side
+    explorer.table()                        # all partitions of this notebook, predicted and measured
 
 A side is written as for ``workshop break partition``: nodes and groups with commas between them. A node on no side
 reaches all others.
@@ -54,7 +56,7 @@ if TYPE_CHECKING:
 CLIENTS, REST = "clients", "rest"
 SIDES = "ABC"
 SIDE_COLOURS = ("#0072b2", "#d55e00", "#009e73")
-"""Of the sides, from Okabe and Ito's palette; the letter says the same."""
+"""The colours of the sides, from Okabe and Ito's palette. Each side also has a letter."""
 SLACK_SECONDS = 30.0
 PAUSE_SECONDS = 3.0
 """A client that has had no commit for less time may only be slow: a busy machine pauses it for a second or two."""
@@ -65,7 +67,12 @@ Leadership: TypeAlias = Literal["same", "another", "nobody"]
 
 @dataclass(frozen=True, slots=True)
 class PartitionOutcome:
-    """The state that a cut leads to: who is leader, and whether clients can write."""
+    """The state of the cluster during a network partition.
+
+    Attributes:
+        leadership: Who is leader, compared with the time before the partition.
+        is_writable: True if clients can write.
+    """
 
     leadership: Leadership
     is_writable: bool
@@ -78,17 +85,34 @@ class PartitionOutcome:
 
     @classmethod
     def predicted(cls, prediction: Prediction, leader: str) -> PartitionOutcome | None:
-        """The predicted effect on a cluster with that leader; None if it can't be predicted."""
+        """Return the outcome that a prediction describes.
+
+        Args:
+            prediction: The simulator's prediction for the partition.
+            leader: The leader before the partition.
+
+        Returns:
+            The outcome, or None if it can't be predicted.
+        """
         if prediction.mechanism == "unknown":
             return None
-        then = prediction.leaders
-        leadership: Leadership = "same" if leader in then else "another" if then else "nobody"
+        later_leaders = prediction.leaders
+        leadership: Leadership = "same" if leader in later_leaders else "another" if later_leaders else "nobody"
         return cls(leadership, prediction.mechanism not in ("read-only", "until-healed"))
 
     @classmethod
-    def seen(cls, outage: Outage, recording: Recording) -> PartitionOutcome:
-        """The effect at the recording's present end. Who accepts writes is what the clients and the databases say, not
-        the key."""
+    def measured(cls, outage: Outage, recording: Recording) -> PartitionOutcome:
+        """Return the outcome at the present end of a recording.
+
+        The clients and the PostgreSQL nodes tell who accepts writes; the leader key is not used.
+
+        Args:
+            outage: The outage that was measured for the partition.
+            recording: The recording, with the samples of the members.
+
+        Returns:
+            The outcome.
+        """
         latest = {sample.member: sample for sample in recording.samples}
         writable = {member for member, sample in latest.items() if sample.in_recovery is False}
         leadership: Leadership = "same" if outage.is_over or outage.old_leader in writable else "nobody"
@@ -96,48 +120,69 @@ class PartitionOutcome:
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
-    """A cut that was made and healed again, with its recording."""
+class PartitionRun:
+    """A network partition that was injected and healed, with its recording.
+
+    Attributes:
+        where: The sides, described by roles.
+        setting: The replication mode, as a translated word.
+        predicted: The predicted outcome, or None if it could not be predicted.
+        measured: The outcome at the end of the partition.
+        session: The session that recorded the partition.
+    """
 
     where: str
     setting: str
     predicted: PartitionOutcome | None
-    seen: PartitionOutcome
+    measured: PartitionOutcome
     session: Session
 
     @property
     def another_leader(self) -> bool:
-        """Whether another node became leader during the cut."""
-        return self.seen.leadership == "another"
+        """True if another node became leader during the partition."""
+        return self.measured.leadership == "another"
 
     @property
     def is_writable(self) -> bool:
-        """Whether clients could write at the end of the cut."""
-        return self.seen.is_writable
+        """True if clients could write at the end of the partition."""
+        return self.measured.is_writable
 
     @property
     def lost(self) -> int | None:
-        """How many acknowledged commits are missing on the leader; None if they were not counted."""
+        """The number of acknowledged commits that are missing on the leader; None if they were not counted."""
         return lost_commits(self.session.accounts)
 
     def row(self) -> dict[str, str]:
+        """Return this partition's row of the explorer's table, by translated column title."""
         outage = self.session.outage()
         return {
             tr("partition"): self.where,
             tr("replication"): self.setting,
-            "leader": {"same": tr("the same"), "another": tr("another"), "nobody": tr("nobody")}[self.seen.leadership],
+            "leader": {"same": tr("the same"), "another": tr("another"), "nobody": tr("nobody")}[
+                self.measured.leadership
+            ],
             tr("clients can write"): tr("yes") if self.is_writable else tr("no"),
-            tr("as predicted"): NOTHING if self.predicted is None else "✓" if self.predicted == self.seen else "✗",
+            tr("as predicted"): NOTHING if self.predicted is None else "✓" if self.predicted == self.measured else "✗",
             tr("no commit for"): (outage.waited_words if outage else None) or NOTHING,
             tr("commits lost"): NOTHING if self.lost is None else str(self.lost),
         }
 
 
 def sides_of(topology: Topology, cluster: Cluster, *sides: str) -> tuple[Group, ...]:
-    """The nodes on each side. Besides nodes and groups, a side may have roles.
+    """Return the nodes on each side of a partition.
 
-    ``leader``; ``replicas``; ``replica``, the synchronous standby if there is one; ``rest``, all other nodes.
-    Raises :class:`UnknownNodeError`, and :class:`LabError` without a leader.
+    Args:
+        topology: The lab's nodes and groups.
+        cluster: The cluster's present state, which gives the roles.
+        *sides: For each side, nodes, groups and roles with commas between them. The roles are ``leader``, ``replicas``,
+            ``replica`` (the synchronous standby if there is one) and ``rest`` (all other nodes).
+
+    Returns:
+        One group of node names for each side.
+
+    Raises:
+        UnknownNodeError: A word is no node, group or role.
+        LabError: The cluster has no leader, or no replica.
     """
     if cluster.leader is None or not cluster.replicas:
         raise LabError(tr("The cluster has no leader with a replica now: {cluster}. Wait, or heal.", cluster=cluster))
@@ -148,47 +193,75 @@ def sides_of(topology: Topology, cluster: Cluster, *sides: str) -> tuple[Group, 
         "replicas": [member.node for member in replicas],
         REST: [],
     }
-    found = [topology.expand(node for word in side.split(",") for node in roles.get(word, [word])) for side in sides]
-    taken = {node for group in found for node in group}
-    rest = [node for node in topology.names if node not in taken]
-    return tuple(tuple(rest if side == REST else group) for side, group in zip(sides, found, strict=True))
+    groups = [topology.expand(node for word in side.split(",") for node in roles.get(word, [word])) for side in sides]
+    assigned_nodes = {node for group in groups for node in group}
+    rest = [node for node in topology.names if node not in assigned_nodes]
+    return tuple(tuple(rest if side == REST else group) for side, group in zip(sides, groups, strict=True))
 
 
 def in_roles(topology: Topology, leader: str | None, groups: Sequence[Group], *, one_way: bool = False) -> str:
-    """The sides in words that hold whichever node is leader: ``leader + 1 replica | 1 replica + etcd``.
+    """Describe the sides by roles, so that the description holds whichever node is leader.
 
     The backup server is named only where it is alone.
+
+    Args:
+        topology: The lab's nodes.
+        leader: The present leader, if there is one.
+        groups: The nodes on each side.
+        one_way: Separate the sides with an arrow instead of a bar.
+
+    Returns:
+        A text such as ``leader + 1 replica | 1 replica + etcd``.
     """
 
     def words(group: Group) -> str:
         replicas = sum(node in topology.postgres and node != leader for node in group)
-        arbiters = [node for node in group if node in topology.etcd]
+        etcd_members = [node for node in group if node in topology.etcd]
         others = [node for node in group if node not in (*topology.postgres, *topology.etcd)]
-        said = [tr("leader")] if leader in group else []
-        said += [plural("{count} replica", "{count} replicas", replicas)] if replicas else []
-        said += ["etcd" if len(arbiters) == len(topology.etcd) else " + ".join(arbiters)] if arbiters else []
-        return " + ".join(said or others)
+        parts = [tr("leader")] if leader in group else []
+        parts += [plural("{count} replica", "{count} replicas", replicas)] if replicas else []
+        parts += (
+            ["etcd" if len(etcd_members) == len(topology.etcd) else " + ".join(etcd_members)] if etcd_members else []
+        )
+        return " + ".join(parts or others)
 
     return (" → " if one_way else " | ").join(words(group) for group in groups)
 
 
 def watch_seconds(prediction: Prediction, timing: Timing) -> float:
-    """How long a cut must last until its effect is certain, in seconds.
+    """Return how long a partition must last until its effect is certain.
 
-    A leader that is to stay must outlast the time in which it could give up. Otherwise somebody could take its place
-    until the lease has ended.
+    A leader that is predicted to stay must outlast the time in which it could demote itself. In the other cases,
+    another member could take over until the lease has expired.
+
+    Args:
+        prediction: The prediction for the partition.
+        timing: Patroni's timing settings.
+
+    Returns:
+        The duration in seconds.
     """
-    stays = prediction.leaders == (prediction.old_leader,)
-    latest = max(each.high_seconds for each in (prediction, *prediction.otherwise)) + PAUSE_SECONDS * timeout_factor()
-    return max(timing.given_up_seconds if stays else timing.taken_over_seconds, latest)
+    leader_stays = prediction.leaders == (prediction.old_leader,)
+    latest = (
+        max(alternative.high_seconds for alternative in (prediction, *prediction.otherwise))
+        + PAUSE_SECONDS * timeout_factor()
+    )
+    return max(timing.given_up_seconds if leader_stays else timing.taken_over_seconds, latest)
 
 
 class Explorer:
-    """The explorer of one lab. It remembers its cuts for the table."""
+    """The partition explorer of one lab.
+
+    Args:
+        lab: The lab whose network is partitioned.
+
+    Attributes:
+        runs: The partitions so far, oldest first, for ``table``.
+    """
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
-        self.cuts: list[Cut] = []
+        self.runs: list[PartitionRun] = []
         self._engine = incidents.engine(lab)
         self._running = threading.Lock()
 
@@ -198,18 +271,38 @@ class Explorer:
         return self.lab.patroni.known_leader()
 
     def predict(self, *sides: str, one_way: bool = False) -> Prediction:
-        """What a cut would do now, without making it. Raises what :func:`sides_of` raises."""
-        situation = self._engine.lab_state()
-        kind, groups = _incident(situation, sides, one_way=one_way)
-        targets = self._engine.targets(incidents.kind_of(kind), groups, situation)
-        return predict(incidents.kind_of(kind).question(situation, *targets))
+        """Predict the effect of a partition on the present cluster, without injecting it.
 
-    def run(self, *sides: str, one_way: bool = False) -> Cut:
-        """Record a client, cut the network, wait for the effect, heal, and compare it with the prediction.
+        Args:
+            *sides: The sides, as for ``run``.
+            one_way: Block only the packets from the first side to the second.
 
-        ``one_way``: what the first side sends no longer arrives on the second. ``run("leader", "clients")`` cuts the
-        clients off from the leader. Raises what the incident raises, and :class:`LabError` if another cut is running or
-        the lab is not healthy afterwards.
+        Returns:
+            The simulator's prediction.
+
+        Raises:
+            UnknownNodeError: A side names an unknown node.
+            LabError: The cluster has no leader with a replica, or the partition is not possible.
+        """
+        lab_state = self._engine.lab_state()
+        kind, groups = _incident(lab_state, sides, one_way=one_way)
+        targets = self._engine.targets(incidents.kind_of(kind), groups, lab_state)
+        return predict(incidents.kind_of(kind).question(lab_state, *targets))
+
+    def run(self, *sides: str, one_way: bool = False) -> PartitionRun:
+        """Record a client, partition the network, wait for the effect, heal, and compare with the prediction.
+
+        Args:
+            *sides: For each side, nodes, groups and roles (``leader``, ``replica``, ``replicas``, ``rest``) with commas
+                between them. ``run("leader", "clients")`` separates the clients from the leader.
+            one_way: Block only the packets from the first side to the second.
+
+        Returns:
+            The partition, with its predicted and its measured outcome.
+
+        Raises:
+            LabError: The incident can't be injected, another partition is in place, or the lab is not healthy
+                afterwards.
         """
         if not self._running.acquire(blocking=False):
             raise LabError(tr("A network partition is already in place. Wait until it is healed."))
@@ -219,82 +312,96 @@ class Explorer:
         finally:
             self._running.release()
 
-    def _run(self, sides: Sequence[str], one_way: bool) -> Cut:
-        before = self._engine.lab_state()
-        kind, groups = _incident(before, sides, one_way=one_way)
-        where = in_roles(before.topology, before.leader, groups, one_way=one_way)
+    def _run(self, sides: Sequence[str], one_way: bool) -> PartitionRun:
+        initial_state = self._engine.lab_state()
+        kind, groups = _incident(initial_state, sides, one_way=one_way)
+        where = in_roles(initial_state.topology, initial_state.leader, groups, one_way=one_way)
         where = where or f"{tr('clients')} | {tr('leader')}"
         canvas = NotebookCanvas()
-        with experiment.start(self.lab, f"cut-{len(self.cuts) + 1}") as session:
-            with incidents.incident(self.lab, kind, *groups) as running:
-                canvas.draw(*_picture(before, groups, running.prediction))
-                seen = PartitionOutcome.seen(_wait_for_effect(session, running.prediction), session.recording)
+        with experiment.start(self.lab, f"cut-{len(self.runs) + 1}") as session:
+            with incidents.incident(self.lab, kind, *groups) as incident:
+                canvas.draw(*_picture(initial_state, groups, incident.prediction))
+                measured = PartitionOutcome.measured(_wait_for_effect(session, incident.prediction), session.recording)
             report = incidents.heal(self.lab)
             if not report.ok:
                 raise LabError(str(report))
             experiment.wait_for_writes(session)
-        predicted = PartitionOutcome.predicted(running.prediction, before.leader or "")
-        cut = Cut(where, _replication(before), predicted, seen, session)
-        self.cuts.append(cut)
-        canvas.draw(*_picture(before, groups, running.prediction, cut))
-        return cut
+        predicted = PartitionOutcome.predicted(incident.prediction, initial_state.leader or "")
+        run = PartitionRun(where, _replication(initial_state), predicted, measured, session)
+        self.runs.append(run)
+        canvas.draw(*_picture(initial_state, groups, incident.prediction, run))
+        return run
 
     def table(self) -> Comparison:
-        """The truth table: one row for each cut. Raises :class:`UsageError` if there was none."""
-        if not self.cuts:
+        """Return a table with one row for each partition so far.
+
+        Raises:
+            UsageError: There has been no partition yet.
+        """
+        if not self.runs:
             raise UsageError(tr("There has been no network partition yet: run one first."))
-        return Comparison([cut.row() for cut in self.cuts])
+        return Comparison([run.row() for run in self.runs])
 
     def show(self) -> None:
         """Show the map with its buttons; without a kernel, the nodes and their roles."""
-        situation = self._engine.lab_state()
-        draw_widget(NotebookCanvas(), _Map(self, situation.topology).widget, *_picture(situation, ()))
+        lab_state = self._engine.lab_state()
+        draw_widget(NotebookCanvas(), _Map(self, lab_state.topology).widget, *_picture(lab_state, ()))
 
 
-def _incident(situation: LabState, sides: Sequence[str], *, one_way: bool) -> tuple[str, tuple[Group, ...]]:
-    """The catalogue's incident for these sides, and its groups; none if it finds the leader itself."""
+def _incident(lab_state: LabState, sides: Sequence[str], *, one_way: bool) -> tuple[str, tuple[Group, ...]]:
+    """Return the catalogue's incident for these sides, and its groups: none if the incident finds the leader itself."""
     if CLIENTS in sides:
         if set(sides) != {CLIENTS, "leader"} or one_way:
             raise UsageError(tr('Clients can only be cut off from the leader: run("leader", "clients").'))
         return "primary-cut-from-client", ()
-    cluster = situation.cluster or Cluster(situation.topology.scope)
-    return "one-way-partition" if one_way else "partition", sides_of(situation.topology, cluster, *sides)
+    cluster = lab_state.cluster or Cluster(lab_state.topology.scope)
+    return "one-way-partition" if one_way else "partition", sides_of(lab_state.topology, cluster, *sides)
 
 
-def _replication(situation: LabState) -> str:
-    return tr("asynchronous") if situation.settings.synchronous == "off" else tr("synchronous")
+def _replication(lab_state: LabState) -> str:
+    return tr("asynchronous") if lab_state.settings.synchronous == "off" else tr("synchronous")
 
 
-def is_certain(outage: Outage, lasts: float) -> bool:
-    """Whether the effect is there to stay: clients write to another leader, or the cut has lasted for so many seconds
-    and the client has not just begun to wait."""
+def is_certain(outage: Outage, watch_for_seconds: float) -> bool:
+    """Return whether the effect of a partition can no longer change.
+
+    Args:
+        outage: The outage as measured so far.
+        watch_for_seconds: How long the partition must last at least; see ``watch_seconds``.
+
+    Returns:
+        True if clients write to another leader, or if the partition has lasted long enough and the client has not just
+        begun to wait.
+    """
     if outage.failed_over and outage.is_over:
         return True
     waits_since = None if outage.is_over else outage.last_commit_at
     is_pausing = waits_since is not None and outage.observed_until - waits_since < PAUSE_SECONDS
-    return outage.observed_until - outage.fault_at > lasts and not is_pausing
+    return outage.observed_until - outage.fault_at > watch_for_seconds and not is_pausing
 
 
 def _wait_for_effect(session: Session, prediction: Prediction) -> Outage:
     """Wait until clients write to another leader, or until that can no longer happen. Raises ``WaitTimeoutError``."""
-    lasts = watch_seconds(prediction, session.settings.timing)
+    watch_for_seconds = watch_seconds(prediction, session.settings.timing)
 
     def effect() -> Outage | None:
         session.check()
         outage = measure_outage(session.recording, prediction=prediction)
-        return outage if outage is not None and is_certain(outage, lasts) else None
+        return outage if outage is not None and is_certain(outage, watch_for_seconds) else None
 
-    return wait_until(effect, what=tr("the effect of the network partition"), timeout=lasts + SLACK_SECONDS, every=0.5)
+    return wait_until(
+        effect, what=tr("the effect of the network partition"), timeout=watch_for_seconds + SLACK_SECONDS, every=0.5
+    )
 
 
-# What it looks like
+# Rendering
 
 
 def _picture(
-    situation: LabState, groups: Sequence[Group], prediction: Prediction | None = None, cut: Cut | None = None
+    lab_state: LabState, groups: Sequence[Group], prediction: Prediction | None = None, run: PartitionRun | None = None
 ) -> tuple[str, str]:
-    """The map with the sides, the prediction, and the outcome once it is known: as HTML and as text."""
-    topology, leader = situation.topology, situation.leader
+    """Return the map with the sides, the prediction and, once it is known, the outcome, as HTML and as text."""
+    topology, leader = lab_state.topology, lab_state.leader
     side = {node: place for place, group in enumerate(groups) for node in group}
     blocks, lines = "", []
     for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres)):
@@ -304,13 +411,13 @@ def _picture(
             f'<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 4px 10px;margin:0 9px 9px 0">'
             f'<b>{escape(title)}</b><div style="display:flex;flex-wrap:wrap;margin:6px 0 0 0">{chips}</div></div>'
         )
-        marked = [f"{node} {_letter(side[node])}" if node in side else node for node in nodes]
-        lines.append(f"{title}: {', '.join(marked)}")
-    said = [(tr("predicted"), prediction.short())] if prediction else []
-    said += [(tr("measured"), str(cut.seen))] if cut else []
-    lines += [f"{what}: {text}" for what, text in said]
-    rows = "".join(f'<div><span style="{MUTED}">{what}:</span> {escape(text)}</div>' for what, text in said)
-    verdict = cut.predicted == cut.seen if cut and cut.predicted else None
+        node_labels = [f"{node} {_letter(side[node])}" if node in side else node for node in nodes]
+        lines.append(f"{title}: {', '.join(node_labels)}")
+    results = [(tr("predicted"), prediction.short())] if prediction else []
+    results += [(tr("measured"), str(run.measured))] if run else []
+    lines += [f"{label}: {text}" for label, text in results]
+    rows = "".join(f'<div><span style="{MUTED}">{label}:</span> {escape(text)}</div>' for label, text in results)
+    verdict = run.predicted == run.measured if run and run.predicted else None
     colour = LINE if verdict is None else GOOD if verdict else BAD
     if verdict is not None:
         mark = tr("✓ as predicted") if verdict else tr("✗ not as predicted")
@@ -335,89 +442,95 @@ def _chip(node: str, side: int | None, *, leads: bool) -> str:
 
 
 class _Map:
-    """The widgets: a button for each node, which puts it on the next side, and one that makes the cut."""
+    """The explorer's widgets: a button for each node, which moves it to the next side, and one that partitions."""
 
     def __init__(self, explorer: Explorer, topology: Topology) -> None:
         import ipywidgets as w
 
         self._explorer, self._side = explorer, dict.fromkeys((*topology.etcd, *topology.postgres), 0)
-        self._cell = contextvars.copy_context()  # a click has a context of its own, whose output JupyterLab drops
+        self._cell_context = (
+            contextvars.copy_context()
+        )  # a click has a context of its own, whose output JupyterLab drops
         self._buttons = {node: w.Button(layout=w.Layout(width="6.5em")) for node in self._side}
         self._one_way = w.Checkbox(description=tr("only from A to B"), indent=False, layout=w.Layout(width="auto"))
-        self._cut = w.Button(description=tr("Partition and compare"), button_style="primary", disabled=True)
-        self._said, self._leader = w.HTML(), w.HTML()
+        self._run_button = w.Button(description=tr("Partition and compare"), button_style="primary", disabled=True)
+        self._message, self._leader = w.HTML(), w.HTML()
         rows = [
-            w.HBox([w.HTML(f"<b>{group_titles()[role][0]}</b>", layout=w.Layout(width="7em")),
-                    *(self._buttons[node] for node in nodes)])
+            w.HBox(
+                [
+                    w.HTML(f"<b>{group_titles()[role][0]}</b>", layout=w.Layout(width="7em")),
+                    *(self._buttons[node] for node in nodes),
+                ]
+            )
             for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres))
-        ]  # fmt: skip
+        ]
         rows[-1].children += (self._leader,)
-        self.widget = w.VBox([*rows, w.HBox([self._cut, self._one_way]), self._said])
+        self.widget = w.VBox([*rows, w.HBox([self._run_button, self._one_way]), self._message])
         for node, button in self._buttons.items():
             button.on_click(lambda _, node=node: self._move(node))
         self._one_way.observe(lambda _: self._start_prediction(), names="value")
-        self._cut.on_click(lambda _: self._start())
-        self._label()
-        self._name_leader()
-        self._tell(tr("Click a node to put it on side A, B or C. A node on no side reaches all others."))
+        self._run_button.on_click(lambda _: self._start())
+        self._label_buttons()
+        self._show_leader()
+        self._show_message(tr("Click a node to put it on side A, B or C. A node on no side reaches all others."))
 
     @property
     def sides(self) -> list[str]:
-        """The sides with nodes, as :meth:`Explorer.run` takes them."""
+        """The sides that have nodes, in the form that ``Explorer.run`` takes."""
         groups = [[node for node, side in self._side.items() if side == number] for number in (1, 2, 3)]
         return [",".join(group) for group in groups if group]
 
     def _move(self, node: str) -> None:
         self._side[node] = (self._side[node] + 1) % (len(SIDES) + 1)
-        self._label()
+        self._label_buttons()
         self._start_prediction()
 
-    def _label(self) -> None:
+    def _label_buttons(self) -> None:
         for node, button in self._buttons.items():
             side = self._side[node]
             button.description = f"{node} · {SIDES[side - 1]}" if side else node
             button.style.button_color = SIDE_COLOURS[side - 1] if side else None
             button.style.text_color = "white" if side else None
 
-    def _name_leader(self) -> None:
+    def _show_leader(self) -> None:
         leader = self._explorer.leader or tr("nobody")
         self._leader.value = f'<span style="margin-left:1em">{escape(tr("Leader: {leader}", leader=leader))}</span>'
 
     def _start_prediction(self) -> None:
-        self._cut.disabled = len(self.sides) < 2
-        if self._cut.disabled:
-            self._tell(tr("A network partition needs two sides."))
+        self._run_button.disabled = len(self.sides) < 2
+        if self._run_button.disabled:
+            self._show_message(tr("A network partition needs two sides."))
             return
-        self._tell(tr("Simulating …"))
-        run = self._cell.copy().run
+        self._show_message(tr("Simulating …"))
+        run = self._cell_context.copy().run
         threading.Thread(target=run, args=(self._predict, self.sides, self._one_way.value), daemon=True).start()
 
     def _predict(self, sides: Sequence[str], one_way: bool) -> None:
-        """In a thread, so that the next click need not wait."""
+        """Show the prediction; runs in a thread, so that the next click need not wait."""
         try:
-            said = f"{tr('predicted')}: {self._explorer.predict(*sides, one_way=one_way).sentence()}"
-        except LabError as problem:
-            said = str(problem)
+            message = f"{tr('predicted')}: {self._explorer.predict(*sides, one_way=one_way).sentence()}"
+        except LabError as error:
+            message = str(error)
         if (sides, one_way) == (self.sides, self._one_way.value):
-            self._tell(said)
+            self._show_message(message)
 
     def _start(self) -> None:
-        """Make the cut in a thread, so that the kernel stays free; its output appears below the map."""
-        self._cut.disabled = True
-        chosen: Mapping[str, Any] = {"sides": self.sides, "one_way": self._one_way.value}
-        run = self._cell.copy().run
-        threading.Thread(target=run, args=(self._run,), kwargs=chosen, name="partition", daemon=True).start()
+        """Run the partition in a thread, so that the kernel stays free; its output appears below the map."""
+        self._run_button.disabled = True
+        arguments: Mapping[str, Any] = {"sides": self.sides, "one_way": self._one_way.value}
+        run = self._cell_context.copy().run
+        threading.Thread(target=run, args=(self._run,), kwargs=arguments, name="partition", daemon=True).start()
 
     def _run(self, sides: Sequence[str], one_way: bool) -> None:
         try:
-            cut = self._explorer.run(*sides, one_way=one_way)
-        except Exception as problem:  # a thread has nobody above it who would show it
-            self._tell(str(problem))
+            run = self._explorer.run(*sides, one_way=one_way)
+        except Exception as error:  # no caller would show an error of this thread
+            self._show_message(str(error))
         else:
-            self._tell(f"{tr('measured')}: {cut.seen}")
+            self._show_message(f"{tr('measured')}: {run.measured}")
         finally:
-            self._name_leader()
-            self._cut.disabled = False
+            self._show_leader()
+            self._run_button.disabled = False
 
-    def _tell(self, sentence: str) -> None:
-        self._said.value = f'<div style="max-width:60em;line-height:1.4">{escape(sentence)}</div>'
+    def _show_message(self, sentence: str) -> None:
+        self._message.value = f'<div style="max-width:60em;line-height:1.4">{escape(sentence)}</div>'

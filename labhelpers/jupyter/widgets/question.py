@@ -1,4 +1,4 @@
-"""A prediction: a question with a few answers, asked before an experiment and compared with the measurement after it.
+"""Prediction questions, which are asked before an experiment and compared with the measurement after it.
 
 The answer given is kept for the comparison. One answer is the default, for batches; a default that nobody chose is
 never shown as somebody's answer. Once the outcome is known the question is closed.
@@ -25,28 +25,51 @@ YES, NO = ("true", "yes", "oui", "vrai"), ("false", "no", "non", "faux")
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """One answer, and its condition for being right: the measured value itself, or an expression over ``value``."""
+    """One answer to a question, with the condition under which it is right.
+
+    Attributes:
+        label: The text that the trainee reads.
+        holds: The expected value, or an expression over ``value``.
+        is_expression: True if ``holds`` is an expression.
+    """
 
     label: str
     holds: str
     is_expression: bool = False
 
     def is_right(self, measured: Any) -> bool:
+        """Return whether this answer fits a measured value.
+
+        Args:
+            measured: The value. Text is compared without regard to case, and a boolean with yes or no in either
+                language.
+
+        Returns:
+            True if the value equals the expected one, or satisfies the expression.
+        """
         if self.is_expression:
             try:
                 return bool(eval(self.holds, {"__builtins__": {}}, {"value": measured}))
             except TypeError:  # nothing, or not a number, was measured: it does not fit
                 return False
-        said, seen = self.holds.strip().casefold(), _as_text(measured).casefold()
+        expected_text, actual_text = self.holds.strip().casefold(), _as_text(measured).casefold()
         if isinstance(measured, bool):
-            return said in (YES if measured else NO)
+            return expected_text in (YES if measured else NO)
         try:
-            return float(said.replace(",", ".")) == float(measured)
+            return float(expected_text.replace(",", ".")) == float(measured)
         except (TypeError, ValueError):
-            return said == seen
+            return expected_text == actual_text
 
     def distance(self, measured: Any) -> float | None:
-        """How far the measured number is from the nearest one that this answer allows; None if it names none."""
+        """Return how far a measured number is from the nearest one that this answer allows.
+
+        Args:
+            measured: The measured value.
+
+        Returns:
+            The distance in the value's unit, 0 for a right answer; None if the value is not a number, or the answer
+            names none.
+        """
         if isinstance(measured, bool) or not isinstance(measured, int | float):
             return None
         if self.is_right(measured):
@@ -55,14 +78,14 @@ class Choice:
 
 
 def _limits(condition: str) -> list[float]:
-    """The numbers that a condition compares ``value`` with: 20 and 45 of ``20 <= value <= 45``."""
+    """Return the numbers that a condition compares ``value`` with: 20 and 45 for ``20 <= value <= 45``."""
     try:
         tree = ast.parse(condition.strip(), mode="eval")
     except (SyntaxError, ValueError):  # the answer is plain text
         return []
-    compared = [[part.left, *part.comparators] for part in ast.walk(tree) if isinstance(part, ast.Compare)]
+    operands = [[part.left, *part.comparators] for part in ast.walk(tree) if isinstance(part, ast.Compare)]
     limits = []
-    for side in chain([tree.body], *compared):
+    for side in chain([tree.body], *operands):
         with suppress(ValueError):
             limits.append(ast.literal_eval(side))
     return [limit for limit in limits if isinstance(limit, int | float) and not isinstance(limit, bool)]
@@ -70,7 +93,18 @@ def _limits(condition: str) -> list[float]:
 
 @dataclass(slots=True)
 class Quiz:
-    """A question, its answers, and the one that is chosen."""
+    """A prediction question, its answers, and the chosen one.
+
+    Attributes:
+        key: The name by which ``%outcome`` finds the question.
+        text: The question.
+        answers: The possible answers.
+        chosen: The index of the chosen answer; at first that of the default.
+        touched: True once a person has chosen.
+        closed: True once the outcome is known.
+        canvas: The output that shows the question, once it is shown.
+        widget: The widget with the radio buttons, while the question is open.
+    """
 
     key: str
     text: str
@@ -83,14 +117,30 @@ class Quiz:
 
     @property
     def label(self) -> str:
+        """The text of the chosen answer."""
         return self.answers[self.chosen].label
 
     def verdict(self, measured: Any) -> bool | None:
-        """Whether the chosen answer fits the measured value; None if no answer does."""
-        fitting = self.right_answers(measured)
-        return self.answers[self.chosen] in fitting if fitting else None
+        """Return whether the chosen answer fits a measured value.
+
+        Args:
+            measured: The value of the expression of ``%outcome``.
+
+        Returns:
+            True or False; None if no answer fits.
+        """
+        right_answers = self.right_answers(measured)
+        return self.answers[self.chosen] in right_answers if right_answers else None
 
     def right_answers(self, measured: Any) -> list[Choice]:
+        """Return the answers that fit a measured value.
+
+        Args:
+            measured: The value of the expression of ``%outcome``.
+
+        Returns:
+            The answers in their order; possibly none.
+        """
         return [answer for answer in self.answers if answer.is_right(measured)]
 
 
@@ -99,32 +149,42 @@ def _as_text(value: Any) -> str:
 
 
 def parse_question(key: str, body: str) -> Quiz:
-    """Read the YAML of a ``%%predict`` cell.
+    """Parse the YAML of a ``%%predict`` cell.
 
     ``answers`` is a list of strings, or of ``text: condition`` where the condition is a value or an expression over
-    ``value`` (``value < 3``). ``default`` is one of the texts, or its number, from 1. Raises :class:`UsageError`.
+    ``value`` (``value < 3``). ``default`` is one of the texts, or its number, from 1.
+
+    Args:
+        key: The name by which ``%outcome`` finds the question.
+        body: The cell's YAML, with ``question``, ``answers`` and optionally ``default``.
+
+    Returns:
+        The question, with its default chosen.
+
+    Raises:
+        UsageError: The cell is not YAML of that form.
     """
     where = f"%%predict {key}"
     try:
-        read = yaml.load(body, Loader=yaml.BaseLoader)
+        document = yaml.load(body, Loader=yaml.BaseLoader)
     except yaml.YAMLError as error:
-        raise _wrong(where, tr("not YAML ({problem})", problem=_problem(error))) from error
-    if not isinstance(read, Mapping):
-        raise _wrong(where, tr("write question:, answers: and default:"))
-    question, listed = read.get("question"), read.get("answers")
+        raise _usage_error(where, tr("not YAML ({problem})", problem=_problem(error))) from error
+    if not isinstance(document, Mapping):
+        raise _usage_error(where, tr("write question:, answers: and default:"))
+    question, items = document.get("question"), document.get("answers")
     if not isinstance(question, str) or not question.strip():
-        raise _wrong(where, tr("question: is missing"))
-    if not isinstance(listed, list) or len(listed) < 2:
-        raise _wrong(where, tr("answers: needs at least two"))
-    answers = tuple(_answer(where, item) for item in listed)
+        raise _usage_error(where, tr("question: is missing"))
+    if not isinstance(items, list) or len(items) < 2:
+        raise _usage_error(where, tr("answers: needs at least two"))
+    answers = tuple(_answer(where, item) for item in items)
     labels = [answer.label for answer in answers]
-    default = str(read.get("default", labels[0])).strip()
+    default = str(document.get("default", labels[0])).strip()
     if default in labels:
         chosen = labels.index(default)
     elif default.isdigit() and 1 <= int(default) <= len(labels):
         chosen = int(default) - 1
     else:
-        raise _wrong(where, tr("default: {default} is not one of the answers", default=default))
+        raise _usage_error(where, tr("default: {default} is not one of the answers", default=default))
     return Quiz(key, question.strip(), answers, chosen)
 
 
@@ -134,12 +194,23 @@ def _answer(where: str, item: Any) -> Choice:
         return condition_of(where, str(holds), str(label))
     if isinstance(item, str):
         return Choice(item.strip(), item)
-    raise _wrong(where, tr("{item!r} is not an answer", item=item))
+    raise _usage_error(where, tr("{item!r} is not an answer", item=item))
 
 
 def condition_of(where: str, holds: str, label: str = "") -> Choice:
-    """The condition for a measured value: equal to ``holds``, or fitting it: ``value < 3``. Raises
-    :class:`UsageError`."""
+    """Parse a condition for a measured value.
+
+    Args:
+        where: The magic and its key, as the prefix of error messages.
+        holds: The expected value, or an expression such as ``value < 3``.
+        label: The answer's text.
+
+    Returns:
+        An answer with that condition.
+
+    Raises:
+        UsageError: The expression is invalid, or does more than compare ``value``.
+    """
     is_expression = "value" in holds
     if is_expression:
         _check_expression(where, holds)
@@ -175,16 +246,13 @@ def _check_expression(where: str, text: str) -> None:
     try:
         tree = ast.parse(text.strip(), mode="eval")
     except (SyntaxError, ValueError) as error:
-        raise _wrong(where, tr("{text!r} is not a condition", text=text)) from error
+        raise _usage_error(where, tr("{text!r} is not a condition", text=text)) from error
     for part in ast.walk(tree):
         if not isinstance(part, _ALLOWED) or (isinstance(part, ast.Name) and part.id != "value"):
-            raise _wrong(
-                where,
-                tr("{text!r}: compare `value`, nothing else", text=text),
-            )
+            raise _usage_error(where, tr("{text!r}: compare `value`, nothing else", text=text))
 
 
-def _wrong(where: str, why: str) -> UsageError:
+def _usage_error(where: str, why: str) -> UsageError:
     return UsageError(tr("{where}: {why}.", where=where, why=why))
 
 
@@ -194,52 +262,87 @@ def _problem(error: yaml.YAMLError) -> str:
     return f"{getattr(error, 'problem', None) or 'YAML'}{line}"
 
 
-def question_html(asked: Quiz) -> str:
-    """The question as HTML, for readers without a kernel: the answers, and the chosen one."""
+def question_html(quiz: Quiz) -> str:
+    """Render a question for readers without a kernel.
+
+    Args:
+        quiz: The question to render.
+
+    Returns:
+        The HTML of the question and its answers, with the chosen one marked.
+    """
     rows = []
-    for place, answer in enumerate(asked.answers):
-        chosen = place == asked.chosen
-        mark = "●" if chosen else "○"
+    for place, answer in enumerate(quiz.answers):
+        is_chosen = place == quiz.chosen
+        mark = "●" if is_chosen else "○"
         tail = ""
-        if chosen and not asked.touched:
+        if is_chosen and not quiz.touched:
             nobody = tr("not chosen by anyone yet")
             tail = f' <span style="{MUTED};font-size:0.9em">{nobody}</span>'
-        weight = "font-weight:600" if chosen and asked.touched else ("" if chosen else MUTED)
+        weight = "font-weight:600" if is_chosen and quiz.touched else ("" if is_chosen else MUTED)
         rows.append(f'<div style="padding:1px 0;{weight}">{mark} {escape(answer.label)}{tail}</div>')
-    title = f'<div style="font-weight:600;margin:0 0 4px 0">{escape(asked.text)}</div>'
+    title = f'<div style="font-weight:600;margin:0 0 4px 0">{escape(quiz.text)}</div>'
     return card(title + "".join(rows), LINE)
 
 
-def question_text(asked: Quiz) -> str:
-    rows = [f"({'x' if place == asked.chosen else ' '}) {answer.label}" for place, answer in enumerate(asked.answers)]
-    return "\n".join([asked.text, *rows])
+def question_text(quiz: Quiz) -> str:
+    """Render a question as plain text.
+
+    Args:
+        quiz: The question to render.
+
+    Returns:
+        The question, and a line for each answer with the chosen one marked.
+    """
+    rows = [f"({'x' if place == quiz.chosen else ' '}) {answer.label}" for place, answer in enumerate(quiz.answers)]
+    return "\n".join([quiz.text, *rows])
 
 
-def outcome_html(asked: Quiz | None, key: str, measured: Any, unit: str = "", *, known: bool = False) -> str:
-    """The prediction beside the measurement, or beside the answer if that is ``known`` without measuring."""
-    said = escape(asked.label) if asked else tr("no prediction was made")
-    if asked and not asked.touched:
+def outcome_html(quiz: Quiz | None, key: str, measured: Any, unit: str = "", *, known: bool = False) -> str:
+    """Render a prediction beside the measurement.
+
+    Args:
+        quiz: The question, or None if it was not asked.
+        key: The question's name; not used.
+        measured: The value to compare with.
+        unit: The unit that is shown after the value.
+        known: Call the value the answer, because nothing was measured.
+
+    Returns:
+        The HTML of a card with the prediction, the value and the verdict.
+    """
+    prediction = escape(quiz.label) if quiz else tr("no prediction was made")
+    if quiz and not quiz.touched:
         nobody = tr("the default; nobody chose")
-        said = f'<span style="{MUTED}">{said} ({nobody})</span>'
-    verdict, colour = verdict_of(asked, measured)
+        prediction = f'<span style="{MUTED}">{prediction} ({nobody})</span>'
+    verdict, colour = verdict_of(quiz, measured)
     cell = "padding:2px 22px 2px 0;text-align:left;vertical-align:top;border:none;background-color:transparent"
     head = f"{cell};{MUTED};font-weight:400;font-size:0.9em"
-    question = f'<div style="{MUTED};margin:0 0 4px 0">{escape(asked.text)}</div>' if asked else ""
+    question = f'<div style="{MUTED};margin:0 0 4px 0">{escape(quiz.text)}</div>' if quiz else ""
     table = (
         f'<table style="border:none;margin:0"><tr style="background-color:transparent">'
-        f'<th style="{head}">{tr("predicted")}</th><th style="{head}">{_found(known)}</th>'
-        f'<th style="{head}"></th></tr><tr style="background-color:transparent"><td style="{cell}">{said}</td>'
+        f'<th style="{head}">{tr("predicted")}</th><th style="{head}">{_result_heading(known)}</th>'
+        f'<th style="{head}"></th></tr><tr style="background-color:transparent"><td style="{cell}">{prediction}</td>'
         f'<td style="{cell};font-weight:600">{escape(measured_text(measured, unit))}</td>'
         f'<td style="{cell};color:{colour}">{escape(verdict)}</td></tr></table>'
     )
     return card(question + table, colour if colour != "inherit" else LINE)
 
 
-def _found(known: bool) -> str:
+def _result_heading(known: bool) -> str:
     return tr("answer") if known else tr("measured")
 
 
 def measured_text(measured: Any, unit: str = "") -> str:
+    """Format a measured value for the trainee.
+
+    Args:
+        measured: A boolean, a collection, None, or a single value.
+        unit: The unit, which is added only to a single value.
+
+    Returns:
+        Yes or no, the items with commas between them, a dash, or the value with its unit.
+    """
     if isinstance(measured, bool):
         return tr("yes") if measured else tr("no")
     if isinstance(measured, (list, tuple, set)):
@@ -249,66 +352,102 @@ def measured_text(measured: Any, unit: str = "") -> str:
     return _as_text(measured) + (f" {unit}" if unit else "")
 
 
-def verdict_of(asked: Quiz | None, measured: Any) -> tuple[str, str]:
-    """The verdict in words, and its colour."""
-    if asked is None or (verdict := asked.verdict(measured)) is None:
+def verdict_of(quiz: Quiz | None, measured: Any) -> tuple[str, str]:
+    """Return the verdict on a prediction.
+
+    Args:
+        quiz: The question, or None if it was not asked.
+        measured: The value to compare with.
+
+    Returns:
+        The verdict in words, and its CSS colour. The words are empty without a question, or if no answer fits.
+    """
+    if quiz is None or (verdict := quiz.verdict(measured)) is None:
         return "", "inherit"
-    right = asked.right_answers(measured)[0].label
-    if not asked.touched:
-        return tr("the answer: {right}", right=right), "inherit"
+    right_label = quiz.right_answers(measured)[0].label
+    if not quiz.touched:
+        return tr("the answer: {right}", right=right_label), "inherit"
     if verdict:
         return tr("✓ as predicted"), GOOD
-    return tr("✗ not as predicted: {right}", right=right), BAD
+    return tr("✗ not as predicted: {right}", right=right_label), BAD
 
 
-def outcome_text(asked: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
-    said = asked.label if asked else "—"
-    verdict, _ = verdict_of(asked, measured)
-    return f"{tr('predicted')}: {said} | {_found(known)}: {measured_text(measured, unit)}" + (
+def outcome_text(quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
+    """Render a prediction beside the measurement, as plain text.
+
+    Args:
+        quiz: The question, or None if it was not asked.
+        measured: The value to compare with.
+        unit: The unit that is shown after the value.
+        known: Call the value the answer, because nothing was measured.
+
+    Returns:
+        One line with the prediction, the value and the verdict.
+    """
+    prediction = quiz.label if quiz else "—"
+    verdict, _ = verdict_of(quiz, measured)
+    return f"{tr('predicted')}: {prediction} | {_result_heading(known)}: {measured_text(measured, unit)}" + (
         f" | {verdict}" if verdict else ""
     )
 
 
-def to_ledger(asked: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
-    """The entry for the trainee's ledger; None if nobody chose, or no answer fits."""
-    right = asked.verdict(measured)
-    if right is None or not asked.touched:
+def to_ledger(quiz: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
+    """Return the progress log's entry for a prediction.
+
+    Args:
+        quiz: The question, with the trainee's choice.
+        measured: The value to compare with.
+        unit: The value's unit. With a unit, the entry also says how far off the answer was.
+
+    Returns:
+        The entry; None if nobody chose, or no answer fits.
+    """
+    is_right = quiz.verdict(measured)
+    if is_right is None or not quiz.touched:
         return None
-    off = asked.answers[asked.chosen].distance(measured) if unit else None
-    return progress_log.AnswerEntry(asked.key, asked.label, measured_text(measured, unit), right, off, unit)
+    distance = quiz.answers[quiz.chosen].distance(measured) if unit else None
+    return progress_log.AnswerEntry(quiz.key, quiz.label, measured_text(measured, unit), is_right, distance, unit)
 
 
-def ask(asked: Quiz) -> None:
-    """Show the question with its radio buttons."""
+def ask(quiz: Quiz) -> None:
+    """Show a question with its radio buttons.
+
+    Args:
+        quiz: The question, which a click updates.
+    """
     import ipywidgets as w
 
     choices = w.RadioButtons(
-        options=[(answer.label, place) for place, answer in enumerate(asked.answers)],
-        value=asked.chosen if asked.touched else None,
+        options=[(answer.label, place) for place, answer in enumerate(quiz.answers)],
+        value=quiz.chosen if quiz.touched else None,
         layout=w.Layout(width="max-content"),
     )
-    title = w.HTML(f'<div style="font-weight:600;line-height:1.4">{escape(asked.text)}</div>')
-    said = w.HTML()
-    box = w.VBox([title, choices, said], layout=w.Layout(padding="4px 12px", border_left=f"3px solid {LINE}"))
+    title = w.HTML(f'<div style="font-weight:600;line-height:1.4">{escape(quiz.text)}</div>')
+    status = w.HTML()
+    box = w.VBox([title, choices, status], layout=w.Layout(padding="4px 12px", border_left=f"3px solid {LINE}"))
 
     def choose(change: Mapping[str, Any]) -> None:
-        if change["new"] is None or asked.closed:
+        if change["new"] is None or quiz.closed:
             return
-        asked.chosen, asked.touched = int(change["new"]), True
-        noted = tr("Noted. The chapter comes back to it.")
-        said.value = f'<span style="{MUTED};font-size:0.9em">{noted}</span>'
+        quiz.chosen, quiz.touched = int(change["new"]), True
+        confirmation = tr("Noted. The chapter comes back to it.")
+        status.value = f'<span style="{MUTED};font-size:0.9em">{confirmation}</span>'
 
     choices.observe(choose, names="value")
-    asked.widget = box
-    asked.canvas = NotebookCanvas()
-    draw_widget(asked.canvas, box, question_html(asked), question_text(asked))
+    quiz.widget = box
+    quiz.canvas = NotebookCanvas()
+    draw_widget(quiz.canvas, box, question_html(quiz), question_text(quiz))
 
 
-def close(asked: Quiz) -> None:
-    """Close the question because the outcome is known: it then shows the chosen answer and can't be changed."""
-    asked.closed = True
-    if asked.canvas is not None:
-        asked.canvas.draw(question_html(asked), question_text(asked))
-    if asked.widget is not None:
-        asked.widget.close()
-        asked.widget = None
+def close(quiz: Quiz) -> None:
+    """Close a question whose outcome is known: it then shows the chosen answer and can't be changed.
+
+    Args:
+        quiz: The question to close.
+    """
+    quiz.closed = True
+    if quiz.canvas is not None:
+        quiz.canvas.draw(question_html(quiz), question_text(quiz))
+    if quiz.widget is not None:
+        quiz.widget.close()
+        quiz.widget = None

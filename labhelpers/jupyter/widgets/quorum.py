@@ -1,4 +1,6 @@
-"""The quorum explorer: how many arbiters must agree, how many may fail, and why four are no safer than three.
+"""The quorum explorer: shows how many etcd members must agree, and how many may fail.
+
+It also shows why four members are no safer than three.
 
 A decision needs a majority of all members, including those that do not answer. So two parts of a divided network can
 never both decide (https://etcd.io/docs/v3.5/faq/#what-is-failure-tolerance).
@@ -10,16 +12,7 @@ from dataclasses import dataclass
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.output import (
-    BAD,
-    FAINT,
-    GOOD,
-    LINE,
-    MUTED,
-    NotebookCanvas,
-    draw_widget,
-    escape,
-)
+from labhelpers.jupyter.widgets.output import BAD, FAINT, GOOD, LINE, MUTED, NotebookCanvas, draw_widget, escape
 
 SIZES = range(1, 10)
 STATIC_SIZES = (1, 2, 3, 4, 5, 6, 7)
@@ -27,31 +20,38 @@ STATIC_SIZES = (1, 2, 3, 4, 5, 6, 7)
 
 @dataclass(frozen=True, slots=True)
 class Quorum:
-    """A group of ``members``, of which ``failed`` do not answer."""
+    """An etcd cluster in which some members may have failed.
+
+    Attributes:
+        members: The number of all members.
+        failed: The number of members that do not answer.
+    """
 
     members: int
     failed: int = 0
 
     @property
     def needed(self) -> int:
-        """How many must agree: more than half of all members."""
+        """The number of members that must agree: more than half of all members."""
         return self.members // 2 + 1
 
     @property
     def tolerated(self) -> int:
-        """How many may fail while the others still decide."""
+        """The number of members that may fail without loss of quorum."""
         return self.members - self.needed
 
     @property
     def alive(self) -> int:
+        """The number of members that answer."""
         return self.members - self.failed
 
     @property
     def decides(self) -> bool:
+        """True if the members that answer form a quorum."""
         return self.alive >= self.needed
 
     def sentence(self) -> str:
-        """What this group can do, in one sentence."""
+        """Return a sentence that says whether the cluster has a quorum, and how many more members may fail."""
         counts = tr(
             "{alive} of {members} answer, {needed} must agree",
             alive=self.alive,
@@ -60,51 +60,65 @@ class Quorum:
         )
         if not self.decides:
             return counts + tr(": no decision is possible. The PostgreSQL nodes become read-only.")
-        left = self.alive - self.needed
+        spare_members = self.alive - self.needed
         return counts + (
-            tr(": the group decides. {left} more may fail.", left=left)
-            if left
+            tr(": the group decides. {left} more may fail.", left=spare_members)
+            if spare_members
             else tr(": the group decides. None may fail now.")
         )
 
     def comparison(self) -> str:
-        """How a group of even size compares with one that has a member less; "" for an odd size."""
+        """Return a sentence that compares an even size with one member fewer; "" for an odd size."""
         if self.members % 2 or self.members < 2:
             return ""
-        below = Quorum(self.members - 1)
+        smaller = Quorum(self.members - 1)
         return tr(
             "{members} members tolerate {tolerated}, as {fewer} do: one more machine that can fail, and one more "
             "answer to wait for at each write.",
             members=self.members,
             tolerated=self.tolerated,
-            fewer=below.members,
+            fewer=smaller.members,
         )
 
 
 def circles_html(quorum: Quorum) -> str:
-    """The members as circles; shapes and words show which are alive, which have failed, and where the majority ends."""
-    drawn = []
+    """Render the members as circles.
+
+    Args:
+        quorum: The cluster to draw.
+
+    Returns:
+        HTML in which shapes and words show which members are alive, which have failed, and where the majority ends.
+    """
+    parts = []
     for place in range(1, quorum.members + 1):
         alive = place <= quorum.alive
         border = GOOD if alive and quorum.decides else (LINE if alive else BAD)
         fill = f"background-color:{FAINT}" if alive else "opacity:0.75"
         style = "solid" if alive else "dashed"
         inner = str(place) if alive else "✗"
-        drawn.append(
+        parts.append(
             f'<span style="display:inline-block;width:34px;height:34px;line-height:32px;text-align:center;'
             f'border:2px {style} {border};border-radius:50%;margin:2px 4px 2px 0;{fill}">{inner}</span>'
         )
         if place == quorum.needed and quorum.members > 1:
             word = tr("majority")
-            drawn.append(
+            parts.append(
                 f'<span style="display:inline-block;padding:0 8px 0 4px;border-left:2px dotted {LINE};{MUTED};'
                 f'font-size:0.85em">← {word}</span>'
             )
-    return "".join(drawn)
+    return "".join(parts)
 
 
 def picture_html(quorum: Quorum) -> str:
-    """One group: its members and what it can do."""
+    """Render a cluster's members, and whether they have a quorum.
+
+    Args:
+        quorum: The cluster to draw.
+
+    Returns:
+        The HTML of the circles and the sentences below them.
+    """
     colour = GOOD if quorum.decides else BAD
     comparison = quorum.comparison()
     return (
@@ -116,14 +130,16 @@ def picture_html(quorum: Quorum) -> str:
 
 
 def table_html(chosen: Quorum) -> str:
-    """A table of all sizes: how many must agree, how many may fail. The row of ``chosen`` is highlighted."""
+    """Render a table of how many members must agree and how many may fail, for each size.
+
+    Args:
+        chosen: The cluster whose size is highlighted.
+
+    Returns:
+        The HTML of the table.
+    """
     cell = "padding:2px 16px 2px 0;text-align:left;border:none"
-    heads = (
-        tr("members"),
-        tr("must agree"),
-        tr("may fail"),
-        "",
-    )
+    heads = (tr("members"), tr("must agree"), tr("may fail"), "")
     rows = "".join(f'<th style="{cell};{MUTED};font-weight:400">{head}</th>' for head in heads)
     body = ""
     for members in STATIC_SIZES:
@@ -151,6 +167,7 @@ def table_html(chosen: Quorum) -> str:
 
 
 def table_text() -> str:
+    """Return the table of all sizes as plain text."""
     lines = [
         tr("members | must agree | may fail"),
         *(f"{size} | {Quorum(size).needed} | {Quorum(size).tolerated}" for size in STATIC_SIZES),
@@ -159,9 +176,14 @@ def table_text() -> str:
 
 
 def explorer(members: int = 3, failed: int = 0) -> None:
-    """Show the explorer: two sliders and what they mean; without a kernel, the table of all sizes.
+    """Show the quorum explorer: two sliders and their result; without a kernel, the table of all sizes.
 
-    More failed members than the group has count as all of them. Raises :class:`UsageError` for an impossible group.
+    Args:
+        members: The initial size of the etcd cluster, from 1 to 9.
+        failed: The initial number of failed members. More than ``members`` counts as all of them.
+
+    Raises:
+        UsageError: One of the numbers is out of range, or not an integer.
     """
     if not isinstance(members, int) or members not in SIZES:
         raise UsageError(
@@ -179,19 +201,23 @@ def explorer(members: int = 3, failed: int = 0) -> None:
     import ipywidgets as w
 
     style = {"description_width": "9em"}
-    wide = w.Layout(width="24em")
-    size = w.IntSlider(start.members, SIZES[0], SIZES[-1], description=tr("members"), style=style, layout=wide)
-    lost = w.IntSlider(start.failed, 0, members, description=tr("failed members"), style=style, layout=wide)
+    slider_layout = w.Layout(width="24em")
+    size_slider = w.IntSlider(
+        start.members, SIZES[0], SIZES[-1], description=tr("members"), style=style, layout=slider_layout
+    )
+    failed_slider = w.IntSlider(
+        start.failed, 0, members, description=tr("failed members"), style=style, layout=slider_layout
+    )
     picture, table = w.HTML(), w.HTML(table_html(start))
 
     def show(_: object = None) -> None:
-        lost.max = size.value
-        quorum = Quorum(size.value, min(lost.value, size.value))
+        failed_slider.max = size_slider.value
+        quorum = Quorum(size_slider.value, min(failed_slider.value, size_slider.value))
         picture.value = picture_html(quorum)
         table.value = table_html(quorum)
 
-    size.observe(show, names="value")
-    lost.observe(show, names="value")
+    size_slider.observe(show, names="value")
+    failed_slider.observe(show, names="value")
     show()
-    box = w.VBox([size, lost, picture, table], layout=w.Layout(padding="4px 12px"))
+    box = w.VBox([size_slider, failed_slider, picture, table], layout=w.Layout(padding="4px 12px"))
     draw_widget(canvas, box, picture_html(start) + table_html(start), start.sentence() + "\n" + table_text())

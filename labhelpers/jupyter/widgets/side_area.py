@@ -15,23 +15,28 @@ import traitlets
 from sidecar import Sidecar
 
 
-class _Nobody(ipywidgets.HTML):
+class _AbsentNeighbour(ipywidgets.HTML):
     """A neighbour that is never shown."""
 
     _widget_id = traitlets.Unicode("nobody").tag(sync=True)
 
 
 class EdgeSidecar(Sidecar):
-    """A sidecar at the right edge."""
+    """A sidecar at the right edge of JupyterLab's main area.
+
+    Args:
+        **options: Passed on to ``Sidecar``, for example ``title``.
+    """
 
     ref = traitlets.Instance(ipywidgets.Widget).tag(sync=True, **ipywidgets.widget_serialization)
 
     def __init__(self, **options: Any) -> None:
-        super().__init__(anchor="split-right", ref=_Nobody(), **options)
+        super().__init__(anchor="split-right", ref=_AbsentNeighbour(), **options)
 
     def _validate_ref_anchor(self, *_: object) -> None:
-        """Replaces the sidecar's own method, which asks the neighbour for its anchor."""
+        """Do nothing, unlike the inherited method, which asks the neighbour for its anchor."""
 
     def close(self) -> None:
+        """Close the sidecar and its invisible neighbour."""
         self.ref.close()
         super().close()

@@ -1,8 +1,8 @@
-"""How Patroni and etcd on the nodes are asked: port, TLS, certificate and password, as their own configuration says.
+"""Finds out how to reach Patroni and etcd on a node (port, TLS, certificate and password), and sends requests to them.
 
-**Invariant.** A service is first asked in the way in which the course sets it up. Only if it refuses, its configuration
-is read on its node, as root, and it is asked once more if that names another way. So a healthy lab costs no command, a
-silent node no more than its timeout, and a change is noticed while the lab runs.
+**Invariant.** The first request assumes the configuration that the course sets up. Only if the service refuses it is
+the configuration read on the node, as root, and the request is repeated if that gives another endpoint. So a healthy
+lab costs no command, an unreachable node no more than its timeout, and a change is noticed while the lab runs.
 
 Keys and passwords stay in this process's memory. The services' own certificates are not verified: the address is that
 of a container of ours on this machine's own bridge, and what is sent there as a secret comes from the lab's nodes.
@@ -35,25 +35,30 @@ from labhelpers.lab.nodes.topology import POSTGRES_PORT, Topology
 PATRONI_PORT = 8008
 ETCD_PORT = 2379
 REFUSED = (400, 401, 403)
-"""The request came in plain HTTP, or without a password or a certificate."""
+"""The HTTP statuses for a request that came in plain HTTP, or without a password or a certificate."""
 READ_AGAIN_SECONDS = 10.0
-"""A configuration is not read more often, however often the service refuses in the same way: one loop of Patroni."""
+"""The least time between two readings of a configuration after the same kind of refusal: one HA loop cycle."""
 READING_SECONDS = 5.0
 ETCD_SECONDS = 1.5
 LARGEST_FILE_BYTES = 1 << 16
 MOST_FILES = 20
 
 Refusal = Literal["connection", "tls", "request"]
-"""What a service has refused. If that changes, so has its configuration, however lately it was read."""
+"""The stage at which a service refused. If that changes, so has its configuration, however recently it was read."""
 ReadFiles = Callable[..., list[str]]
 """Returns the text of each of these paths on the service's node, "" for one that can't be read."""
 
 
 @dataclass(frozen=True)
 class Identity:
-    """Who asks: the value of the header ``Authorization``, and a certificate with its key, in PEM.
+    """The credentials of a client, and the certificates that it trusts.
 
-    ``authorities``: the certificates that must have signed the service's own, "" for this machine's. None: any will do.
+    Attributes:
+        authorization: The value of the ``Authorization`` header; empty for none.
+        certificate: The client certificate with its key, in PEM; empty for none.
+        key_password: The password of that key.
+        authorities: The CA certificates, in PEM, that must have signed the service's certificate. Empty means this
+            machine's CAs, and None that any certificate is accepted.
     """
 
     authorization: str = field(default="", repr=False)
@@ -63,10 +68,12 @@ class Identity:
 
     @cached_property
     def headers(self) -> dict[str, str]:
+        """The HTTP headers that authenticate a request."""
         return {"Authorization": self.authorization} if self.authorization else {}
 
     @cached_property
     def tls(self) -> ssl.SSLContext:
+        """The TLS context with the client certificate and the trusted CAs. It does not check host names."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE if self.authorities is None else ssl.CERT_REQUIRED
@@ -87,8 +94,11 @@ class Identity:
 
     @cached_property
     def client(self) -> httpx.Client:
-        """It is shared, and keeps no connections: one to a node whose power was cut would fail at its next use although
-        the service works."""
+        """The shared HTTP client for this identity.
+
+        It keeps no connections open: one to a node that lost power would fail at its next use, although the service
+        works again.
+        """
         limits = httpx.Limits(max_keepalive_connections=0)
         return httpx.Client(trust_env=False, verify=self.tls, headers=self.headers, limits=limits)
 
@@ -98,9 +108,12 @@ ANYBODY = Identity()
 
 @dataclass(frozen=True, slots=True)
 class Endpoint:
-    """Where a service answers, such as ``https://10.0.3.201:8008``, and to whom.
+    """The URL of a service, and the credentials to use there.
 
-    ``patronictl``: who asks when ``patronictl``, or the Patroni of this node, asks another node's.
+    Attributes:
+        url: The base URL, such as ``https://10.0.3.201:8008``.
+        identity: The credentials for our own requests.
+        patronictl: The credentials with which ``patronictl`` or Patroni on this node calls another node.
     """
 
     url: str
@@ -109,12 +122,16 @@ class Endpoint:
 
 
 class Service:
-    """A service on one node. ``read`` finds its endpoint in the node's configuration; None if it can't.
+    """An HTTP service on one node, whose endpoint is looked up again when it refuses a request.
 
-    ``is_usual``: the course sets it up so that the ``usual`` endpoint can be tried without reading anything.
+    Example::
 
-    >>> patroni_service(lab.topology, "pg-1", "17-main").ask("GET", "patroni", timeout=2).json()["role"]
-    'primary'
+        patroni_service(lab.topology, "pg-1", "17-main").ask("GET", "patroni", timeout=2).json()["role"]
+
+    Args:
+        usual: The endpoint as the course sets it up.
+        read: Returns the endpoint according to the node's configuration, or None if that can't be read.
+        is_usual: Whether ``usual`` may be tried without reading the configuration first.
     """
 
     def __init__(
@@ -128,7 +145,7 @@ class Service:
 
     @property
     def endpoint(self) -> Endpoint:
-        """Where it is asked at present."""
+        """The endpoint to which requests are sent at present."""
         if not self._is_usual:
             self.look_again(self._endpoint)
         return self._endpoint
@@ -136,56 +153,87 @@ class Service:
     def ask(
         self, method: str, path: str, *, timeout: float, sender: Service | None = None, **request: Any
     ) -> httpx.Response:
-        """The answer, whatever its status, to a request of httpx within ``timeout`` seconds.
+        """Send a request, and repeat it once if the service refuses it and its endpoint has changed.
 
-        With ``sender``, it is sent as ``patronictl`` on that service's node would. Raises
-        :class:`httpx.TransportError`.
+        Args:
+            method: The HTTP method.
+            path: The path, without a leading slash.
+            timeout: The HTTP timeout of each attempt, in seconds.
+            sender: If given, use the credentials that ``patronictl`` has on that service's node.
+            **request: Further arguments of ``httpx.Client.request``.
+
+        Returns:
+            The response, whatever its status.
+
+        Raises:
+            httpx.TransportError: The service can't be reached, or does not answer in time.
         """
         if sender and self.endpoint.url.startswith("https:"):
             sender.look_again(sender.endpoint)  # which certificates it trusts is only in its file
-        used = [(service, service.endpoint) for service in (self, sender) if service]
+        endpoints = [(service, service.endpoint) for service in (self, sender) if service]
 
-        def asked() -> httpx.Response:
+        def send() -> httpx.Response:
             identity = sender.endpoint.patronictl if sender else self.endpoint.identity
             return identity.client.request(method, f"{self.endpoint.url}/{path}", timeout=timeout, **request)
 
-        def another_way(how: Refusal = "request") -> bool:
-            found = [service.look_again(endpoint, how) for service, endpoint in used]  # each of them
-            return any(found)
+        def endpoint_changed(refusal: Refusal = "request") -> bool:
+            changes = [
+                service.look_again(endpoint, refusal) for service, endpoint in endpoints
+            ]  # any() would stop early
+            return any(changes)
 
         try:
-            answer = asked()
-            if answer.status_code not in REFUSED or not another_way():
+            answer = send()
+            if answer.status_code not in REFUSED or not endpoint_changed():
                 return answer
         except httpx.TimeoutException:
             raise
         except httpx.TransportError as error:
-            if not another_way(_refusal(error)):
+            if not endpoint_changed(_refusal(error)):
                 raise
-        return asked()
+        return send()
 
-    def look_again(self, refused: Endpoint, how: Refusal = "request") -> bool:
-        """Read the node's configuration, because the service has ``refused`` what was asked there. Returns whether
-        there is another endpoint now."""
+    def look_again(self, refused: Endpoint, refusal: Refusal = "request") -> bool:
+        """Read the node's configuration again, unless the same kind of refusal has recently caused that.
+
+        Args:
+            refused: The endpoint at which the service refused a request.
+            refusal: The stage at which it refused.
+
+        Returns:
+            True if the endpoint now differs from ``refused``.
+        """
         with self._reading:
-            read_at = self._read_at.get(how, float("-inf"))
+            read_at = self._read_at.get(refusal, float("-inf"))
             if self._endpoint == refused and time.monotonic() - read_at > READ_AGAIN_SECONDS:
                 self._endpoint = self._read() or self._endpoint
-                self._read_at[how] = time.monotonic()
+                self._read_at[refusal] = time.monotonic()
             return self._endpoint != refused
 
 
 @cache
 def patroni_service(topology: Topology, node: str, scope: str) -> Service:
-    """The REST API of the Patroni that runs the cluster ``scope`` on the node. Raises :class:`UnknownNodeError`."""
+    """Return the REST API of a node's Patroni.
+
+    Args:
+        topology: The lab's topology.
+        node: The name of a PostgreSQL node.
+        scope: The name of the cluster that this Patroni runs.
+
+    Returns:
+        The service, which all callers with the same arguments share.
+
+    Raises:
+        UnknownNodeError: The lab has no such node.
+    """
     address = topology.node(node).address
     port = PATRONI_PORT + topology.port - POSTGRES_PORT  # as pg_createconfig_patroni counts
 
     def read() -> Endpoint | None:
         with _files(topology) as files:
             others = "/etc/patroni/*.yml" if topology.port == POSTGRES_PORT else ""
-            written = files([node], f"{topology.patroni_config} {others}").get(node, [])
-            return rest_api(written, scope, address, lambda *paths: files([node], shlex.join(paths)).get(node, []))
+            configs = files([node], f"{topology.patroni_config} {others}").get(node, [])
+            return rest_api(configs, scope, address, lambda *paths: files([node], shlex.join(paths)).get(node, []))
 
     # A second cluster has a port of its own, and the usual one answers for the first.
     return Service(Endpoint(f"http://{address}:{port}"), read, is_usual=scope == topology.scope)
@@ -193,34 +241,54 @@ def patroni_service(topology: Topology, node: str, scope: str) -> Service:
 
 @cache
 def etcd_service(topology: Topology, node: str) -> Service:
-    """The node's etcd. Its user and password are Patroni's. Raises :class:`UnknownNodeError`."""
+    """Return the JSON gateway of a node's etcd. If it requires a login, Patroni's user and password are used.
+
+    Args:
+        topology: The lab's topology.
+        node: The name of an etcd node.
+
+    Returns:
+        The service, which all callers with the same arguments share.
+
+    Raises:
+        UnknownNodeError: The lab has no such node.
+    """
     address = topology.node(node).address
 
     def read() -> Endpoint | None:
         with _files(topology) as files:
-            running = files([node], '"/proc/$(systemctl show -P MainPID etcd)/environ"').get(node, [])
-            found = etcd_gateway(
-                "".join(running), address, lambda *paths: files([node], shlex.join(paths)).get(node, [])
+            environment = files([node], '"/proc/$(systemctl show -P MainPID etcd)/environ"').get(node, [])
+            endpoint = etcd_gateway(
+                "".join(environment), address, lambda *paths: files([node], shlex.join(paths)).get(node, [])
             )
-            if found is None or not wants_login(found):
-                return found
-            written = (files([name], topology.patroni_config).get(name, []) for name in topology.postgres)
-            return logged_in(found, chain.from_iterable(written))
+            if endpoint is None or not wants_login(endpoint):
+                return endpoint
+            configs = (files([name], topology.patroni_config).get(name, []) for name in topology.postgres)
+            return logged_in(endpoint, chain.from_iterable(configs))
 
     return Service(Endpoint(f"http://{address}:{ETCD_PORT}"), read)
 
 
-def rest_api(written: Sequence[str], scope: str, address: str, read: ReadFiles) -> Endpoint | None:
-    """The endpoint according to Patroni's files on a node: that of the cluster ``scope``, else the first.
+def rest_api(configs: Sequence[str], scope: str, address: str, read: ReadFiles) -> Endpoint | None:
+    """Derive the endpoint of Patroni's REST API from the configuration files on a node.
 
-    Who asks is what ``PatroniRequest`` in patroni/request.py reads. We ourselves trust the API, and if it wants a
-    certificate and ``patronictl`` has none, we show its own.
+    The credentials are those that ``PatroniRequest`` in patroni/request.py reads. Our own requests trust any server
+    certificate. If the API requires a client certificate and ``patronictl`` has none, they present the API's own.
+
+    Args:
+        configs: The text of each of Patroni's YAML files.
+        scope: The cluster whose file is used. If no file has this scope, the first is used.
+        address: The node's IP address.
+        read: Reads certificates and keys on the node.
+
+    Returns:
+        The endpoint, or None if no file is a YAML mapping with content.
     """
-    documents = [document for document in map(yaml_document, written) if document]
+    documents = [document for document in map(yaml_document, configs) if document]
     if not documents:
         return None
-    own = next((document for document in documents if str(document.get("scope")) == scope), documents[0])
-    api, ctl = _section(own, "restapi"), _section(own, "ctl")
+    config = next((document for document in documents if str(document.get("scope")) == scope), documents[0])
+    api, ctl = _section(config, "restapi"), _section(config, "ctl")
 
     def text_of(section: Mapping[str, Any], *names: str) -> str:
         paths = [path for path in (_text(section, name) for name in names) if path]
@@ -234,18 +302,28 @@ def rest_api(written: Sequence[str], scope: str, address: str, read: ReadFiles) 
         _text(ctl, "keyfile_password"),
         None if ctl.get("insecure") is True else text_of(ctl, "cacert") or text_of(api, "cafile"),
     )
-    we = replace(patronictl, authorities=None)
-    if not we.certificate and _text(api, "verify_client").lower() in ("required", "optional"):
-        we = replace(we, certificate=text_of(api, "certfile", "keyfile"), key_password=_text(api, "keyfile_password"))
+    identity = replace(patronictl, authorities=None)
+    if not identity.certificate and _text(api, "verify_client").lower() in ("required", "optional"):
+        identity = replace(
+            identity, certificate=text_of(api, "certfile", "keyfile"), key_password=_text(api, "keyfile_password")
+        )
     port = _port(f"//{_text(api, 'connect_address') or _text(api, 'listen')}") or PATRONI_PORT
-    return Endpoint(f"{'https' if _text(api, 'certfile') else 'http'}://{address}:{port}", we, patronictl)
+    return Endpoint(f"{'https' if _text(api, 'certfile') else 'http'}://{address}:{port}", identity, patronictl)
 
 
 def etcd_gateway(environment: str, address: str, read: ReadFiles) -> Endpoint | None:
-    """The endpoint according to the environment of a running etcd, as ``/proc`` shows it.
+    """Derive the endpoint of etcd's JSON gateway from the environment of the running etcd.
 
-    Its own certificate is good for a client too: etcd's JSON gateway shows it to etcd itself
+    etcd's own certificate is valid for a client too, because the gateway presents it to etcd itself
     (https://etcd.io/docs/v3.5/op-guide/security/).
+
+    Args:
+        environment: The content of ``/proc/PID/environ``.
+        address: The node's IP address.
+        read: Reads the certificate and the key on the node.
+
+    Returns:
+        The endpoint, or None if the environment has no client URL.
     """
     settings = dict(line.partition("=")[::2] for line in environment.split("\0"))
     url = settings.get("ETCD_ADVERTISE_CLIENT_URLS", "").split(",")[0].strip()
@@ -259,16 +337,32 @@ def etcd_gateway(environment: str, address: str, read: ReadFiles) -> Endpoint | 
 
 
 def wants_login(etcd: Endpoint) -> bool:
-    """Whether etcd reads a key for nobody without a user."""
+    """Test whether etcd requires a login.
+
+    Args:
+        etcd: The endpoint to try.
+
+    Returns:
+        True if etcd refuses to read a key; False if it reads it or does not answer.
+    """
     with suppress_and_log(httpx.HTTPError):
         return not _post(etcd, "kv/range", {"key": base64.b64encode(b"/").decode()}).is_success
     return False
 
 
-def logged_in(etcd: Endpoint, written: Iterable[str]) -> Endpoint:
-    """The endpoint with the token that etcd gives for the user and the password in Patroni's files; unchanged if it
-    gives none (https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/#authentication)."""
-    for login in (_section(yaml_document(text), "etcd3") for text in written):
+def logged_in(etcd: Endpoint, configs: Iterable[str]) -> Endpoint:
+    """Log in to etcd with the user and password in Patroni's configuration.
+
+    See https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/#authentication.
+
+    Args:
+        etcd: The endpoint to log in to.
+        configs: The text of each of Patroni's YAML files, which are tried in order.
+
+    Returns:
+        The endpoint with etcd's token, or unchanged if no login succeeds.
+    """
+    for login in (_section(yaml_document(text), "etcd3") for text in configs):
         with suppress_and_log(httpx.HTTPError, ValueError):
             body = {"name": _text(login, "username"), "password": _text(login, "password")}
             if token := _text(_post(etcd, "auth/authenticate", body).json(), "token"):
@@ -281,7 +375,14 @@ def _post(etcd: Endpoint, call: str, body: Mapping[str, str]) -> httpx.Response:
 
 
 def is_of_tls(error: httpx.HTTPError) -> bool:
-    """Whether the service is there, and one side refused the other's certificate."""
+    """Recognize a TLS error: the service is reachable, but one side refused the other's certificate.
+
+    Args:
+        error: The error of a request.
+
+    Returns:
+        True if it comes from the TLS layer.
+    """
     return "[SSL: " in str(error)
 
 
@@ -292,7 +393,14 @@ def _refusal(error: httpx.HTTPError) -> Refusal:
 
 
 def yaml_document(text: str) -> Mapping[str, Any]:
-    """A YAML file's mapping; empty if it has none."""
+    """Parse a YAML file, tolerating errors.
+
+    Args:
+        text: The file's content.
+
+    Returns:
+        Its top-level mapping; empty if the text is not valid YAML or not a mapping.
+    """
     try:
         document = yaml.safe_load(text)
     except (yaml.YAMLError, ValueError, RecursionError):
@@ -306,7 +414,7 @@ def _section(document: Mapping[str, Any], name: str) -> Mapping[str, Any]:
 
 
 def _text(section: object, name: str) -> str:
-    """The setting as text, because YAML takes a password of digits for a number; "" if there is none."""
+    """Return a setting as text, because YAML parses a password of digits as a number; empty if it is missing."""
     value = section.get(name) if isinstance(section, Mapping) else None
     return str(value) if isinstance(value, str | int | float) else ""
 
@@ -319,9 +427,9 @@ def _port(url: str) -> int | None:
 
 @contextmanager
 def _files(topology: Topology) -> Iterator[Callable[[Sequence[str], str], dict[str, list[str]]]]:
-    """A function that reads files on those of the named nodes that run; their paths are written as for a shell.
+    """Yield a function that reads files on the named nodes that run; it takes the paths as shell words.
 
-    The connections are its own, because a cell's command may occupy the lab's.
+    It has its own SSH connections, because a cell's command may occupy the lab's.
     """
     containers = Containers(topology)
     nodes, states = Nodes(topology, containers), containers.states()
@@ -331,8 +439,8 @@ def _files(topology: Topology) -> Iterator[Callable[[Sequence[str], str], dict[s
             f'set -- {paths}\nfor file in "${{@:1:{MOST_FILES}}}"; do\n'
             f'  head -c {LARGEST_FILE_BYTES} -- "$file" 2>/dev/null | base64 -w 0; echo\ndone'
         )
-        told = nodes.try_run([name for name in names if states[name] == "running"], script, timeout=READING_SECONDS)
-        return {result.node: [_decoded(line) for line in result.stdout.splitlines()] for result in told if result.ok}
+        results = nodes.try_run([name for name in names if states[name] == "running"], script, timeout=READING_SECONDS)
+        return {result.node: [_decoded(line) for line in result.stdout.splitlines()] for result in results if result.ok}
 
     try:
         yield read

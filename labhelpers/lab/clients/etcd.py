@@ -1,7 +1,7 @@
 """A client for etcd's v3 JSON gateway (https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/).
 
 Keys and values travel in base64, numbers as strings. Every call has a short time limit, because the kernel accepts
-connections for a frozen arbiter that never answers.
+connections for a frozen etcd member that never answers.
 """
 
 from __future__ import annotations
@@ -26,16 +26,22 @@ TIMEOUT = 1.5
 MAINTENANCE_TIMEOUT = 20.0
 """Seconds to defragment a member's file."""
 NOT_READY = (httpx.codes.SERVICE_UNAVAILABLE, httpx.codes.GATEWAY_TIMEOUT)
-"""During its start, or an election."""
+"""The HTTP statuses of an etcd that is starting or holding an election."""
 _ALARM = re.compile(r"alarm:(\w+)")
-_NOBODY = "user name is empty"
-"""What etcd says to a client without a user, once authentication is on."""
-_TRIED = "/workshop-tries-to-write"
+_NO_USER_MESSAGE = "user name is empty"
+"""etcd's error message for a client without a user, once authentication is on."""
+_TEST_WRITE_KEY = "/workshop-tries-to-write"
 
 
 @dataclass(frozen=True, slots=True)
 class EtcdMember:
-    """A member as the cluster lists it. ``name`` is empty until the member has started once."""
+    """A member as the etcd cluster lists it.
+
+    Attributes:
+        id: Its id, in hexadecimal.
+        name: Its name; empty until the member has started once.
+        peer_urls: The URLs at which the other members reach it.
+    """
 
     id: str
     name: str
@@ -44,9 +50,15 @@ class EtcdMember:
 
 @dataclass(frozen=True, slots=True)
 class EtcdStatus:
-    """The status of one node's etcd. ``leader_id`` is ``None`` if it knows no leader.
+    """The status of one node's etcd. All ids are hexadecimal.
 
-    ``alarms`` concern the whole cluster: ``NOSPACE`` and ``CORRUPT``. During an alarm nothing is written.
+    Attributes:
+        node: The node's name.
+        cluster_id: The id of its cluster.
+        member_id: Its own id.
+        leader_id: The id of the Raft leader, or None if it knows no leader.
+        alarms: The etcd alarms of the whole cluster, ``NOSPACE`` and ``CORRUPT``. While one is raised, etcd accepts no
+            writes.
     """
 
     node: str
@@ -57,12 +69,18 @@ class EtcdStatus:
 
     @property
     def is_leader(self) -> bool:
+        """Whether this member is the Raft leader."""
         return self.leader_id == self.member_id
 
 
 @dataclass(frozen=True, slots=True)
 class LeaderKey:
-    """Patroni's leader key: its holder and its lease."""
+    """Patroni's leader key.
+
+    Attributes:
+        holder: The name of the member that holds it.
+        lease_id: The id of its lease, in hexadecimal.
+    """
 
     holder: str
     lease_id: str
@@ -73,24 +91,53 @@ def _hex(number: str | int) -> str:
 
 
 def encode(text: str) -> str:
-    """A key or a value, encoded for the gateway."""
+    """Encode a key or a value for the gateway.
+
+    Args:
+        text: The key or value.
+
+    Returns:
+        Its UTF-8 bytes in base64.
+    """
     return base64.b64encode(text.encode(errors="surrogatepass")).decode()
 
 
 def decode(text: str) -> str:
+    """Decode a key or a value from the gateway.
+
+    Args:
+        text: UTF-8 bytes in base64.
+
+    Returns:
+        The key or value.
+    """
     return base64.b64decode(text).decode()
 
 
 def patroni_key(scope: str, name: str) -> str:
-    """Patroni's key of that name for the cluster ``scope``, such as ``leader``, ``initialize`` or ``sync``."""
+    """Return the path of one of Patroni's keys.
+
+    Args:
+        scope: The cluster's name.
+        name: The key's name, such as ``leader``, ``initialize`` or ``sync``.
+
+    Returns:
+        The full path in etcd.
+    """
     return f"/postgresql-common/{scope}/{name}"
 
 
 class Etcd:
-    """The etcd nodes of a lab. Patroni's keys are those of the cluster ``scope``, by default the course's.
+    """A client for the etcd nodes of a lab.
 
-    >>> lab.etcd.leader(), lab.etcd.leader_key().holder
-    ('e1', 'pg-1')
+    Example::
+
+        lab.etcd.leader()  # 'e1'
+        lab.etcd.leader_key().holder  # 'pg-1'
+
+    Args:
+        topology: The lab's topology.
+        scope: The Patroni cluster whose keys are meant; by default the course's.
     """
 
     def __init__(self, topology: Topology, scope: str | None = None) -> None:
@@ -99,16 +146,31 @@ class Etcd:
 
     @property
     def leader_key_path(self) -> str:
+        """The path of this cluster's leader key."""
         return self.patroni_key("leader")
 
     def patroni_key(self, name: str) -> str:
-        """Patroni's key of that name for this cluster, such as ``initialize`` or ``sync``."""
+        """Return the path of one of this cluster's keys.
+
+        Args:
+            name: The key's name, such as ``initialize`` or ``sync``.
+
+        Returns:
+            The full path in etcd.
+        """
         return patroni_key(self._scope, name)
 
     def members(self, via: str | None = None) -> tuple[EtcdMember, ...]:
-        """The members of the cluster, as ``via`` (or the first node that answers) lists them.
+        """List the members of the etcd cluster.
 
-        Raises :class:`EtcdUnreachableError`.
+        Args:
+            via: The node to query; by default the first that answers.
+
+        Returns:
+            The members, as that node knows them.
+
+        Raises:
+            EtcdUnreachableError: No queried node gives a valid answer.
         """
         answer = self._ask_any("cluster/member/list", {}, via)
         return tuple(
@@ -117,84 +179,156 @@ class Etcd:
         )
 
     def status(self, node: str) -> EtcdStatus:
-        """The status of the node's etcd. Raises :class:`EtcdUnreachableError`."""
+        """Query the status of one node's etcd.
+
+        Args:
+            node: The name of an etcd node.
+
+        Returns:
+            The status that this member reports.
+
+        Raises:
+            EtcdUnreachableError: The member does not answer, or refuses.
+        """
         answer = self._ask(node, "maintenance/status", {})
         header = answer["header"]
         leader = answer.get("leader", "0")
         return EtcdStatus(
-            node=node, cluster_id=_hex(header["cluster_id"]), member_id=_hex(header["member_id"]),
+            node=node,
+            cluster_id=_hex(header["cluster_id"]),
+            member_id=_hex(header["member_id"]),
             leader_id=None if leader == "0" else _hex(leader),
             alarms=tuple(dict.fromkeys(_ALARM.findall(" ".join(map(str, answer.get("errors", ())))))),
-        )  # fmt: skip
+        )
 
     def leader(self) -> str | None:
-        """The node whose etcd is the leader, or ``None``."""
+        """Return the name of the node whose etcd is the Raft leader, or None if no node says that it is."""
         for status in self._statuses():
             if status.is_leader:
                 return status.node
         return None
 
     def has_quorum(self) -> bool:
-        """Whether a majority answers, agrees and can serve a read. etcd asks its members before it asks who reads."""
+        """Test whether a majority of the members answers, agrees and can serve a read.
+
+        Returns:
+            True if a read succeeds, or fails only for lack of a login: etcd checks the quorum before the user.
+        """
         try:
             self.get(self.leader_key_path)
         except EtcdUnreachableError as error:
-            return _NOBODY in error.reason
+            return _NO_USER_MESSAGE in error.reason
         return True
 
     def get(self, key: str, via: str | None = None) -> str | None:
-        """The key's value, ``None`` if there is no such key. Raises :class:`EtcdUnreachableError`."""
-        found = self._ask_any("kv/range", {"key": encode(key)}, via).get("kvs", ())
-        return decode(found[0].get("value", "")) if found else None
+        """Read one key.
+
+        Args:
+            key: The key's full path.
+            via: The node to query; by default the first that answers.
+
+        Returns:
+            The value, or None if there is no such key.
+
+        Raises:
+            EtcdUnreachableError: No queried node serves the read.
+        """
+        pairs = self._ask_any("kv/range", {"key": encode(key)}, via).get("kvs", ())
+        return decode(pairs[0].get("value", "")) if pairs else None
 
     def contents(self, node: str) -> dict[str, str]:
-        """All keys of any name with their values in base64, as this node has them. Raises
-        :class:`EtcdUnreachableError`.
+        """Read all keys, whatever their names.
 
         The range begins at a key of one zero byte (https://etcd.io/docs/v3.5/learning/api/).
+
+        Args:
+            node: The etcd node to query.
+
+        Returns:
+            The values in base64, by key.
+
+        Raises:
+            EtcdUnreachableError: The member does not answer, or refuses.
         """
-        found = self._ask(node, "kv/range", {"key": encode("\0"), "range_end": encode("\0")}).get("kvs", ())
-        return {base64.b64decode(pair["key"]).decode(errors="replace"): pair.get("value", "") for pair in found}
+        pairs = self._ask(node, "kv/range", {"key": encode("\0"), "range_end": encode("\0")}).get("kvs", ())
+        return {base64.b64decode(pair["key"]).decode(errors="replace"): pair.get("value", "") for pair in pairs}
 
     def leader_key(self, via: str | None = None) -> LeaderKey | None:
-        """Patroni's leader key, ``None`` if nobody holds it. Raises :class:`EtcdUnreachableError`."""
-        found = self._ask_any("kv/range", {"key": encode(self.leader_key_path)}, via).get("kvs", ())
-        if not found:
+        """Read Patroni's leader key.
+
+        Args:
+            via: The node to query; by default the first that answers.
+
+        Returns:
+            The key, or None if nobody holds it.
+
+        Raises:
+            EtcdUnreachableError: No queried node serves the read.
+        """
+        pairs = self._ask_any("kv/range", {"key": encode(self.leader_key_path)}, via).get("kvs", ())
+        if not pairs:
             return None
-        return LeaderKey(holder=decode(found[0].get("value", "")), lease_id=_hex(found[0].get("lease", "0")))
+        return LeaderKey(holder=decode(pairs[0].get("value", "")), lease_id=_hex(pairs[0].get("lease", "0")))
 
     def scopes(self, node: str) -> list[str]:
-        """The Patroni clusters that have a member, as that arbiter knows them. Raises :class:`EtcdUnreachableError`."""
-        below = {"key": encode("/"), "range_end": encode("0"), "keys_only": True}  # "0" follows "/"
+        """List the Patroni clusters that have a member key.
+
+        Args:
+            node: The etcd node to query.
+
+        Returns:
+            The clusters' names, sorted.
+
+        Raises:
+            EtcdUnreachableError: The member does not answer, or refuses.
+        """
+        key_range = {"key": encode("/"), "range_end": encode("0"), "keys_only": True}  # "0" follows "/"
         keys = (
             base64.b64decode(pair["key"]).decode(errors="replace")
-            for pair in self._ask(node, "kv/range", below).get("kvs", ())
+            for pair in self._ask(node, "kv/range", key_range).get("kvs", ())
         )
         members = (key.partition("/members/")[0] for key in keys if "/members/" in key)
         return sorted({path.rpartition("/")[2] for path in members})
 
     def wants_password(self, node: str) -> bool:
-        """Whether this etcd requires a user and a password. Raises :class:`EtcdUnreachableError`."""
+        """Test whether etcd requires a user and a password.
+
+        Args:
+            node: The etcd node to query.
+
+        Returns:
+            True if it refuses a read because the request has no user.
+
+        Raises:
+            EtcdUnreachableError: The read fails for another reason.
+        """
         try:
             self.get(self.leader_key_path, via=node)
         except EtcdUnreachableError as error:
-            if _NOBODY in error.reason:
+            if _NO_USER_MESSAGE in error.reason:
                 return True
             raise
         return False
 
     def release_leader_key(self, via: Iterable[str]) -> None:
-        """Delete the leader key through the first of these nodes that does so within a second, if any does."""
+        """Delete the leader key, if possible.
+
+        Args:
+            via: The etcd nodes to try in order, for one second each. It is no error if all of them fail.
+        """
         for node in via:
             with suppress_and_log(EtcdUnreachableError):
                 self._ask(node, "kv/deleterange", {"key": encode(self.leader_key_path)}, timeout=1)
                 return
 
     def make_room(self) -> None:
-        """End the alarm NOSPACE: remove the old revisions of all keys, free their space, and accept writes again.
+        """Clear etcd's NOSPACE alarm: compact the old revisions, defragment the members, and test a write.
 
-        Every key keeps its value (https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota). Raises
-        :class:`EtcdUnreachableError`, and :class:`LabError` if that was not enough.
+        Every key keeps its value (https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota).
+
+        Raises:
+            EtcdUnreachableError: A member does not answer, or refuses a step.
+            LabError: The present keys alone exceed the quota.
         """
         node, *_ = answering = [status.node for status in self._statuses()] or [self._topology.etcd[0]]
         revision = self._ask(node, "maintenance/status", {})["header"]["revision"]
@@ -203,13 +337,13 @@ class Etcd:
         except EtcdUnreachableError as error:
             if "has been compacted" not in error.reason:
                 raise
-        for each in answering:
-            self._ask(each, "maintenance/defragment", {}, MAINTENANCE_TIMEOUT)
+        for member_node in answering:
+            self._ask(member_node, "maintenance/defragment", {}, MAINTENANCE_TIMEOUT)
         for alarm in self._ask(node, "maintenance/alarm", {"action": "GET"}).get("alarms", ()):
             if alarm.get("alarm") == "NOSPACE":
                 self._ask(node, "maintenance/alarm", {"action": "DEACTIVATE", **alarm})
         try:
-            self._ask(node, "kv/put", {"key": encode(_TRIED), "value": encode("x")})
+            self._ask(node, "kv/put", {"key": encode(_TEST_WRITE_KEY), "value": encode("x")})
         except EtcdUnreachableError as error:
             if "space exceeded" in error.reason:
                 raise LabError(
@@ -220,7 +354,7 @@ class Etcd:
                     )
                 ) from error
             raise
-        self._ask(node, "kv/deleterange", {"key": encode(_TRIED)})
+        self._ask(node, "kv/deleterange", {"key": encode(_TEST_WRITE_KEY)})
 
     def _statuses(self) -> Iterator[EtcdStatus]:
         for node in self._topology.etcd:
@@ -242,8 +376,8 @@ class Etcd:
         except httpx.HTTPError as error:
             raise (EtcdRefusedError if is_of_tls(error) else EtcdUnreachableError)(node, str(error), lab) from error
         if answer.status_code != httpx.codes.OK:
-            problem = EtcdUnreachableError if answer.status_code in NOT_READY else EtcdRefusedError
-            raise problem(node, answer.text.strip()[:200], lab)
+            error_class = EtcdUnreachableError if answer.status_code in NOT_READY else EtcdRefusedError
+            raise error_class(node, answer.text.strip()[:200], lab)
         document: dict[str, Any] = answer.json()
         return document
 

@@ -33,40 +33,55 @@ T = TypeVar("T")
 TIMEOUT = 2.0
 """Seconds for one answer: Patroni reads the DCS and its own database first."""
 REINITIALIZE_SECONDS = 30.0
-"""Patroni first ends its present task, such as a start of PostgreSQL (``cancel`` in async_executor.py)."""
+"""Patroni first cancels its present task, such as a start of PostgreSQL (``cancel`` in async_executor.py)."""
 REFUSED = (401, 403)
-"""The request lacks a password or a certificate, or comes from an address that is not allowed."""
+"""The HTTP statuses for a request without a password or a certificate, or from an address that is not allowed."""
 
 
 class Patroni:
-    """Patroni on the nodes of a lab that run the cluster ``scope``: by default the course's.
+    """A client for the REST API of all members of one cluster.
 
-    >>> lab.patroni.leader()
-    'pg-1'
+    Example::
+
+        lab.patroni.leader()  # 'pg-1'
+
+    Args:
+        topology: The lab's topology.
+        scope: The cluster's name; by default that of the course's cluster.
     """
 
     def __init__(self, topology: Topology, scope: str | None = None) -> None:
         self._topology = topology
         self.scope = scope or topology.scope
-        self._answered: str | None = None
-        """Asked first for the cluster: each silent node costs a timeout."""
+        self._preferred_node: str | None = None
+        """The node that answered last. It is queried first, because each unreachable node costs a timeout."""
 
     def _service(self, node: str) -> Service:
         return patroni_service(self._topology, node, self.scope)
 
     def cluster(self, *via: str) -> Cluster:
-        """The cluster as one node reads it in the DCS: any of ``via`` (by default, of all) that answers and is not cut
-        off from the others.
+        """Read the cluster's state in the DCS, through a node that answers and is not partitioned from the others.
 
-        Raises :class:`PatroniUnreachableError`.
+        Args:
+            *via: The nodes that may be queried; by default all PostgreSQL nodes.
+
+        Returns:
+            The cluster as that node lists it.
+
+        Raises:
+            PatroniUnreachableError: None of the nodes lists this cluster.
         """
         return self._up_to_date(via)[1]
 
     def node_status(self, node: str, timeout: float = 1) -> dict[str, Any] | None:
-        """The state of the node according to its own Patroni, ``None`` if it does not answer within ``timeout``
-        seconds.
+        """Query a node's own state (``GET /patroni``).
 
-        Fields of the wrong type are left out.
+        Args:
+            node: The name of a PostgreSQL node.
+            timeout: Seconds to wait for the answer.
+
+        Returns:
+            The answer without fields of the wrong type, or None if there is no usable answer.
         """
         if not bridge_is_up(self._topology):
             return None
@@ -76,82 +91,152 @@ class Patroni:
             return None
 
     def health(self, cluster: Cluster, expected: Collection[str] = ()) -> Health:
-        """The health of the ``expected`` nodes, by default of all whose Patroni runs this cluster."""
-        found = health(cluster, expected or self._topology.postgres)
+        """Evaluate a cluster's health according to the DCS.
+
+        Args:
+            cluster: The cluster as the DCS lists it.
+            expected: The nodes that should take part; by default all whose Patroni does not run another cluster.
+
+        Returns:
+            The working members, and the expected nodes that do not work.
+        """
+        result = health(cluster, expected or self._topology.postgres)
         if expected:
-            return found
-        return replace(found, ailing=tuple(node for node in found.ailing if not self.runs_another(node)))
+            return result
+        return replace(result, ailing=tuple(node for node in result.ailing if not self.runs_another(node)))
 
     def is_healthy(self, cluster: Cluster, expected: Collection[str] = ()) -> bool:
-        """Whether all of them work, according to the DCS and to themselves."""
+        """Check a cluster's health in the DCS and with its members.
+
+        Args:
+            cluster: The cluster as the DCS lists it.
+            expected: The nodes that should take part; by default all whose Patroni does not run another cluster.
+
+        Returns:
+            True if there is a leader, all expected nodes work, and the members confirm their state.
+        """
         return self.health(cluster, expected).ok and self.is_confirmed(cluster)
 
     def runs_another(self, node: str) -> bool:
-        """Whether the node's Patroni runs another cluster; one that does not answer counts as part of the course's."""
-        own = (self.node_status(node) or {}).get("patroni", {})
-        return str(own.get("scope", self._topology.scope)) != self.scope
+        """Check whether a node's Patroni runs another cluster than this one.
+
+        Args:
+            node: The name of a PostgreSQL node.
+
+        Returns:
+            True if it reports another scope. A node that does not answer counts as part of the course's cluster.
+        """
+        patroni_info = (self.node_status(node) or {}).get("patroni", {})
+        return str(patroni_info.get("scope", self._topology.scope)) != self.scope
 
     def is_confirmed(self, cluster: Cluster) -> bool:
-        """Whether each member that works according to the DCS confirms it itself.
+        """Compare the state in the DCS with what the members themselves report.
 
-        The DCS keeps a member's last state for a while: just after a power cut, it still shows the dead leader and
+        The DCS keeps a member's last state for a while: just after a power failure, it still shows the dead leader and
         streaming replicas.
+
+        Args:
+            cluster: The cluster as the DCS lists it.
+
+        Returns:
+            True if each member that is listed as running or streaming confirms its state, role and timeline.
         """
         return all(self._confirms(member) for member in cluster.members if member.state in ("running", "streaming"))
 
     def _confirms(self, member: Member) -> bool:
-        own = (self.node_status(member.node) if member.node in self._topology.names else None) or {}
-        if own.get("state") != "running" or (own.get("role") in LEADER_ROLES) != member.is_leader:
+        status = (self.node_status(member.node) if member.node in self._topology.names else None) or {}
+        if status.get("state") != "running" or (status.get("role") in LEADER_ROLES) != member.is_leader:
             return False
-        if own.get("timeline") != member.timeline:
+        if status.get("timeline") != member.timeline:
             return False
-        return member.state != "streaming" or own.get("replication_state") == "streaming"
+        return member.state != "streaming" or status.get("replication_state") == "streaming"
 
     def _leads(self, node: str) -> bool | None:
-        """Whether the node answers that it leads this cluster, and that its PostgreSQL runs: for replicas that it can't
-        reach it takes up to a minute to stop. None: it is silent.
+        """Return whether the node reports that it leads this cluster and runs PostgreSQL; None if it does not answer.
+
+        The role alone is not enough: a leader that can't reach its replicas takes up to a minute to stop.
         """
-        own = self.node_status(node)
-        if own is None:
+        status = self.node_status(node)
+        if status is None:
             return None
-        scope = own.get("patroni", {}).get("scope", self.scope)
-        return own.get("role") in LEADER_ROLES and own.get("state") == "running" and scope == self.scope
+        scope = status.get("patroni", {}).get("scope", self.scope)
+        return status.get("role") in LEADER_ROLES and status.get("state") == "running" and scope == self.scope
 
     def running_leader(self, cluster: Cluster) -> str | None:
-        """The leader in ``cluster``, if its PostgreSQL runs as one: a new leader has the key before it accepts
-        writes."""
+        """Return the leader's node once its PostgreSQL runs as the leader.
+
+        New leaders hold the leader key before they accept writes.
+
+        Args:
+            cluster: The cluster as the DCS lists it.
+
+        Returns:
+            The node's name, or None if there is no running leader or the node itself denies being one.
+        """
         leader = cluster.leader
         if leader is None or not (leader.state == "running" or leader.works):
             return None
         return None if leader.node in self._topology.names and self._leads(leader.node) is False else leader.node
 
     def leader(self) -> str | None:
-        """The leader according to the DCS, or ``None``. Raises :class:`PatroniUnreachableError`."""
+        """Find the leader according to the DCS.
+
+        Returns:
+            The name of its node, or None if there is no leader.
+
+        Raises:
+            PatroniUnreachableError: No node lists this cluster.
+        """
         leader = self.cluster().leader
         return leader.node if leader else None
 
     def known_leader(self) -> str | None:
-        """The leader according to the DCS; ``None`` also if no Patroni answers."""
+        """Return the leader's node according to the DCS; None if there is no leader or no Patroni answers."""
         try:
             return self.leader()
         except LabError:
             return None
 
     def history(self, *via: str) -> list[HistoryLine]:
-        """The finished timelines, the oldest first; ``via`` as in :meth:`cluster`. Raises
-        :class:`PatroniUnreachableError`."""
+        """Read the cluster's timeline history.
+
+        Args:
+            *via: The nodes that may be queried; by default all PostgreSQL nodes.
+
+        Returns:
+            The finished timelines, the oldest first.
+
+        Raises:
+            PatroniUnreachableError: None of the nodes gives a valid answer.
+        """
         return self._get_any("history", via, read_history)
 
     def config(self, *via: str) -> dict[str, Any]:
-        """The dynamic configuration; ``via`` as in :meth:`cluster`. Raises :class:`PatroniUnreachableError`."""
+        """Read the dynamic configuration.
+
+        Args:
+            *via: The nodes that may be queried; by default all PostgreSQL nodes.
+
+        Returns:
+            The configuration, as ``GET /config`` returns it.
+
+        Raises:
+            PatroniUnreachableError: None of the nodes gives a valid answer.
+        """
         return self._get_any("config", via, read_config)
 
     def refusal(self, node: str, sender: str | None = None) -> str | None:
-        """The reason why the node's Patroni refuses changes that ``patronictl`` on the node ``sender`` (by default, on
-        the same one) sends; ``None`` if it accepts them.
+        """Test whether a node's REST API accepts changes from ``patronictl``.
 
-        It gets an empty change, which has no effect: Patroni checks the sender before the contents (``check_access`` in
-        api.py; without a length, 411). Also ``None`` if it does not answer.
+        The test sends an empty change, which has no effect: Patroni checks the sender before the contents
+        (``check_access`` in api.py), and then answers 411 because the request has no length.
+
+        Args:
+            node: The node that receives the request.
+            sender: The node whose ``patronictl`` credentials are used; by default ``node``.
+
+        Returns:
+            The reason for the refusal, or None if Patroni accepts the sender or does not answer.
         """
         if not bridge_is_up(self._topology):
             return None
@@ -161,74 +246,109 @@ class Patroni:
             )
         except httpx.HTTPError as error:
             return str(error) if is_of_tls(error) else None
-        return _said(answer) if answer.status_code in REFUSED else None
+        return _status_and_body(answer) if answer.status_code in REFUSED else None
 
     def patch_config(self, changes: dict[str, Any]) -> dict[str, Any]:
-        """Change the dynamic configuration as ``edit-config`` does (``None`` removes a key); returns the new one.
+        """Change the dynamic configuration, as ``patronictl edit-config`` does.
 
-        Raises :class:`PatroniUnreachableError`, also where Patroni refuses the changes.
+        Args:
+            changes: The keys to set, nested as in the configuration. None removes a key.
+
+        Returns:
+            The new configuration.
+
+        Raises:
+            PatroniUnreachableError: Patroni does not answer, or refuses the changes.
         """
         return self._write("PATCH", "config", changes)
 
     def switchover(self, candidate: str, timeout: float = 60) -> None:
-        """Switch over to ``candidate`` and wait until it is the leader. Nothing happens if it already is.
+        """Switch over to a node and wait until it is the leader. Nothing happens if it already is.
 
-        ``timeout`` is the time limit in seconds for Patroni to accept, and again for the new leader.
+        The request is repeated while Patroni can't serve it yet (503): after the loss of an etcd node, the leader first
+        has to find another one.
 
-        The request is repeated if Patroni can't serve it yet (503): after the loss of an etcd node, the leader first
-        has to find another one. Raises :class:`PatroniUnreachableError` and :class:`WaitTimeoutError`.
+        Args:
+            candidate: The name of the node to promote.
+            timeout: Seconds for Patroni to accept the request, and as many again for the new leader to run.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
+            PatroniUnreachableError: Patroni does not answer, or refuses the switchover.
+            WaitTimeoutError: One of the two waits timed out.
         """
         self._topology.node(candidate)
-        refused = ""
+        last_refusal = ""
 
-        def accepted() -> bool:
-            nonlocal refused
-            seen = self.cluster()
-            leader = seen.leader.name if seen.leader else None
-            names = {member.node: member.name for member in seen.members}
-            if seen.leader and seen.leader.node == candidate:
+        def request_switchover() -> bool:
+            nonlocal last_refusal
+            cluster = self.cluster()
+            leader = cluster.leader.name if cluster.leader else None
+            names = {member.node: member.name for member in cluster.members}
+            if cluster.leader and cluster.leader.node == candidate:
                 return True
             try:
                 body = {"leader": leader, "candidate": names.get(candidate, candidate)}
                 self._write("POST", "switchover", body, timeout=timeout)
             except PatroniUnreachableError as error:
-                refused = error.reason
+                last_refusal = error.reason
                 if error.status != httpx.codes.SERVICE_UNAVAILABLE:
                     raise
                 return False
             return True
 
-        what = tr("Patroni to accept a switchover to {candidate}", candidate=candidate)
-        wait_until(accepted, what=what, timeout=timeout, every=1.0, seen=lambda: refused)
+        description = tr("Patroni to accept a switchover to {candidate}", candidate=candidate)
+        wait_until(request_switchover, what=description, timeout=timeout, every=1.0, seen=lambda: last_refusal)
         self.wait_for_leader(candidate, timeout=timeout)
 
     def reinitialize(self, node: str) -> None:
-        """Rebuild the member from the leader; its data directory is removed. Patroni does this after its answer.
+        """Rebuild a member from the leader, which removes its data directory.
 
-        https://patroni.readthedocs.io/en/latest/rest_api.html#reinitialize-endpoint
+        Patroni answers first and rebuilds afterwards
+        (https://patroni.readthedocs.io/en/latest/rest_api.html#reinitialize-endpoint).
 
-        Raises :class:`PatroniUnreachableError`, also where the member refuses (it is the leader, or there is none).
+        Args:
+            node: The name of the member's node.
+
+        Raises:
+            PatroniUnreachableError: The member does not answer, or refuses because it is the leader or there is none.
         """
         self._request("POST", node, "reinitialize", {"force": True}, REINITIALIZE_SECONDS)
 
     def wait_for_leader(self, *names: str, timeout: float = 60) -> str:
-        """Wait until one of ``names`` (by default any member) is the running leader, and return its name.
+        """Wait until the cluster has a running leader.
 
-        Raises :class:`WaitTimeoutError` after ``timeout`` seconds.
+        Args:
+            *names: The nodes that are accepted as the leader; by default any.
+            timeout: Seconds to wait.
+
+        Returns:
+            The name of the leader's node.
+
+        Raises:
+            WaitTimeoutError: There is no such leader after ``timeout``.
         """
 
         def leads(cluster: Cluster) -> str | None:
             leader = self.running_leader(cluster)
             return leader if not names or leader in names else None
 
-        what = tr("{names} to become leader", names=tr(" or ").join(names)) if names else tr("a leader")
-        return self._wait_for(leads, what, timeout)
+        description = tr("{names} to become leader", names=tr(" or ").join(names)) if names else tr("a leader")
+        return self._wait_for(leads, description, timeout)
 
     def wait_for_healthy(self, *expected: str, timeout: float = 60, replicas: int | None = None) -> Cluster:
-        """Wait until the ``expected`` nodes are leader or stream, by default all whose Patroni runs this cluster.
+        """Wait until the cluster is healthy, according to both the DCS and the members.
 
-        With ``replicas``: wait for so many of them, and for each listed one. Both the DCS and the members must confirm
-        it. Raises :class:`WaitTimeoutError` after ``timeout`` seconds.
+        Args:
+            *expected: The nodes that must lead or stream; by default all whose Patroni runs this cluster.
+            timeout: Seconds to wait.
+            replicas: If given, wait instead for at least so many streaming replicas, and for every listed member.
+
+        Returns:
+            The healthy cluster.
+
+        Raises:
+            WaitTimeoutError: The cluster is not healthy after ``timeout``.
         """
 
         def healthy(cluster: Cluster) -> Cluster | None:
@@ -237,69 +357,68 @@ class Patroni:
             return cluster if enough and self.is_healthy(cluster, nodes) else None
 
         if replicas is None:
-            what = tr("the cluster {scope} to be healthy", scope=self.scope)
+            description = tr("the cluster {scope} to be healthy", scope=self.scope)
         else:
-            what = tr("a leader with {wanted} streaming replicas", wanted=replicas)
-        return self._wait_for(healthy, what, timeout)
+            description = tr("a leader with {wanted} streaming replicas", wanted=replicas)
+        return self._wait_for(healthy, description, timeout)
 
-    def _wait_for(self, holds: Callable[[Cluster], T | None], what: str, timeout: float) -> T:
-        """Wait until ``holds`` is true for the cluster; an error has the cluster's last state, or who did not
-        answer."""
-        last = ""
+    def _wait_for(self, condition: Callable[[Cluster], T | None], description: str, timeout: float) -> T:
+        """Return the first result of ``condition`` for the cluster. A timeout reports its last state or error."""
+        last_state = ""
 
-        def look() -> T | None:
-            nonlocal last
+        def poll() -> T | None:
+            nonlocal last_state
             try:
                 cluster = self.cluster()
             except PatroniUnreachableError as error:
-                last = str(error)
+                last_state = str(error)
                 return None
-            last = str(cluster)
-            return holds(cluster)
+            last_state = str(cluster)
+            return condition(cluster)
 
-        return wait_until(look, what=what, timeout=timeout, seen=lambda: last)
+        return wait_until(poll, what=description, timeout=timeout, seen=lambda: last_state)
 
     def _get_any(self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
-        """The answer of a node that is up to date.
+        """Return the answer to a GET request, from a node that is up to date.
 
-        It is asked for the cluster first: that makes Patroni read the DCS, and it answers the rest from what it read
-        last (``do_GET_config`` in api.py), which may be the round before.
+        The node is first asked for the cluster. That makes Patroni read the DCS; it answers other requests from its
+        last reading (``do_GET_config`` in api.py), which may date from the previous HA loop cycle.
         """
         node, _ = self._up_to_date(via)
         return self._get(node, path, read)
 
     def _up_to_date(self, via: tuple[str, ...]) -> tuple[str, Cluster]:
-        """A node that is not cut off, and the cluster as it reads it in the DCS.
+        """Return a node that is not partitioned from the others, and the cluster as that node reads it in the DCS.
 
-        A node that was cut off with a minority of etcd still reads there what was true before the cut. So if the leader
-        that it sees is one of ``via`` and answers that it has stepped down, the next node is asked.
+        On the minority side of a network partition, a node still reads the state from before the partition. So if the
+        leader that it lists is one of ``via`` and reports that it has stepped down, the next node is queried.
         """
-        asked = sorted(via or self._topology.postgres, key=lambda node: node != self._answered)
+        nodes = sorted(via or self._topology.postgres, key=lambda node: node != self._preferred_node)
         outdated: tuple[str, Cluster] | None = None
         failure: PatroniUnreachableError | None = None
-        for node in asked:
+        for node in nodes:
             try:
-                seen = self._cluster_on(node)
+                cluster = self._cluster_on(node)
             except PatroniUnreachableError as error:
                 failure = failure if isinstance(failure, PatroniRefusedError) else error
                 continue
-            leader = seen.leader.node if seen.leader else None
-            if len(asked) == 1 or leader not in asked or self._leads(leader) is not False:
-                self._answered = node
-                return node, seen
-            outdated = outdated or (node, seen)
+            leader = cluster.leader.node if cluster.leader else None
+            if len(nodes) == 1 or leader not in nodes or self._leads(leader) is not False:
+                self._preferred_node = node
+                return node, cluster
+            outdated = outdated or (node, cluster)
         if outdated is None:
             assert failure is not None
             raise failure
         return outdated
 
     def _cluster_on(self, node: str) -> Cluster:
-        names = {each.address: each.name for each in self._topology.nodes}
-        seen = self._get(node, "cluster", lambda document: read_cluster(document, self.scope, names))
-        if seen.scope != self.scope:
-            reason = tr("it runs the cluster {scope}, not {own_scope}", scope=seen.scope, own_scope=self.scope)
+        names = {spec.address: spec.name for spec in self._topology.nodes}
+        cluster = self._get(node, "cluster", lambda document: read_cluster(document, self.scope, names))
+        if cluster.scope != self.scope:
+            reason = tr("it runs the cluster {scope}, not {own_scope}", scope=cluster.scope, own_scope=self.scope)
             raise PatroniUnreachableError(node, reason, self._topology.lab)
-        return seen
+        return cluster
 
     def _get(self, node: str, path: str, read: Callable[[Any], T]) -> T:
         lab = self._topology.lab
@@ -311,11 +430,11 @@ class Patroni:
             raise PatroniUnreachableError(node, tr("its answer is not JSON"), lab) from error
 
     def _write(self, method: str, path: str, body: dict[str, Any], timeout: float = 10) -> dict[str, Any]:
-        seen = self.cluster()
-        asked = [member.node for member in (seen.leader, *seen.members) if member]
-        node = next((node for node in asked if node in self._topology.names), self._topology.postgres[0])
+        cluster = self.cluster()
+        nodes = [member.node for member in (cluster.leader, *cluster.members) if member]
+        node = next((node for node in nodes if node in self._topology.names), self._topology.postgres[0])
         answer = self._request(method, node, path, body, timeout)
-        self._answered = node  # the others hear of the change some milliseconds later
+        self._preferred_node = node  # the others hear of the change some milliseconds later
         try:
             return read_config(answer.json())
         except ValueError:
@@ -334,11 +453,11 @@ class Patroni:
         except httpx.HTTPError as error:
             raise PatroniUnreachableError(node, str(error), lab) from error
         if answer.status_code in REFUSED:
-            raise PatroniRefusedError(node, _said(answer), lab)
+            raise PatroniRefusedError(node, _status_and_body(answer), lab)
         if answer.is_error:
-            raise PatroniUnreachableError(node, _said(answer), lab, answer.status_code)
+            raise PatroniUnreachableError(node, _status_and_body(answer), lab, answer.status_code)
         return answer
 
 
-def _said(answer: httpx.Response) -> str:
+def _status_and_body(answer: httpx.Response) -> str:
     return f"{answer.status_code} {answer.text.strip()[:200]}".strip()

@@ -1,6 +1,6 @@
 """Converts the answers of Patroni's REST API to types, tolerating other versions and proxies.
 
-A field of the wrong type counts as missing; only a document of the wrong kind is a :class:`BadAnswerError`.
+A field of the wrong type counts as missing; only a document of the wrong kind is a ``BadAnswerError``.
 
 Fields: https://patroni.readthedocs.io/en/latest/rest_api.html
 """
@@ -22,8 +22,15 @@ class BadAnswerError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class HistoryLine:
-    """The end of a timeline: the position where the next one begins, the reason, the time (ISO 8601) and the new
-    leader."""
+    """The end of one timeline, as ``GET /history`` lists it.
+
+    Attributes:
+        timeline: The timeline that ended.
+        lsn: The WAL position, in bytes, at which the next timeline begins.
+        reason: PostgreSQL's reason for the switch.
+        at: The time of the switch in ISO 8601, or None if unknown.
+        new_leader: The member that was promoted, or None if unknown.
+    """
 
     timeline: int
     lsn: int
@@ -33,22 +40,41 @@ class HistoryLine:
 
 
 def read_cluster(document: object, scope: str, nodes: Mapping[str, str] = MappingProxyType({})) -> Cluster:
-    """The answer to ``GET /cluster``; ``scope`` is used if it names none. ``nodes``: their names by address.
+    """Convert the answer to ``GET /cluster``.
 
-    Raises :class:`BadAnswerError`.
+    Args:
+        document: The decoded JSON.
+        scope: The cluster's name, used if the answer has none.
+        nodes: The names of the lab's nodes, by IP address.
+
+    Returns:
+        The cluster, without members that have no name.
+
+    Raises:
+        BadAnswerError: The document is not a mapping.
     """
     if not isinstance(document, Mapping):
-        raise _not("/cluster", document)
-    listed = document.get("members")
-    members = (_member(each, nodes) for each in listed) if isinstance(listed, list) else ()
-    named = _text(document.get("scope"))
-    return Cluster(named or scope, tuple(each for each in members if each), document.get("pause") is True)
+        raise _bad_answer("/cluster", document)
+    entries = document.get("members")
+    members = (_member(entry, nodes) for entry in entries) if isinstance(entries, list) else ()
+    own_scope = _text(document.get("scope"))
+    return Cluster(own_scope or scope, tuple(member for member in members if member), document.get("pause") is True)
 
 
 def read_history(document: object) -> list[HistoryLine]:
-    """The answer to ``GET /history``: its readable lines, the oldest first. Raises :class:`BadAnswerError`."""
+    """Convert the answer to ``GET /history``.
+
+    Args:
+        document: The decoded JSON.
+
+    Returns:
+        The readable lines, the oldest first.
+
+    Raises:
+        BadAnswerError: The document is not a list.
+    """
     if not isinstance(document, list):
-        raise _not("/history", document)
+        raise _bad_answer("/history", document)
     lines = []
     for line in document:
         if not isinstance(line, list) or len(line) < 3:
@@ -61,13 +87,23 @@ def read_history(document: object) -> list[HistoryLine]:
 
 
 def read_config(document: object) -> dict[str, Any]:
-    """The answer to ``GET /config``. Raises :class:`BadAnswerError`."""
+    """Validate the answer to ``GET /config``.
+
+    Args:
+        document: The decoded JSON.
+
+    Returns:
+        The document itself.
+
+    Raises:
+        BadAnswerError: The document is not a mapping.
+    """
     if not isinstance(document, dict):
-        raise _not("/config", document)
+        raise _bad_answer("/config", document)
     return document
 
 
-_OF_A_NODE: Mapping[str, type | tuple[type, ...]] = {
+_STATUS_FIELD_TYPES: Mapping[str, type | tuple[type, ...]] = {
     "state": str, "role": str, "timeline": int, "xlog": dict, "replication_state": str, "postmaster_start_time": str,
     "pending_restart": bool, "pause": bool, "tags": dict, "replication": list, "database_system_identifier": str,
     "patroni": dict,
@@ -75,52 +111,75 @@ _OF_A_NODE: Mapping[str, type | tuple[type, ...]] = {
 
 
 def read_status(document: object) -> dict[str, Any] | None:
-    """The answer to ``GET /patroni``: the fields with their type; None if it is another kind of document.
+    """Validate the answer to ``GET /patroni``.
 
-    A field of a wrong type is left out. In ``xlog`` positions are whole numbers; in ``replication`` each is a mapping.
+    Args:
+        document: The decoded JSON.
+
+    Returns:
+        The document without fields of the wrong type, or None if it is not a mapping. The positions in ``xlog`` are
+        integers, and the items of ``replication`` are mappings.
     """
     if not isinstance(document, dict):
         return None
-    kept = {name: value for name, value in document.items() if _has_its_type(name, value)}
-    if "xlog" in kept:
-        kept["xlog"] = {
+    status = {name: value for name, value in document.items() if _has_its_type(name, value)}
+    if "xlog" in status:
+        status["xlog"] = {
             name: value
-            for name, value in kept["xlog"].items()
+            for name, value in status["xlog"].items()
             if not name.endswith("location") or integer(value) is not None
         }
-    if "replication" in kept:
-        kept["replication"] = [each for each in kept["replication"] if isinstance(each, dict)]
-    return kept
+    if "replication" in status:
+        status["replication"] = [sender for sender in status["replication"] if isinstance(sender, dict)]
+    return status
 
 
 def streamed_to(status: Mapping[str, Any]) -> list[str | None]:
-    """The name of each replica that streams from the node with this status (:func:`read_status`)."""
+    """List the replicas that stream from a node.
+
+    Args:
+        status: The node's status, from ``read_status``.
+
+    Returns:
+        The ``application_name`` of each replica; None for one without a name.
+    """
     senders = status.get("replication", ())
-    return [_text(each.get("application_name")) for each in senders if each.get("state") == "streaming"]
+    return [_text(sender.get("application_name")) for sender in senders if sender.get("state") == "streaming"]
 
 
 def _has_its_type(name: str, value: object) -> bool:
-    wanted = _OF_A_NODE.get(name)
-    if wanted is int:
+    expected_type = _STATUS_FIELD_TYPES.get(name)
+    if expected_type is int:
         return integer(value) is not None
-    return wanted is None or isinstance(value, wanted)
+    return expected_type is None or isinstance(value, expected_type)
 
 
-def _member(written: object, nodes: Mapping[str, str]) -> Member | None:
-    """A member; None if it has no name."""
-    if not isinstance(written, Mapping) or not _text(written.get("name")):
+def _member(entry: object, nodes: Mapping[str, str]) -> Member | None:
+    """Return the member for one entry of the list, or None if the entry has no name."""
+    if not isinstance(entry, Mapping) or not _text(entry.get("name")):
         return None
-    tags = written.get("tags")
+    tags = entry.get("tags")
     return Member(
-        name=written["name"], role=_text(written.get("role")) or "", state=_text(written.get("state")) or "",
-        timeline=integer(written.get("timeline")), lag_bytes=integer(written.get("lag")),
-        node=nodes.get(_text(written.get("host")) or "", ""),
-        pending_restart=bool(written.get("pending_restart", False)),
+        name=entry["name"],
+        role=_text(entry.get("role")) or "",
+        state=_text(entry.get("state")) or "",
+        timeline=integer(entry.get("timeline")),
+        lag_bytes=integer(entry.get("lag")),
+        node=nodes.get(_text(entry.get("host")) or "", ""),
+        pending_restart=bool(entry.get("pending_restart", False)),
         tags=dict(tags) if isinstance(tags, Mapping) else {},
-    )  # fmt: skip
+    )
 
 
 def integer(value: object) -> int | None:
+    """Accept a JSON value only if it is an integer.
+
+    Args:
+        value: Any decoded JSON value.
+
+    Returns:
+        The value, or None if it is of another type, including a boolean.
+    """
     return value if isinstance(value, int) and not isinstance(value, bool) else None
 
 
@@ -128,6 +187,6 @@ def _text(value: object) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def _not(path: str, document: object) -> BadAnswerError:
+def _bad_answer(path: str, document: object) -> BadAnswerError:
     kind = type(document).__name__
     return BadAnswerError(tr("its answer to GET {path} is not Patroni's: a {kind}", path=path, kind=kind))

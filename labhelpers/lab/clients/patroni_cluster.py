@@ -1,4 +1,4 @@
-"""One of a lab's Patroni clusters, with everything that belongs to a cluster and not to the lab."""
+"""Bundles the Patroni and etcd clients for one of a lab's clusters."""
 
 from __future__ import annotations
 
@@ -9,11 +9,18 @@ from labhelpers.lab.nodes.topology import Topology
 
 
 class PatroniCluster:
-    """The cluster of that ``scope``. Each call asks it again. ``patroni`` and ``etcd`` are its own clients.
+    """One Patroni cluster of a lab. Each call queries the cluster again.
 
-    >>> standby = lab.cluster("17-dr")
-    >>> standby.leader_key().holder, standby.health().ok
-    ('pg-3', True)
+    Example::
+
+        standby = lab.cluster("17-dr")
+        standby.leader_key().holder  # 'pg-3'
+        standby.health().ok  # True
+
+    Attributes:
+        scope: The cluster's name.
+        patroni: The client for its REST API.
+        etcd: The client for its keys in etcd.
     """
 
     def __init__(self, topology: Topology, scope: str) -> None:
@@ -22,16 +29,37 @@ class PatroniCluster:
         self.etcd = Etcd(topology, scope)
 
     def now(self) -> Cluster:
-        """The cluster's present state. Raises :class:`PatroniUnreachableError`, also if no node runs this cluster."""
+        """Read the cluster's present state.
+
+        Returns:
+            The cluster as the DCS lists it.
+
+        Raises:
+            PatroniUnreachableError: No node answers, or none runs this cluster.
+        """
         return self.patroni.cluster()
 
     def leader_key(self) -> LeaderKey | None:
-        """The leader key in etcd; None if nobody holds it. Raises :class:`EtcdUnreachableError`."""
+        """Read the cluster's leader key in etcd.
+
+        Returns:
+            The key, or None if nobody holds it.
+
+        Raises:
+            EtcdUnreachableError: No etcd member serves the read.
+        """
         return self.etcd.leader_key()
 
     def health(self, *expected: str) -> Health:
-        """The health of the ``expected`` nodes, by default of all whose Patroni runs this cluster.
+        """Evaluate the cluster's present health.
 
-        Raises :class:`PatroniUnreachableError`.
+        Args:
+            *expected: The nodes that should take part; by default all whose Patroni runs this cluster.
+
+        Returns:
+            The working members, and the expected nodes that do not work.
+
+        Raises:
+            PatroniUnreachableError: No node answers, or none runs this cluster.
         """
         return self.patroni.health(self.now(), expected)

@@ -26,7 +26,12 @@ OK = 0
 
 
 class BackupInfoUnreadableError(LabError):
-    """pgBackRest did not list the repository's contents."""
+    """The output of ``pgbackrest info`` is missing or can't be parsed.
+
+    Attributes:
+        node: The backup server's name.
+        why: The reason, in words.
+    """
 
     def __init__(self, node: str, why: str) -> None:
         self.node, self.why = node, why
@@ -37,14 +42,21 @@ class BackupInfoUnreadableError(LabError):
 
 @dataclass(frozen=True, slots=True)
 class Backup:
-    """One backup: ``kind`` is ``full``, ``diff`` or ``incr``."""
+    """One backup in the repository.
+
+    Attributes:
+        label: pgBackRest's name for it.
+        kind: ``full``, ``diff`` or ``incr``.
+        started_at: The time at which it began, in UTC.
+        wal_stop: The name of its last WAL segment.
+        failed: Whether pgBackRest found a page whose checksum is wrong.
+    """
 
     label: str
     kind: str
     started_at: datetime
     wal_stop: str
     failed: bool
-    """pgBackRest found a page whose checksum is wrong."""
 
     @property
     def timeline(self) -> int:
@@ -54,7 +66,15 @@ class Backup:
 
 @dataclass(frozen=True, slots=True)
 class Stanza:
-    """The repository's contents for one cluster. Without backups ``status_code`` is 2, without stanza 1."""
+    """The repository's contents for one cluster.
+
+    Attributes:
+        name: The stanza's name.
+        status_code: 0 if it is usable, 1 if it does not exist, 2 if it has no backups.
+        status: pgBackRest's message for that code.
+        system_id: The system identifier of its latest database, or None if it has none.
+        backups: Its backups, the oldest first.
+    """
 
     name: str
     status_code: int
@@ -64,21 +84,36 @@ class Stanza:
 
     @property
     def is_ok(self) -> bool:
+        """Whether the stanza's archive and backups are usable."""
         return self.status_code == OK
 
     @property
     def last(self) -> Backup | None:
+        """The latest backup, or None if there is none."""
         return self.backups[-1] if self.backups else None
 
     def of_kind(self, kind: str) -> tuple[Backup, ...]:
+        """Select the backups of one type.
+
+        Args:
+            kind: ``full``, ``diff`` or ``incr``.
+
+        Returns:
+            Those backups, the oldest first.
+        """
         return tuple(backup for backup in self.backups if backup.kind == kind)
 
 
 class PgBackRest:
-    """pgBackRest of a lab.
+    """A client that reads a lab's pgBackRest repository.
 
-    >>> lab.pgbackrest.stanza().last.kind
-    'full'
+    Example::
+
+        lab.pgbackrest.stanza().last.kind  # 'full'
+
+    Args:
+        topology: The topology that names the backup server.
+        nodes: Runs commands on that server.
     """
 
     def __init__(self, topology: Topology, nodes: Nodes) -> None:
@@ -86,45 +121,77 @@ class PgBackRest:
         self._nodes = nodes
 
     def info(self) -> tuple[Stanza, ...]:
-        """Every stanza in the repository. Raises :class:`BackupInfoUnreadableError`."""
+        """Run ``pgbackrest info`` on the backup server.
+
+        Returns:
+            Every stanza in the repository.
+
+        Raises:
+            BackupInfoUnreadableError: The command failed, or its output can't be parsed.
+        """
         node = self._topology.backup[0]
         try:
-            said = self._nodes[node].run(
+            output = self._nodes[node].run(
                 "pgbackrest info --output=json --log-level-console=off", user=USER, timeout=TIMEOUT
             )
         except CommandFailedError as error:
             (result,) = error.results
-            words = (result.stderr or result.stdout).strip().splitlines()
+            lines = (result.stderr or result.stdout).strip().splitlines()
             raise BackupInfoUnreadableError(
-                node, result.error or (words[-1] if words else str(result.exited))
+                node, result.error or (lines[-1] if lines else str(result.exited))
             ) from error
-        return parse_info(said.stdout, node)
+        return parse_info(output.stdout, node)
 
     def stanza(self, name: str = STANZA) -> Stanza | None:
-        """The stanza of that name, ``None`` if the repository has none. Raises :class:`BackupInfoUnreadableError`."""
+        """Read one stanza.
+
+        Args:
+            name: The stanza's name.
+
+        Returns:
+            The stanza, or None if the repository does not have it.
+
+        Raises:
+            BackupInfoUnreadableError: ``pgbackrest info`` failed, or its output can't be parsed.
+        """
         return next((stanza for stanza in self.info() if stanza.name == name and stanza.status_code != 1), None)
 
 
 def parse_info(text: str, node: str = "backup") -> tuple[Stanza, ...]:
-    """The stanzas in the output of ``info --output=json``. Raises :class:`BackupInfoUnreadableError`."""
+    """Parse the output of ``pgbackrest info --output=json``.
+
+    Args:
+        text: The output.
+        node: The node that printed it, for the error message.
+
+    Returns:
+        The stanzas that it lists.
+
+    Raises:
+        BackupInfoUnreadableError: The text is not such output.
+    """
     try:
-        return tuple(_stanza(written) for written in json.loads(text))
+        return tuple(_stanza(entry) for entry in json.loads(text))
     except (ValueError, KeyError, TypeError) as error:
         raise BackupInfoUnreadableError(node, f"{type(error).__name__}: {error}") from error
 
 
-def _stanza(written: dict[str, Any]) -> Stanza:
-    databases = written.get("db") or []
+def _stanza(entry: dict[str, Any]) -> Stanza:
+    databases = entry.get("db") or []
     return Stanza(
-        name=written["name"], status_code=written["status"]["code"], status=written["status"]["message"],
+        name=entry["name"],
+        status_code=entry["status"]["code"],
+        status=entry["status"]["message"],
         system_id=databases[-1].get("system-id") if databases else None,
-        backups=tuple(_backup(each) for each in written.get("backup") or ()),
-    )  # fmt: skip
+        backups=tuple(_backup(backup) for backup in entry.get("backup") or ()),
+    )
 
 
-def _backup(written: dict[str, Any]) -> Backup:
+def _backup(entry: dict[str, Any]) -> Backup:
     return Backup(
-        label=written["label"], kind=written["type"],
-        started_at=datetime.fromtimestamp(written["timestamp"]["start"], UTC),
-        wal_stop=written["archive"]["stop"], failed=bool(written.get("error")),
-    )  # fmt: skip
+        label=entry["label"],
+        kind=entry["type"],
+        started_at=datetime.fromtimestamp(entry["timestamp"]["start"], UTC),
+        wal_stop=entry["archive"]["stop"],
+        failed=bool(entry.get("error")),
+    )

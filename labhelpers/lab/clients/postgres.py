@@ -1,5 +1,7 @@
-"""Connects to the databases as an application does: with libpq over the lab's network, as the role ``app`` of chapter
-04."""
+"""Connects to the PostgreSQL nodes as an application does.
+
+It uses libpq over the lab's network, by default as the role ``app`` of chapter 04.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +35,12 @@ SessionAttributes = Literal["any", "read-write", "read-only", "primary", "standb
 
 
 class SqlError(LabError):
-    """PostgreSQL refused a statement; ``sqlstate`` is its code."""
+    """PostgreSQL refused a statement.
+
+    Attributes:
+        node: The node that ran it.
+        sqlstate: The SQLSTATE code, or None if the error has none.
+    """
 
     def __init__(self, node: str, message: str, sqlstate: str | None) -> None:
         self.node, self.sqlstate = node, sqlstate
@@ -41,9 +48,15 @@ class SqlError(LabError):
 
 
 class Postgres:
-    """The databases of a lab.
+    """A client for the PostgreSQL nodes of a lab.
 
-    >>> columns, rows = lab.postgres.query("pg-1", "select pg_is_in_recovery()")
+    Example::
+
+        columns, rows = lab.postgres.query("pg-1", "select pg_is_in_recovery()")
+
+    Args:
+        topology: The lab's topology.
+        secret: Returns the password of a role, given its name.
     """
 
     def __init__(self, topology: Topology, secret: Callable[[str], str]) -> None:
@@ -51,46 +64,93 @@ class Postgres:
         self._secret = secret
 
     def conninfo(
-        self, nodes: Sequence[str] | None = None, *, attributes: SessionAttributes = "any",
-        user: str = CLIENT_ROLE, dbname: str = CLIENT_DATABASE,
-    ) -> str:  # fmt: skip
-        """The connection string for one of ``nodes`` (by default all database nodes). It contains a password.
+        self,
+        nodes: Sequence[str] | None = None,
+        *,
+        attributes: SessionAttributes = "any",
+        user: str = CLIENT_ROLE,
+        dbname: str = CLIENT_DATABASE,
+    ) -> str:
+        """Build a libpq connection string.
 
-        Each node in turn gets :data:`CONNECT_TIMEOUT`. Raises :class:`UnknownNodeError`.
+        libpq tries the nodes in turn, for ``CONNECT_TIMEOUT`` seconds each.
+
+        Args:
+            nodes: The nodes' names; by default all PostgreSQL nodes.
+            attributes: The value of ``target_session_attrs``.
+            user: The role to log in as.
+            dbname: The database to connect to.
+
+        Returns:
+            The connection string, which contains the password.
+
+        Raises:
+            UnknownNodeError: The lab lacks one of the nodes.
         """
         from psycopg.conninfo import make_conninfo
 
         forget_libpq()
         hosts = [self._topology.node(name) for name in nodes or self._topology.postgres]
         return make_conninfo(
-            host=",".join(host.name for host in hosts), hostaddr=",".join(host.address for host in hosts),
-            port=self._topology.port, user=user, dbname=dbname, password=self._secret(user),
-            connect_timeout=CONNECT_TIMEOUT, target_session_attrs=attributes, application_name="workshop", **LIBPQ,
-        )  # fmt: skip
+            host=",".join(host.name for host in hosts),
+            hostaddr=",".join(host.address for host in hosts),
+            port=self._topology.port,
+            user=user,
+            dbname=dbname,
+            password=self._secret(user),
+            connect_timeout=CONNECT_TIMEOUT,
+            target_session_attrs=attributes,
+            application_name="workshop",
+            **LIBPQ,
+        )
 
     def connect(
-        self, *nodes: str, attributes: SessionAttributes = "any", user: str = CLIENT_ROLE,
-        dbname: str = CLIENT_DATABASE,
-    ) -> psycopg.Connection[Any]:  # fmt: skip
-        """A connection to one of ``nodes``, in autocommit mode. Raises :class:`PostgresUnreachableError`."""
+        self, *nodes: str, attributes: SessionAttributes = "any", user: str = CLIENT_ROLE, dbname: str = CLIENT_DATABASE
+    ) -> psycopg.Connection[Any]:
+        """Connect to the first of several nodes that is suitable.
+
+        Args:
+            *nodes: The nodes' names; by default all PostgreSQL nodes.
+            attributes: The value of ``target_session_attrs``.
+            user: The role to log in as.
+            dbname: The database to connect to.
+
+        Returns:
+            A connection in autocommit mode, which the caller closes.
+
+        Raises:
+            PostgresUnreachableError: No node accepts the connection.
+        """
         import psycopg
 
-        asked, lab = ", ".join(nodes or self._topology.postgres), self._topology.lab
+        node_list, lab = ", ".join(nodes or self._topology.postgres), self._topology.lab
         if not bridge_is_up(self._topology):
-            raise PostgresUnreachableError(asked, tr("the lab's network is down"), lab)
+            raise PostgresUnreachableError(node_list, tr("the lab's network is down"), lab)
         try:
             return psycopg.connect(
                 self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname), autocommit=True
             )
         except psycopg.OperationalError as error:
-            raise PostgresUnreachableError(asked, " ".join(str(error).split()), lab) from error
+            raise PostgresUnreachableError(node_list, " ".join(str(error).split()), lab) from error
 
     def query(
         self, node: str, sql: str, *, user: str = CLIENT_ROLE, dbname: str = CLIENT_DATABASE, timeout: float = 20
     ) -> tuple[list[str], list[tuple[Any, ...]]]:
-        """Run statements on one node: returns the columns and rows of the last one that has any.
+        """Run SQL on one node, in a new connection.
 
-        They may take ``timeout`` seconds. Raises :class:`PostgresUnreachableError` and :class:`SqlError`.
+        Args:
+            node: The name of a PostgreSQL node.
+            sql: One or more statements.
+            user: The role to log in as.
+            dbname: The database to connect to.
+            timeout: Seconds that the statements may take.
+
+        Returns:
+            The column names and rows of the last statement that returns a result set; two empty lists if none does.
+
+        Raises:
+            PostgresUnreachableError: The node refuses the connection, or stops answering.
+            SqlError: A statement failed or reached ``statement_timeout``.
         """
         import psycopg
 
@@ -107,37 +167,58 @@ class Postgres:
         return columns, rows
 
     def is_in_recovery(self, node: str) -> bool:
-        """Whether the node's instance is read-only. Raises :class:`PostgresUnreachableError`."""
+        """Query ``pg_is_in_recovery()``.
+
+        Args:
+            node: The name of a PostgreSQL node.
+
+        Returns:
+            True if its instance is in recovery, and so read-only.
+
+        Raises:
+            PostgresUnreachableError: The node refuses the connection, or stops answering.
+        """
         _, rows = self.query(node, "select pg_is_in_recovery()")
         return bool(rows[0][0])
 
 
 @contextmanager
 def answer_within(connection: psycopg.Connection[Any], node: str, timeout: float) -> Iterator[None]:
-    """Limit the wait for answers in this block to ``timeout`` seconds; then :class:`PostgresUnreachableError` is
-    raised.
+    """Limit the wait for a server's answers in a ``with`` block.
 
-    The server has the same limit, but a node that freezes can't end its statement, and its kernel still acknowledges
-    TCP packets. So the socket is shut down from here, which libpq reports as a lost connection.
+    The server gets the limit as ``statement_timeout``. But a frozen node can't end its statement, and its kernel still
+    acknowledges TCP packets. So ``GRACE_SECONDS`` later the socket is shut down from here, which libpq reports as a
+    lost connection.
+
+    Args:
+        connection: The open connection that the block uses.
+        node: The server's name, for the error message.
+        timeout: The limit in seconds.
+
+    Yields:
+        Nothing, once the limit is set.
+
+    Raises:
+        PostgresUnreachableError: The server did not answer in time. The connection is then closed.
     """
     import psycopg
 
-    ours = socket.socket(fileno=os.dup(connection.fileno()))
-    late = threading.Event()
+    own_socket = socket.socket(fileno=os.dup(connection.fileno()))
+    timed_out = threading.Event()
 
-    def cut() -> None:
-        late.set()
+    def shut_down() -> None:
+        timed_out.set()
         with suppress(OSError):  # the other side closed it first
-            ours.shutdown(socket.SHUT_RDWR)
+            own_socket.shutdown(socket.SHUT_RDWR)
 
-    timer = threading.Timer(timeout + GRACE_SECONDS, cut)
+    timer = threading.Timer(timeout + GRACE_SECONDS, shut_down)
     timer.daemon = True
     timer.start()
     try:
         connection.execute(f"set statement_timeout = {int(timeout * 1000)}")
         yield
     except psycopg.Error as error:
-        if not late.is_set():
+        if not timed_out.is_set():
             raise
         connection.close()
         seconds = f"{timeout + GRACE_SECONDS:g}"
@@ -145,7 +226,7 @@ def answer_within(connection: psycopg.Connection[Any], node: str, timeout: float
     finally:
         timer.cancel()
         timer.join()
-        ours.close()
+        own_socket.close()
 
 
 def _rows(cursor: psycopg.Cursor[Any]) -> tuple[list[str], list[tuple[Any, ...]]]:

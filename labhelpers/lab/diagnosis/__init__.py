@@ -1,19 +1,11 @@
-"""Finds out why a member does not follow the leader, and why there is no leader.
+"""Finds out why a member does not follow the leader, why there is no leader, and why etcd fails.
 
-**Invariant.** Nothing here changes the lab, and nothing is guessed: each :class:`Problem` is proved by Patroni's list,
-by a line of a log, or by positions and timelines. ``diverged`` is set only by PostgreSQL's or Patroni's own messages,
-by a position beyond the end of its timeline in the leader's history, or by the leader's WAL, if it has other records
-there. Healing deletes data for no other reason.
+Start with ``diagnose``, which examines the whole cluster.
 
-trouble          one problem, with the log line that proves it
-node_reports     a node's reports: its logs, its control file, its service
-members          why a member does not follow the leader
-replayed_wal     whether the leader's WAL has what a replica has replayed
-new_connections  whether PostgreSQL answers a new connection
-log_lines        the line of a member's logs that says why it fails
-no_leader        why there is no leader
-arbiters         whether etcd works as Patroni needs it
-examine          examines the whole cluster
+**Invariant.** Nothing here changes the lab, and nothing is guessed: each ``Problem`` is proved by Patroni's member
+list, by a log line, or by WAL positions and timelines. ``diverged`` is set only because of a message of PostgreSQL or
+Patroni, a position beyond the end of its timeline in the leader's history, or different records at that position in the
+leader's WAL. Healing deletes data for no other reason.
 """
 
 from __future__ import annotations

@@ -31,8 +31,8 @@ OUTSIDE = re.compile(
     r"has been permanently removed from the cluster|has already been bootstrapped|member count is unequal"
     r"|error validating peerURLs"
 )
-"""Its data, or the lack of it, does not match the others' cluster, which no restart will repair."""
-_GRAVE = ("error", "fatal", "panic")
+"""Matches messages that say that a node's data, or its lack of data, does not fit the cluster. No restart helps."""
+_ERROR_LEVELS = ("error", "fatal", "panic")
 
 LAST_RUN = (
     "run=$(systemctl show -P InvocationID etcd); "
@@ -49,7 +49,13 @@ exit 0
 
 @dataclass(frozen=True, slots=True)
 class ServiceReport:
-    """An arbiter's report on its etcd: systemd's states, and the decisive line of the log."""
+    """The state of the etcd service on one node.
+
+    Attributes:
+        enabled: Whether the systemd unit is enabled.
+        active: The output of ``systemctl is-active``.
+        line: The log line that best explains a failure; empty if there is none.
+    """
 
     enabled: bool = False
     active: str = ""
@@ -57,87 +63,127 @@ class ServiceReport:
 
     @property
     def is_outside(self) -> bool:
+        """Whether the log says that this etcd does not belong to the cluster of the other nodes."""
         return bool(OUTSIDE.search(self.line))
 
 
 def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
-    """The problems of etcd, as a whole or on one node.
+    """Return the problems of the etcd cluster and of its members.
 
-    A node that does not run is left out: its state says enough. An etcd that is not set up and belongs to no cluster is
-    not a problem but a step of a chapter.
+    Nodes that do not run are left out, because their state is explanation enough. An etcd that is not set up and
+    belongs to no cluster is not a problem but a step of a chapter.
+
+    Args:
+        etcd: The client for the lab's etcd.
+        nodes: Runs commands on the nodes whose etcd does not answer.
+        states: The container state of each node, by name.
+        topology: The lab's topology.
+
+    Returns:
+        The problems; empty if none is found.
     """
     running = [node for node in topology.etcd if states.get(node) == "running"]
     statuses, errors = statuses_of(etcd, running)
     refusals = {node: error.reason for node, error in errors.items() if isinstance(error, EtcdRefusedError)}
     leading = [status for status in statuses.values() if status.leader_id]
     members = _members(etcd, leading)
-    found = [*_as_a_whole(etcd, leading, topology)]
-    found += [_refuses(node if leading else None, reason, topology) for node, reason in refusals.items()]
-    silent = [node for node in running if node not in statuses and node not in refusals]
-    for node, report in _reports(nodes, silent).items():
+    problems = [*_cluster_problems(etcd, leading, topology)]
+    problems += [_refusal_problem(node if leading else None, reason, topology) for node, reason in refusals.items()]
+    unreachable = [node for node in running if node not in statuses and node not in refusals]
+    for node, report in _reports(nodes, unreachable).items():
         if report.enabled or member_of(node, members, topology):
-            found.append(_silent(node, report, members, topology))
+            problems.append(_unreachable_problem(node, report, members, topology))
     if leading:
-        common = _common(leading)
-        found += [_apart(node, topology) for node, status in statuses.items() if status.cluster_id != common]
+        cluster_id = _majority_cluster_id(leading)
+        problems += [
+            _separate_cluster_problem(node, topology)
+            for node, status in statuses.items()
+            if status.cluster_id != cluster_id
+        ]
     elif 2 * len(statuses | refusals) <= len(topology.etcd):
-        found.insert(0, _no_majority(list(statuses), topology))
+        problems.insert(0, _no_majority(list(statuses), topology))
     elif not refusals:
-        who, doctor = joined(list(statuses)), command_hint("doctor", topology.lab)
-        found.append(Problem(
-            "etcd-no-leader", None,
-            tr("etcd answers on {who} but has no leader: an election is going on, or they do not reach each other",
-               who=who),
-            remedy=tr("if this lasts, see whether this machine's firewall separates them: {doctor}",
-                      doctor=doctor), endangers=True,
-        ))  # fmt: skip
-    return found
+        node_list, doctor = joined(list(statuses)), command_hint("doctor", topology.lab)
+        problems.append(
+            Problem(
+                "etcd-no-leader",
+                None,
+                tr(
+                    "etcd answers on {who} but has no leader: an election is going on, or they do not reach each other",
+                    who=node_list,
+                ),
+                remedy=tr("if this lasts, see whether this machine's firewall separates them: {doctor}", doctor=doctor),
+                endangers=True,
+            )
+        )
+    return problems
 
 
 def _no_majority(answering: Sequence[str], topology: Topology) -> Problem:
     total = len(topology.etcd)
     return Problem(
-        "etcd-no-majority", None,
-        tr("etcd has no majority: {answering} of {total} members answer. Patroni's leader demotes itself when its "
-           "lease expires, and nobody can write until a majority is back", answering=len(answering), total=total),
-        remedy=command_hint("heal", topology.lab), endangers=True,
-    )  # fmt: skip
+        "etcd-no-majority",
+        None,
+        tr(
+            "etcd has no majority: {answering} of {total} members answer. Patroni's leader demotes itself when its "
+            "lease expires, and nobody can write until a majority is back",
+            answering=len(answering),
+            total=total,
+        ),
+        remedy=command_hint("heal", topology.lab),
+        endangers=True,
+    )
 
 
 def statuses_of(etcd: Etcd, nodes: Iterable[str]) -> tuple[dict[str, EtcdStatus], dict[str, EtcdUnreachableError]]:
-    """What the nodes answer, and the errors of those that are silent or refuse."""
-    found, errors = {}, {}
+    """Query the status of etcd on several nodes.
+
+    Args:
+        etcd: The client for the lab's etcd.
+        nodes: The names of the nodes to query.
+
+    Returns:
+        The statuses of the nodes that answer, and the errors of those that are unreachable or refuse, both by node
+        name.
+    """
+    statuses, errors = {}, {}
     for node in nodes:
         try:
-            found[node] = etcd.status(node)
+            statuses[node] = etcd.status(node)
         except EtcdUnreachableError as error:
             errors[node] = error
-    return found, errors
+    return statuses, errors
 
 
-def _refuses(node: str | None, reason: str, topology: Topology) -> Problem:
+def _refusal_problem(node: str | None, reason: str, topology: Topology) -> Problem:
     return Problem(
-        "etcd-refuses", node,
+        "etcd-refuses",
+        node,
         tr("etcd runs, but refuses its clients"),
-        "etcd", reason,
-        tr("compare etcd3 in {file} on the PostgreSQL nodes (protocol, cert, username) with {etcd_file} on the etcd "
-           "nodes",
-           file=topology.patroni_config, etcd_file=FILE),
-        endangers=True, lasts=True,
-    )  # fmt: skip
+        "etcd",
+        reason,
+        tr(
+            "compare etcd3 in {file} on the PostgreSQL nodes (protocol, cert, username) with {etcd_file} on the etcd "
+            "nodes",
+            file=topology.patroni_config,
+            etcd_file=FILE,
+        ),
+        endangers=True,
+        lasts=True,
+    )
 
 
-def _common(leading: Sequence[EtcdStatus]) -> str:
-    """The cluster to which most of them belong."""
+def _majority_cluster_id(leading: Sequence[EtcdStatus]) -> str:
+    """Return the cluster id that most of the statuses report."""
     clusters = [status.cluster_id for status in leading]
     return max(clusters, key=clusters.count)
 
 
 def _members(etcd: Etcd, leading: Sequence[EtcdStatus]) -> tuple[EtcdMember, ...]:
-    """The members of the cluster that has a leader; none if unknown."""
+    """Return the members of the cluster that has a leader; empty if they are unknown."""
     if not leading:
         return ()
-    via = next(status.node for status in leading if status.cluster_id == _common(leading))
+    via = next(status.node for status in leading if status.cluster_id == _majority_cluster_id(leading))
     try:
         return etcd.members(via=via)
     except EtcdUnreachableError:
@@ -145,65 +191,108 @@ def _members(etcd: Etcd, leading: Sequence[EtcdStatus]) -> tuple[EtcdMember, ...
 
 
 def member_of(node: str, members: Sequence[EtcdMember], topology: Topology) -> EtcdMember | None:
-    """The node's own entry in the list of members."""
+    """Find a node in etcd's member list, by its peer URL.
+
+    Args:
+        node: The name of an etcd node.
+        members: The member list.
+        topology: The lab's topology, which has the node's address.
+
+    Returns:
+        The node's entry, or None if it is not a member.
+    """
     url = peer_url(node, topology, members)
     return next((member for member in members if url in member.peer_urls), None)
 
 
 def peer_url(node: str, topology: Topology, members: Sequence[EtcdMember] = ()) -> str:
-    """The URL at which the others reach the node's etcd: with TLS if the ``members`` use it among themselves."""
+    """Return the URL at which the other members reach a node's etcd.
+
+    Args:
+        node: The name of an etcd node.
+        topology: The lab's topology, which has the node's address.
+        members: The present members. If any of them uses TLS for its peers, so does the result.
+
+    Returns:
+        A URL with port 2380.
+    """
     encrypted = any(url.startswith("https:") for member in members for url in member.peer_urls)
     return f"{'https' if encrypted else 'http'}://{topology.node(node).address}:2380"
 
 
-def _as_a_whole(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topology) -> list[Problem]:
+def _cluster_problems(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topology) -> list[Problem]:
     if not leading:
         return []
-    found = []
+    problems = []
     alarms = {alarm for status in leading for alarm in status.alarms}
     if "NOSPACE" in alarms:
-        found.append(Problem(
-            "etcd-full", None,
-            tr(
-                "etcd has no room left and accepts no writes (alarm NOSPACE). Patroni's leader can stay, but no "
-                "other member can take its place"
-            ),
-            remedy=command_hint("heal", topology.lab), endangers=True, lasts=True,
-        ))  # fmt: skip
+        problems.append(
+            Problem(
+                "etcd-full",
+                None,
+                tr(
+                    "etcd has no room left and accepts no writes (alarm NOSPACE). Patroni's leader can stay, but no "
+                    "other member can take its place"
+                ),
+                remedy=command_hint("heal", topology.lab),
+                endangers=True,
+                lasts=True,
+            )
+        )
     if "CORRUPT" in alarms:
-        found.append(Problem(
-            "etcd-corrupt", None,
-            tr("etcd's members hold different data (alarm CORRUPT), and it accepts no writes"),
-            remedy="etcdctl alarm list; etcdctl endpoint hashkv --cluster -w table", endangers=True, lasts=True,
-        ))  # fmt: skip
-    if _is_locked(etcd, leading[0].node):
-        found.append(Problem(
-            "etcd-auth", None,
-            tr("etcd asks for a user and a password (somebody typed etcdctl auth enable). Without them Patroni's "
-               "leader can stay, but no other member can take its place"),
-            remedy=tr("on {node}, with the password of etcd's root: etcdctl --user root auth disable",
-                      node=leading[0].node),
-            endangers=True, lasts=True,
-        ))  # fmt: skip
-    return found
+        problems.append(
+            Problem(
+                "etcd-corrupt",
+                None,
+                tr("etcd's members hold different data (alarm CORRUPT), and it accepts no writes"),
+                remedy="etcdctl alarm list; etcdctl endpoint hashkv --cluster -w table",
+                endangers=True,
+                lasts=True,
+            )
+        )
+    if _requires_password(etcd, leading[0].node):
+        problems.append(
+            Problem(
+                "etcd-auth",
+                None,
+                tr(
+                    "etcd asks for a user and a password (somebody typed etcdctl auth enable). Without them Patroni's "
+                    "leader can stay, but no other member can take its place"
+                ),
+                remedy=tr(
+                    "on {node}, with the password of etcd's root: etcdctl --user root auth disable",
+                    node=leading[0].node,
+                ),
+                endangers=True,
+                lasts=True,
+            )
+        )
+    return problems
 
 
-def _is_locked(etcd: Etcd, node: str) -> bool:
-    """Whether etcd requires a password. False during an election, when etcd does not answer requests for keys."""
+def _requires_password(etcd: Etcd, node: str) -> bool:
+    """Return whether etcd requires a password; False during an election, when etcd serves no keys."""
     try:
         return etcd.wants_password(node)
     except EtcdUnreachableError:
         return False
 
 
-def _silent(node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology) -> Problem:
+def _unreachable_problem(
+    node: str, report: ServiceReport, members: Sequence[EtcdMember], topology: Topology
+) -> Problem:
     log = "journalctl -u etcd" if report.line else ""
     if members and (report.is_outside or not member_of(node, members, topology)):
         return Problem(
-            "etcd-removed", node,
+            "etcd-removed",
+            node,
             tr("etcd does not belong to the others' cluster and stops after every start"),
-            log, report.line, command_hint("heal", topology.lab), endangers=True, lasts=True,
-        )  # fmt: skip
+            log,
+            report.line,
+            command_hint("heal", topology.lab),
+            endangers=True,
+            lasts=True,
+        )
     if report.active in ("active", "reloading"):
         text = tr("etcd runs but does not answer")
     elif report.active == "activating":
@@ -213,7 +302,7 @@ def _silent(node: str, report: ServiceReport, members: Sequence[EtcdMember], top
     return Problem("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers=True)
 
 
-def _apart(node: str, topology: Topology) -> Problem:
+def _separate_cluster_problem(node: str, topology: Topology) -> Problem:
     return Problem(
         "etcd-removed",
         node,
@@ -224,55 +313,72 @@ def _apart(node: str, topology: Topology) -> Problem:
     )
 
 
-def _reports(nodes: Runs, silent: Sequence[str]) -> dict[str, ServiceReport]:
-    if not silent:
+def _reports(nodes: Runs, names: Sequence[str]) -> dict[str, ServiceReport]:
+    if not names:
         return {}
     return {
         result.node: read(result.stdout)
-        for result in nodes.try_run(list(silent), _SCRIPT, timeout=SECONDS)
+        for result in nodes.try_run(list(names), _SCRIPT, timeout=SECONDS)
         if result.exited is not None
     }
 
 
 def read(output: str) -> ServiceReport:
-    """The report from the script's output. Its line is the latest one that says why etcd stopped, else the latest
-    error."""
+    """Parse the output of the script that reports on a node's etcd service.
+
+    Args:
+        output: Lines that begin with ``enabled``, ``active`` or ``log``.
+
+    Returns:
+        The report. Its ``line`` is the latest one that matches ``OUTSIDE``, or else the latest error.
+    """
     facts: dict[str, str] = {}
     lines = []
-    for printed in output.splitlines():
-        kind, _, rest = printed.partition(" ")
+    for line in output.splitlines():
+        kind, _, rest = line.partition(" ")
         if kind == "log":
             lines.append(_read_line(rest))
         else:
             facts[kind] = rest.strip()
-    grave = [text for level, text in lines if OUTSIDE.search(text)] or [
-        text for level, text in lines if level in _GRAVE
+    errors = [text for level, text in lines if OUTSIDE.search(text)] or [
+        text for level, text in lines if level in _ERROR_LEVELS
     ]
-    return ServiceReport(facts.get("enabled") == "enabled", facts.get("active", ""), grave[-1] if grave else "")
+    return ServiceReport(facts.get("enabled") == "enabled", facts.get("active", ""), errors[-1] if errors else "")
 
 
 def _read_line(text: str) -> tuple[str, str]:
-    """The level and the message of a line. etcd writes JSON, except before its logger has started."""
+    """Return the level and the message of a log line. etcd writes JSON, except before its logger has started."""
     try:
-        said = json.loads(text)
+        record = json.loads(text)
     except ValueError:
         return "", text[:300]
-    if not isinstance(said, dict):
+    if not isinstance(record, dict):
         return "", text[:300]
-    return str(said.get("level", "")), ": ".join(str(said[key]) for key in ("msg", "error") if said.get(key))[:300]
+    return str(record.get("level", "")), ": ".join(str(record[key]) for key in ("msg", "error") if record.get(key))[
+        :300
+    ]
 
 
 def rejoin(node: str, members: Sequence[EtcdMember], others: Sequence[str], topology: Topology) -> str:
-    """The commands that make ``node`` a member again, to be typed on it. The cluster of ``others`` keeps all its data.
+    """Return the shell commands that make a node an etcd member again.
 
-    The node's data is removed only after the cluster has accepted the new member: it then belongs to a member that no
-    longer exists.
+    The cluster keeps all its data. The node's data is removed only after the cluster has accepted the new member: by
+    then that data belongs to a member that no longer exists.
+
+    Args:
+        node: The etcd node that rejoins.
+        members: The cluster's present member list.
+        others: The nodes through which ``etcdctl`` reaches the cluster.
+        topology: The lab's topology, which has the node's address.
+
+    Returns:
+        A script to run on ``node``.
     """
     endpoints = ",".join(f"{other}:2379" for other in others)
-    listed, own_url = member_of(node, members, topology), peer_url(node, topology, members)
-    others_urls = [f"{member.name}={url}" for member in members if member != listed for url in member.peer_urls]
+    own_member, own_url = member_of(node, members, topology), peer_url(node, topology, members)
+    others_urls = [f"{member.name}={url}" for member in members if member != own_member for url in member.peer_urls]
     cluster = ",".join(sorted([*others_urls, f"{node}={own_url}"]))
-    remove = f"etcdctl member remove {listed.id} &&\n" if listed else ""
+    remove = f"etcdctl member remove {own_member.id} &&\n" if own_member else ""
     return (
         f"systemctl stop etcd\nexport ETCDCTL_ENDPOINTS={endpoints}\n{remove}"
         f"etcdctl member add {node} --peer-urls={own_url} &&\n"

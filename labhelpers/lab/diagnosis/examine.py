@@ -1,4 +1,7 @@
-"""Examines the whole cluster. The logs are read only if Patroni's list or the positions show a problem."""
+"""Diagnoses a whole cluster: etcd, Patroni and PostgreSQL on all nodes.
+
+The logs are read only if Patroni's member list or the WAL positions show a problem.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from labhelpers.common.errors import LabError, letting_in
+from labhelpers.common.errors import LabError, rest_api_access_hint
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.etcd import Etcd
@@ -28,108 +31,134 @@ from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_t
 def diagnose(
     cluster: Cluster | None, patroni: Patroni, etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology
 ) -> list[Problem]:
-    """The problems of this cluster, causes first; empty if none is found.
+    """Find the problems of a cluster.
 
-    ``cluster`` is None if no Patroni lists it. ``states`` are LXC's states of the nodes; those that do not run are not
-    asked.
+    Args:
+        cluster: The cluster as Patroni lists it, or None if no Patroni does.
+        patroni: The client for the cluster's REST API.
+        etcd: The client for the lab's etcd.
+        nodes: Runs commands on the nodes.
+        states: The container state of each node, by name. Nodes that do not run are not queried.
+        topology: The lab's topology.
+
+    Returns:
+        The problems, causes first; empty if none is found.
     """
     if cluster is None:
-        return _why_silent(etcd, nodes, states, topology)
-    found = why_etcd_fails(etcd, nodes, states, topology)
-    found += [paused(cluster)] if cluster.paused else []
-    found += _names(cluster, topology)
+        return _why_no_cluster(etcd, nodes, states, topology)
+    problems = why_etcd_fails(etcd, nodes, states, topology)
+    problems += [paused(cluster)] if cluster.paused else []
+    problems += _misnamed_members(cluster, topology)
     running = [node for node in topology.postgres if states.get(node) == "running"]
-    found += _protected(patroni, running)
-    found += _unreadable(patroni, running, cluster.scope)
-    found += without_answer(nodes, running, topology)
+    problems += _rest_refusals(patroni, running)
+    problems += _unreadable_config(patroni, running, cluster.scope)
+    problems += without_answer(nodes, running, topology)
     leader = cluster.leader
     by_node = {member.node: member for member in cluster.members if member.node in topology.names}
     if leader is None:
         if not cluster.paused:
-            told, settings, sync = reports(nodes, running, topology), Settings(), None
+            node_reports, settings, sync = reports(nodes, running, topology), Settings(), None
             with suppress_and_log(LabError):
                 settings = Settings.from_config(patroni.config(*running))
             with suppress_and_log(LabError):
                 sync = etcd.get(etcd.patroni_key("sync"))
-            failing = [each for each in (why_it_fails(report, topology) for report in told.values()) if each]
-            known = [replace(trouble, bars=True) for trouble in failing if trouble.remedy]
-            found += known
-            if len(known) < len(running):
-                found += why_nobody_leads(cluster, by_node, states, told, settings, sync, topology) or failing
-        return found
-    return found + _why_not_all_follow(cluster, leader, by_node, running, patroni, nodes, topology)
+            failing = [
+                problem for problem in (why_it_fails(report, topology) for report in node_reports.values()) if problem
+            ]
+            repairable = [replace(problem, bars=True) for problem in failing if problem.remedy]
+            problems += repairable
+            if len(repairable) < len(running):
+                problems += (
+                    why_nobody_leads(cluster, by_node, states, node_reports, settings, sync, topology) or failing
+                )
+        return problems
+    return problems + _why_not_all_follow(cluster, leader, by_node, running, patroni, nodes, topology)
 
 
 def _why_not_all_follow(
-    cluster: Cluster, leader: Member, by_node: Mapping[str, Member], running: list[str], patroni: Patroni, nodes: Runs,
+    cluster: Cluster,
+    leader: Member,
+    by_node: Mapping[str, Member],
+    running: list[str],
+    patroni: Patroni,
+    nodes: Runs,
     topology: Topology,
-) -> list[Problem]:  # fmt: skip
-    """The problems of the replicas, and of the nodes that could be one. ``by_node``: the members by their nodes."""
+) -> list[Problem]:
+    """Return the problems of the replicas, and of the running nodes that the cluster does not list."""
     before = _status(patroni, leader, topology)
-    own = {node: patroni.node_status(node) or {} for node in running if node in by_node and node != leader.node}
+    statuses = {node: patroni.node_status(node) or {} for node in running if node in by_node and node != leader.node}
     after = _status(patroni, leader, topology)
-    ill = {
+    not_streaming = {
         node: member
         for node, member in by_node.items()
         if not member.is_leader and (member.state != "streaming" or member.timeline != leader.timeline)
     }
-    doubted = [node for node, status in own.items() if is_in_doubt(status, before, after)]
-    # A replica calls itself streaming while it asks for WAL, also in vain, and the list keeps that for a whole round.
-    unfed = [node for node in own if after and by_node[node].name not in streamed_to(after)]
-    suspects = ill | {node: by_node[node] for node in (*doubted, *unfed)}
+    doubted = [node for node, status in statuses.items() if is_in_doubt(status, before, after)]
+    # A replica reports "streaming" while it requests WAL, even in vain, and the DCS keeps that for one HA loop cycle.
+    without_sender = [node for node in statuses if after and by_node[node].name not in streamed_to(after)]
+    suspects = not_streaming | {node: by_node[node] for node in (*doubted, *without_sender)}
     unlisted = [node for node in running if node not in by_node]
     if not suspects and not unlisted:
         return []
-    told = reports(nodes, [node for node in running if node in suspects or node in unlisted], topology)
+    node_reports = reports(nodes, [node for node in running if node in suspects or node in unlisted], topology)
     history: list[HistoryLine] = []
     with suppress_and_log(LabError):
         history = patroni.history(*running)
-    led = _status(patroni, leader, topology)  # after the reports, which have positions too
-    system = str(led.get("database_system_identifier", ""))
-    present, strays = present_end(led), set[str]()
+    leader_status = _status(patroni, leader, topology)  # after the reports, which have positions too
+    system = str(leader_status.get("database_system_identifier", ""))
+    present, strays = present_end(leader_status), set[str]()
     if present:
-        leader = replace(leader, timeline=present[0].timeline)  # the list's may be a round old
-        strays = strayed(nodes, leader.node, present[0].timeline, told, own, topology)
+        leader = replace(leader, timeline=present[0].timeline)  # the DCS may be one HA loop cycle behind
+        strays = strayed(nodes, leader.node, present[0].timeline, node_reports, statuses, topology)
     reasons = (
         why_not_following(
-            member, node, leader, told.get(node), own.get(node, {}), [*history, *present], cluster.scope, system,
+            member,
+            node,
+            leader,
+            node_reports.get(node),
+            statuses.get(node, {}),
+            [*history, *present],
+            cluster.scope,
+            system,
             has_strayed=node in strays,
         )
         for node, member in suspects.items()
-    )  # fmt: skip
+    )
     missing = (
-        why_not_listed(node, told[node], patroni.node_status(node) or {}, system, cluster.scope)
+        why_not_listed(node, node_reports[node], patroni.node_status(node) or {}, system, cluster.scope)
         for node in unlisted
-        if node in told
+        if node in node_reports
     )
 
-    def counts(reason: Problem) -> bool:
-        lacks_wal = reason.node in unfed and reason.kind == "wal-removed"
-        return reason.node in ill or (reason.node in doubted and reason.diverged) or lacks_wal
+    def is_relevant(reason: Problem) -> bool:
+        lacks_wal = reason.node in without_sender and reason.kind == "wal-removed"
+        return reason.node in not_streaming or (reason.node in doubted and reason.diverged) or lacks_wal
 
-    return [*filter(counts, reasons), *(trouble for trouble in missing if trouble)]
+    return [*filter(is_relevant, reasons), *(problem for problem in missing if problem)]
 
 
 def _status(patroni: Patroni, leader: Member, topology: Topology) -> dict[str, Any]:
-    """The leader's own status, empty if it does not answer."""
+    """Return the leader's own status; empty if it does not answer."""
     return (patroni.node_status(leader.node) if leader.node in topology.names else None) or {}
 
 
-def _why_silent(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
-    """Why no Patroni lists the cluster: etcd as a whole, else what the members' logs say. Nothing before the course has
-    set Patroni up."""
-    told = reports(nodes, [node for node in topology.postgres if states.get(node) == "running"], topology)
-    if not any(report.is_set_up for report in told.values()):
+def _why_no_cluster(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology: Topology) -> list[Problem]:
+    """Return why no Patroni lists the cluster: etcd's problems and, unless they halt Patroni, errors in its logs.
+
+    The result is empty until the course has set Patroni up.
+    """
+    node_reports = reports(nodes, [node for node in topology.postgres if states.get(node) == "running"], topology)
+    if not any(report.is_set_up for report in node_reports.values()):
         return []
-    found = why_etcd_fails(etcd, nodes, states, topology)
-    if any(trouble.halts_patroni for trouble in found):
-        return found
-    failing = (why_it_fails(report, topology) for report in told.values())
-    return [*found, *(trouble for trouble in failing if trouble)]
+    etcd_problems = why_etcd_fails(etcd, nodes, states, topology)
+    if any(problem.halts_patroni for problem in etcd_problems):
+        return etcd_problems
+    failing = (why_it_fails(report, topology) for report in node_reports.values())
+    return [*etcd_problems, *(problem for problem in failing if problem)]
 
 
-def _names(cluster: Cluster, topology: Topology) -> list[Problem]:
-    """Members whose name differs from their node's: chapters and incidents use the nodes' names."""
+def _misnamed_members(cluster: Cluster, topology: Topology) -> list[Problem]:
+    """Return a problem for each member not named after its node: chapters and incidents use the nodes' names."""
     return [
         Problem(
             "member-name",
@@ -147,30 +176,48 @@ def _names(cluster: Cluster, topology: Topology) -> list[Problem]:
     ]
 
 
-def _protected(patroni: Patroni, running: list[str]) -> list[Problem]:
-    """The members that refuse another member. Each is asked as one of them: who is let in by the next, all around, has
-    what all of them want."""
+def _rest_refusals(patroni: Patroni, running: list[str]) -> list[Problem]:
+    """Return a problem for each member whose REST API refuses changes from another member.
+
+    Each member is queried with the credentials of the next one, in a ring. If all accept, the credentials are valid
+    everywhere.
+    """
     senders = running[1:] + running[:1]
     refusals = ((node, patroni.refusal(node, sender)) for node, sender in zip(running, senders, strict=True))
     return [
-        Problem("rest-protected", node,
-                tr("the REST API refuses what the other nodes send ({why})", why=why),
-                remedy=letting_in(), lasts=True)
-        for node, why in refusals if why
-    ]  # fmt: skip
+        Problem(
+            "rest-protected",
+            node,
+            tr("the REST API refuses what the other nodes send ({why})", why=reason),
+            remedy=rest_api_access_hint(),
+            lasts=True,
+        )
+        for node, reason in refusals
+        if reason
+    ]
 
 
-def _unreadable(patroni: Patroni, running: list[str], scope: str) -> list[Problem]:
-    """A value in the dynamic configuration for which Patroni refuses all of it."""
+def _unreadable_config(patroni: Patroni, running: list[str], scope: str) -> list[Problem]:
+    """Return a problem if a value makes Patroni reject the whole dynamic configuration."""
     try:
-        wrong = unreadable_times(patroni.config(*running))
+        bad_settings = unreadable_times(patroni.config(*running))
     except LabError:
         return []
-    defaults = " ".join(f"-s {name}={TIMES[name]}" for name in wrong)
-    return [
-        Problem("config-refused", None,
-                tr("Patroni can't read {setting} in the DCS. Until it can, it applies no change of PostgreSQL's "
-                   "parameters",
-                   setting=", ".join(f"{name}: {value}" for name, value in wrong.items())),
-                remedy=f"patronictl edit-config {scope} {defaults}", lasts=True)
-    ] if wrong else []  # fmt: skip
+    defaults = " ".join(f"-s {name}={TIMES[name]}" for name in bad_settings)
+    return (
+        [
+            Problem(
+                "config-refused",
+                None,
+                tr(
+                    "Patroni can't read {setting} in the DCS. Until it can, it applies no change of PostgreSQL's "
+                    "parameters",
+                    setting=", ".join(f"{name}: {value}" for name, value in bad_settings.items()),
+                ),
+                remedy=f"patronictl edit-config {scope} {defaults}",
+                lasts=True,
+            )
+        ]
+        if bad_settings
+        else []
+    )

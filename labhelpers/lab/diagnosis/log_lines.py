@@ -1,8 +1,8 @@
-"""Finds the line in a member's logs that says why it fails, and the way out.
+"""Finds the log line that explains why a member fails, and suggests a remedy.
 
-**Invariant.** The line itself is always quoted. :data:`KNOWN` only adds what it means and what to do; an error that is
-not there is quoted as it is. Of several known lines the one that comes first in the table decides, because the later
-ones follow from the earlier ones.
+**Invariant.** The line itself is always quoted. ``LOG_PATTERNS`` only adds an explanation and a remedy; an error that
+is not in that table is quoted without them. If several patterns match, the first in the table decides, because the
+later errors follow from the earlier ones.
 
 The messages are those of Patroni 4.0, of Python 3.13, which Patroni runs on, and of PostgreSQL 17.
 """
@@ -14,15 +14,22 @@ import re
 from dataclasses import dataclass, replace
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.lab.diagnosis.members import SAID_WITHIN_SECONDS, patroni_stopped
+from labhelpers.lab.diagnosis.members import MAX_LINE_AGE_SECONDS, patroni_stopped
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.topology import Topology
 
 
 @dataclass(frozen=True, slots=True)
-class Known:
-    """What a line means, and the way out."""
+class LogPattern:
+    """A known error message, with its explanation and its remedy.
+
+    Attributes:
+        kind: The ``kind`` of the resulting problem.
+        words: The pattern that matches the log line.
+        text: The explanation.
+        remedy: The repair. Like ``text``, it may contain ``{file}``, ``{unit}`` and ``{scope}``.
+    """
 
     kind: str
     words: re.Pattern[str]
@@ -30,44 +37,44 @@ class Known:
     remedy: LazyText
 
 
-KNOWN = (
-    Known(
+LOG_PATTERNS = (
+    LogPattern(
         "disk-full", re.compile("No space left on device"),
         LazyText("its disk is full"),
         LazyText("free some room (df -h), then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "not-yaml", re.compile(r'^ *in "/.*", line \d+'),
         LazyText("Patroni can't read its file, because this place is not valid YAML"),
         LazyText("correct {file}, then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "file-closed", re.compile("PermissionError: .*Permission denied: '"),
         LazyText("Patroni runs as postgres and may not read a file"),
         LazyText("give the file back (chown postgres), then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "no-dcs", re.compile("Can not find suitable configuration of distributed configuration store"),
         LazyText("Patroni's file names no DCS that it knows"),
         LazyText("write etcd3: with its hosts into {file}, then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "name-taken", re.compile("there is already a node named"),
         LazyText("another Patroni has its name, or another program its port"),
         LazyText("compare name: in {file}, and what ss -ltnp shows, then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "port-taken", re.compile("Address already in use|Port .* already in use|another postmaster .* running"),
         LazyText("another program has its port"),
         LazyText("ss -ltnp shows which one; end that, or choose another port in {file}, then: "
                  "systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "no-address", re.compile("Cannot assign requested address"),
         LazyText("it is to listen on an address that this node does not have"),
         LazyText("compare listen: in {file} with ip address, then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "certificate", re.compile("certificate verify failed|certificate has expired|tls: (bad|unknown) certificate"),
         LazyText("a certificate is refused"),
         LazyText(
@@ -75,18 +82,18 @@ KNOWN = (
             "{file}, then: systemctl restart {unit}"
         ),
     ),
-    Known(
+    LogPattern(
         "etcd-login", re.compile("Etcd3 authentication failed|Username or password not set|user name is empty"),
         LazyText("etcd refuses Patroni's user or password"),
         LazyText("correct username and password below etcd3 in {file}, then: "
                  "systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "etcd-unreached", re.compile("Failed to get list of machines from"),
         LazyText("Patroni does not reach etcd"),
         LazyText("compare hosts and protocol below etcd3 in {file} with ETCD_ADVERTISE_CLIENT_URLS on the etcd nodes"),
     ),
-    Known(
+    LogPattern(
         "own-login",
         re.compile(
             r'no pg_hba\.conf entry for (host "\[local\]", user "postgres"|replication connection from host "127\.)'
@@ -97,22 +104,22 @@ KNOWN = (
             "{scope}), then on each node: systemctl restart {unit}"
         ),
     ),
-    Known(
+    LogPattern(
         "password", re.compile("password authentication failed for user|no password supplied"),
         LazyText("PostgreSQL refuses a password of Patroni's"),
         LazyText("compare postgresql.authentication in {file} with the roles, then: systemctl restart {unit}"),
     ),
-    Known(
+    LogPattern(
         "other-system", re.compile("system ID mismatch"),
         LazyText("its data belongs to another PostgreSQL instance, and Patroni never overwrites it"),
         LazyText("move its data directory away, then start its Patroni: it copies the leader"),
     ),
-    Known(
+    LogPattern(
         "no-valid-data", re.compile("data dir for the cluster is not empty|exists but is not empty"),
         LazyText("its data directory is not empty, but holds no valid data"),
         LazyText("move its data directory away; Patroni then copies the leader"),
     ),
-    Known(
+    LogPattern(
         "waits-for-bootstrap", re.compile("waiting for (standby_)?leader to bootstrap"),
         LazyText("it has no data, and waits for a leader that it can copy"),
         LazyText(
@@ -122,42 +129,62 @@ KNOWN = (
     ),
 )  # fmt: skip
 ERROR = re.compile(r"\b(FATAL|PANIC|CRITICAL): |^\S+ \S+ ERROR: |^[\w.]+(Error|Exception|Exit)\b(?!.*HTTP_REQUEST)")
-"""An error of Patroni or PostgreSQL (whose ``ERROR`` is a client's), or the last line of a Python traceback, but not of
-that which our own first request causes, in plain HTTP."""
+"""Matches an error of Patroni or PostgreSQL (whose level ``ERROR`` concerns a client), or the last line of a Python
+traceback. It skips the traceback that our own first request causes by using plain HTTP."""
 _LEVEL = re.compile(r"^.*?(?=\b(FATAL|PANIC|CRITICAL|ERROR|WARNING|INFO|LOG): )")
 
 
 def why_it_fails(report: NodeReport, topology: Topology) -> Problem | None:
-    """The problem that the member's logs name. None: they name none, or Patroni has never been set up there."""
+    """Return the problem that a member's logs show.
+
+    Args:
+        report: The report of the member's node.
+        topology: The lab's topology, which names Patroni's file, unit and scope.
+
+    Returns:
+        The problem, or None if Patroni runs and the logs show no error, or if Patroni has never been set up on the
+        node.
+    """
     if not report.is_set_up:
         return None
     stopped = None if report.patroni_runs else patroni_stopped(report.node, report, topology.scope)
     if report.active == "inactive":
-        return stopped  # somebody stopped it: no error did
+        return stopped  # stopped on purpose, not by an error
     names = {"file": topology.patroni_config, "unit": topology.patroni_unit, "scope": topology.scope}
-    timeout = _last_words_seconds(report)
-    for known in KNOWN:
-        if line := report.find(known.words, timeout):
+    max_age_seconds = _max_line_age_seconds(report)
+    for pattern in LOG_PATTERNS:
+        if line := report.find(pattern.words, max_age_seconds):
             return Problem(
-                known.kind, report.node, known.text.translate(**names), line.log, _said(line),
-                known.remedy.translate(**names),
+                pattern.kind,
+                report.node,
+                pattern.text.translate(**names),
+                line.log,
+                _message_of(line),
+                pattern.remedy.translate(**names),
                 lasts=True,
-            )  # fmt: skip
-    line = report.find(ERROR, timeout)
+            )
+    line = report.find(ERROR, max_age_seconds)
     if line is None:
         return stopped
-    return replace(stopped or Problem("log", report.node, tr("its log has an error")), log=line.log, line=_said(line))
+    return replace(
+        stopped or Problem("log", report.node, tr("its log has an error")), log=line.log, line=_message_of(line)
+    )
 
 
-def _last_words_seconds(report: NodeReport) -> float:
-    """The age of the lines that count. A running service repeats what still holds; one that has failed said it in its
-    last moments, and after its last start."""
+def _max_line_age_seconds(report: NodeReport) -> float:
+    """Return the age of the oldest log line that is still relevant.
+
+    Running services repeat an error while it persists. A service that has failed logged the error shortly before it
+    exited, and after its last start.
+    """
     if report.patroni_runs:
-        return SAID_WITHIN_SECONDS
-    ended = min((line.age_seconds for line in report.lines if line.log.startswith("journalctl")), default=math.inf)
-    return min(report.started_seconds, ended + SAID_WITHIN_SECONDS)
+        return MAX_LINE_AGE_SECONDS
+    last_line_age = min(
+        (line.age_seconds for line in report.lines if line.log.startswith("journalctl")), default=math.inf
+    )
+    return min(report.started_seconds, last_line_age + MAX_LINE_AGE_SECONDS)
 
 
-def _said(line: LogLine) -> str:
-    """The line without its time and process, so that several nodes say the same."""
+def _message_of(line: LogLine) -> str:
+    """Return the line without its time and process id, so that the same message is equal on all nodes."""
     return _LEVEL.sub("", line.text).strip()

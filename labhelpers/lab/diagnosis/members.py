@@ -17,11 +17,11 @@ from labhelpers.lab.cluster_state import WRITABLE_ROLES, Member
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, lsn_text
 
-SAID_WITHIN_SECONDS = 25.0
-"""PostgreSQL asks the leader again every 5 s (wal_retrieve_retry_interval), Patroni tries again at each loop, 10 s:
-a message that neither has repeated for so long is out of date."""
-STARTED_WITHIN_SECONDS = 90.0
-"""Patroni may retry a failed start of PostgreSQL late."""
+MAX_LINE_AGE_SECONDS = 25.0
+"""The age at which a log line is out of date. While an error persists, PostgreSQL repeats it every 5 s
+(wal_retrieve_retry_interval), and Patroni in each HA loop cycle (10 s)."""
+MAX_START_AGE_SECONDS = 90.0
+"""The same limit for lines about a failed start of PostgreSQL, which Patroni may retry late."""
 
 DIVERGED = re.compile(
     r"requested starting point \S+ is ahead of the WAL flush position"
@@ -63,97 +63,123 @@ def why_not_following(
     node: str,
     leader: Member,
     report: NodeReport | None,
-    own: Mapping[str, Any],
+    status: Mapping[str, Any],
     history: Sequence[HistoryLine],
     scope: str,
     system: str = "",
     *,
     has_strayed: bool = False,
 ) -> Problem:
-    """``own``: the node's state according to its own Patroni. ``history``: that of the leader's timelines, the present
-    one with its end so far. ``system``: the identifier of the leader's data. ``has_strayed``: the leader's WAL does not
-    have what the member has replayed.
+    """Return the first provable reason why a member does not stream from the leader.
+
+    Args:
+        member: The member, as the DCS lists it.
+        node: The name of its node.
+        leader: The cluster's leader.
+        report: The node's report, or None if the node does not answer.
+        status: The answer of the node's own Patroni to ``GET /patroni``; empty if there is none.
+        history: The leader's timelines, including the present one with its end so far.
+        scope: The cluster's name.
+        system: The system identifier of the leader's data; empty if unknown.
+        has_strayed: Whether the member has replayed WAL that the leader does not have.
+
+    Returns:
+        The problem. Its kind is ``not-following`` if no more specific reason can be proved.
     """
-    timelines = _timelines(member, leader, report, own, history, has_strayed)
+    timelines = _timelines(member, leader, report, status, history, has_strayed)
     file = f"/etc/patroni/{scope}.yml"
     if report is None:
         return Problem("node-silent", node, tr("{state}, and the node does not answer", state=member.state))
-    if _is_anothers(report, system):
+    if _has_other_system_id(report, system):
         return _other_system(node, report.find(OTHER_SYSTEM, math.inf))
     if not report.patroni_runs:
         return patroni_stopped(node, report, scope)
-    for found, make in (
-        (report.find(DIVERGED, SAID_WITHIN_SECONDS), _diverged),
-        (report.find(WAL_REMOVED, SAID_WITHIN_SECONDS), _wal_removed),
+    for line, make_problem in (
+        (report.find(DIVERGED, MAX_LINE_AGE_SECONDS), _diverged),
+        (report.find(WAL_REMOVED, MAX_LINE_AGE_SECONDS), _wal_removed),
     ):
-        if found:
-            return make(member, node, found, timelines, scope)
-    if _beyond_end(report, own, history):
+        if line:
+            return make_problem(member, node, line, timelines, scope)
+    if _beyond_end(report, status, history):
         return _diverged(member, node, None, timelines, scope)
     if has_strayed:
-        return _diverged(member, node, report.find(END_OF_WAL, SAID_WITHIN_SECONDS), timelines, scope)
-    if own.get("role") in WRITABLE_ROLES and own.get("state") == "running":
+        return _diverged(member, node, report.find(END_OF_WAL, MAX_LINE_AGE_SECONDS), timelines, scope)
+    if status.get("role") in WRITABLE_ROLES and status.get("state") == "running":
         return Problem(
             "second-primary",
             node,
-            tr("it accepts writes too, although {leader} is the leader: what is written there will be lost",
-               leader=leader.name),
-        )  # fmt: skip
-    if found := report.find(NO_SPACE, SAID_WITHIN_SECONDS):
+            tr(
+                "it accepts writes too, although {leader} is the leader: what is written there will be lost",
+                leader=leader.name,
+            ),
+        )
+    if line := report.find(NO_SPACE, MAX_LINE_AGE_SECONDS):
         return Problem(
             "disk-full",
             node,
             tr("its disk is full, so that it can take nothing more from the leader"),
-            found.log,
-            found.text,
+            line.log,
+            line.text,
             tr("free some room (df -h); it then goes on by itself"),
             lasts=True,
         )
     if not member.may_stream:
         return Problem(
-            "nostream", node,
+            "nostream",
+            node,
             tr("it does not stream because it has the tag nostream; its data is intact"),
-            remedy=tr("on {node}, remove nostream from {file}, then: systemctl reload patroni@{scope}", node=node,
-                      file=file, scope=scope), lasts=True,
-        )  # fmt: skip
-    if member.state in NOT_UP and (found := _failed_start(report)):
+            remedy=tr(
+                "on {node}, remove nostream from {file}, then: systemctl reload patroni@{scope}",
+                node=node,
+                file=file,
+                scope=scope,
+            ),
+            lasts=True,
+        )
+    if member.state in NOT_UP and (line := _failed_start(report)):
         return Problem(
             "start-failed",
             node,
             tr("its PostgreSQL does not start; its data is left as it is"),
-            found.log,
-            found.text,
+            line.log,
+            line.text,
             _start_remedy(scope),
             lasts=True,
         )
     if member.state in BUSY:
         return Problem("busy", node, str(BUSY[member.state]))
-    if found := report.find(NOT_CONNECTED, SAID_WITHIN_SECONDS):
+    if line := report.find(NOT_CONNECTED, MAX_LINE_AGE_SECONDS):
         return Problem(
             "cannot-connect",
             node,
             tr("it can't connect to the leader {leader}", leader=leader.name),
-            found.log,
-            found.text,
-            _login_remedy(found.text, leader, file),
+            line.log,
+            line.text,
+            _login_remedy(line.text, leader, file),
         )
-    last = report.find(NOT_READ, SAID_WITHIN_SECONDS) or report.find(FAILED, SAID_WITHIN_SECONDS)
+    last_error = report.find(NOT_READ, MAX_LINE_AGE_SECONDS) or report.find(FAILED, MAX_LINE_AGE_SECONDS)
     return Problem(
-        "not-following", node,
-        tr("{state}, not streaming from {leader}; {timelines}", state=member.state, leader=leader.name,
-           timelines=timelines),
-        last.log if last else "", last.text if last else "",
-    )  # fmt: skip
+        "not-following",
+        node,
+        tr(
+            "{state}, not streaming from {leader}; {timelines}",
+            state=member.state,
+            leader=leader.name,
+            timelines=timelines,
+        ),
+        last_error.log if last_error else "",
+        last_error.text if last_error else "",
+    )
 
 
 def _failed_start(report: NodeReport) -> LogLine | None:
-    """Why PostgreSQL did not start. What it said before it was last told to stop is about something else."""
-    stopped = report.find(TOLD_TO_STOP, STARTED_WITHIN_SECONDS)
-    return report.find(NOT_STARTED, stopped.age_seconds if stopped else STARTED_WITHIN_SECONDS)
+    """Return the line that says why PostgreSQL did not start, ignoring lines before the last shutdown request."""
+    shutdown_line = report.find(TOLD_TO_STOP, MAX_START_AGE_SECONDS)
+    return report.find(NOT_STARTED, shutdown_line.age_seconds if shutdown_line else MAX_START_AGE_SECONDS)
 
 
 def _start_remedy(scope: str) -> str:
-    """The remedy for a failed start. Patroni tries again by itself, in each of its loops."""
+    """Return the remedy for a failed start, which Patroni retries by itself in each HA loop cycle."""
     return tr(
         "correct what this line names (a setting: patronictl edit-config {scope}); Patroni then starts it by itself",
         scope=scope,
@@ -176,6 +202,16 @@ def _login_remedy(line: str, leader: Member, file: str) -> str:
 
 
 def patroni_stopped(node: str, report: NodeReport, scope: str) -> Problem:
+    """Describe a Patroni service that does not run.
+
+    Args:
+        node: The name of its node.
+        report: The node's report, which has the state of the systemd unit.
+        scope: The cluster's name, which is part of the unit's name.
+
+    Returns:
+        The problem, with the command that starts the unit and, if necessary, unmasks it.
+    """
     unit = f"patroni@{scope}"
     if report.enabled == "masked":
         return Problem(
@@ -194,13 +230,21 @@ def patroni_stopped(node: str, report: NodeReport, scope: str) -> Problem:
     )
 
 
-def why_not_listed(node: str, report: NodeReport, own: Mapping[str, Any], system: str, scope: str) -> Problem | None:
-    """Why the cluster does not list a node that has a member's data. None: it has never been a member, or has left.
+def why_not_listed(node: str, report: NodeReport, status: Mapping[str, Any], system: str, scope: str) -> Problem | None:
+    """Return why the cluster does not list a node that has a member's data.
 
-    ``system``: the identifier of the leader's data.
+    Args:
+        node: The node's name.
+        report: The node's report.
+        status: The answer of the node's own Patroni to ``GET /patroni``; empty if there is none.
+        system: The system identifier of the leader's data; empty if unknown.
+        scope: The cluster's name.
+
+    Returns:
+        The problem, or None if the node has never been a member or has left the cluster.
     """
-    told = own.get("patroni")
-    if isinstance(told, Mapping) and told.get("scope") not in (None, scope):
+    patroni_info = status.get("patroni")
+    if isinstance(patroni_info, Mapping) and patroni_info.get("scope") not in (None, scope):
         return None  # intentionally a member of another cluster
     if not system or report.system != system:
         enabled = report.enabled in ("enabled", "masked")  # otherwise it is not set up yet
@@ -209,94 +253,100 @@ def why_not_listed(node: str, report: NodeReport, own: Mapping[str, Any], system
         )
     if not report.patroni_runs:
         return patroni_stopped(node, report, scope)
-    last = report.find(FAILED, STARTED_WITHIN_SECONDS)
+    last_error = report.find(FAILED, MAX_START_AGE_SECONDS)
     return Problem(
         "not-listed",
         node,
         tr("its Patroni runs, but the cluster does not list it: perhaps it can't reach etcd"),
-        last.log if last else "",
-        last.text if last else "",
+        last_error.log if last_error else "",
+        last_error.text if last_error else "",
         f"journalctl -u patroni@{scope} -n 20",
     )
 
 
-def _diverged(member: Member, node: str, found: LogLine | None, timelines: str, scope: str) -> Problem:
+def _diverged(member: Member, node: str, line: LogLine | None, timelines: str, scope: str) -> Problem:
     return Problem(
         "diverged",
         node,
         tr("it has diverged from the leader: {timelines}", timelines=timelines),
-        found.log if found else "",
-        found.text if found else "",
+        line.log if line else "",
+        line.text if line else "",
         f"patronictl reinit {scope} {member.name}",
         diverged=True,
     )
 
 
-def _wal_removed(member: Member, node: str, found: LogLine, timelines: str, scope: str) -> Problem:
-    """The member lacks WAL that the leader has removed. It has not diverged, so its data is not deleted without being
-    asked."""
+def _wal_removed(member: Member, node: str, line: LogLine, timelines: str, scope: str) -> Problem:
+    """Return the problem of WAL that the leader has removed. This is no divergence, so healing deletes no data."""
     return Problem(
         "wal-removed",
         node,
         tr("it lacks WAL that the leader no longer has. It has not diverged, and only a copy repairs it"),
-        found.log,
-        found.text,
+        line.log,
+        line.text,
         f"patronictl reinit {scope} {member.name}",
         lasts=True,
     )
 
 
-def _is_anothers(report: NodeReport, system: str) -> bool:
-    """Whether the data belongs to another cluster, by its identifier or, if that is unknown, by a recent log line."""
+def _has_other_system_id(report: NodeReport, system: str) -> bool:
+    """Return whether the data is another cluster's, by its identifier or, if that is unknown, by a recent log line."""
     if system and report.system:
         return report.system != system
-    return report.find(OTHER_SYSTEM, SAID_WITHIN_SECONDS) is not None
+    return report.find(OTHER_SYSTEM, MAX_LINE_AGE_SECONDS) is not None
 
 
-def _other_system(node: str, found: LogLine | None) -> Problem:
+def _other_system(node: str, line: LogLine | None) -> Problem:
     return Problem(
         "other-system",
         node,
         tr("its data belongs to another PostgreSQL instance, and Patroni never overwrites it"),
-        found.log if found else "",
-        found.text if found else "",
+        line.log if line else "",
+        line.text if line else "",
         tr("move its data directory away, then start its Patroni: it copies the leader"),
         lasts=True,
     )
 
 
-def _position(report: NodeReport | None, own: Mapping[str, Any]) -> tuple[int | None, int | None]:
-    """Timeline and position of its data, from its running PostgreSQL or else from its control file."""
-    xlog = own.get("xlog")
+def _position(report: NodeReport | None, status: Mapping[str, Any]) -> tuple[int | None, int | None]:
+    """Return the timeline and position of a node's data, from its running PostgreSQL or else from its control file."""
+    xlog = status.get("xlog")
     if isinstance(xlog, Mapping):
         replayed = integer(xlog.get("replayed_location"))
         if replayed is not None:
-            return integer(own.get("timeline")), replayed
+            return integer(status.get("timeline")), replayed
     return (report.control_timeline, report.control_position) if report else (None, None)
 
 
-def _beyond_end(report: NodeReport, own: Mapping[str, Any], history: Sequence[HistoryLine]) -> bool:
-    """Whether its data goes beyond the end of its timeline in the leader's history."""
-    timeline, position = _position(report, own)
+def _beyond_end(report: NodeReport, status: Mapping[str, Any], history: Sequence[HistoryLine]) -> bool:
+    """Return whether a node's data goes beyond the end of its timeline in the leader's history."""
+    timeline, position = _position(report, status)
     end = {line.timeline: line.lsn for line in history}.get(timeline or 0)
     return position is not None and end is not None and position > end
 
 
 def _timelines(
-    member: Member, leader: Member, report: NodeReport | None, own: Mapping[str, Any], history: Sequence[HistoryLine],
+    member: Member,
+    leader: Member,
+    report: NodeReport | None,
+    status: Mapping[str, Any],
+    history: Sequence[HistoryLine],
     has_strayed: bool,
-) -> str:  # fmt: skip
-    """``timeline 2 at 0/5000060; pg-2 leads on 3, which left 2 at 0/4000000``"""
-    timeline, position = _position(report, own)
+) -> str:
+    """Return a comparison of the member's timeline with the leader's, in words.
+
+    For example: ``timeline 2 at 0/5000060; pg-2 leads on timeline 3, which left 2 at 0/4000000``.
+    """
+    timeline, position = _position(report, status)
     timeline = timeline if timeline is not None else member.timeline
-    at = tr(" at {position}", position=lsn_text(position)) if position else ""
+    position_text = tr(" at {position}", position=lsn_text(position)) if position else ""
     if has_strayed:
-        at += tr(", where the leader's WAL differs")
-    own_part = f"timeline {timeline or '?'}{at}"
-    lead = tr("{leader} leads on timeline {timeline}", leader=leader.name, timeline=leader.timeline or "?")
+        position_text += tr(", where the leader's WAL differs")
+    own_part = f"timeline {timeline or '?'}{position_text}"
+    leader_part = tr("{leader} leads on timeline {timeline}", leader=leader.name, timeline=leader.timeline or "?")
     end = {line.timeline: line.lsn for line in history}.get(timeline or 0)
     if end is not None and timeline == leader.timeline:
-        lead += tr(" too, at {end}", end=lsn_text(end))
+        leader_part += tr(" too, at {end}", end=lsn_text(end))
     elif end is not None:
-        lead += tr(", which left {timeline} at {end}", timeline=timeline, end=lsn_text(end))
-    return tr("{own_part}; {lead}", own_part=own_part, lead=lead)
+        leader_part += tr(", which left {timeline} at {end}", timeline=timeline, end=lsn_text(end))
+    return tr("{own_part}; {lead}", own_part=own_part, lead=leader_part)

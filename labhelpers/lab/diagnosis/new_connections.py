@@ -1,5 +1,6 @@
-"""Finds a PostgreSQL that answers no new connection. Patroni does not notice, because its own is old, and only the
-postmaster takes new ones.
+"""Detects a PostgreSQL server that does not answer new connections.
+
+Patroni does not notice this: it keeps using its existing connection, and only new ones need the postmaster.
 """
 
 from __future__ import annotations
@@ -22,7 +23,15 @@ https://www.postgresql.org/docs/17/protocol-flow.html"""
 
 
 def is_ignored(address: tuple[str, int], seconds: float) -> bool:
-    """Whether the server takes a connection and then says nothing for so long. One that is not there ignores nobody."""
+    """Test whether a server accepts a TCP connection but does not answer on it.
+
+    Args:
+        address: The server's host and port.
+        seconds: The time to wait for the first byte.
+
+    Returns:
+        True if the wait timed out; False if the server answers, closes the connection or can't be reached.
+    """
     try:
         connection = socket.create_connection(address, timeout=CONNECT_SECONDS)
     except OSError:
@@ -40,29 +49,44 @@ def is_ignored(address: tuple[str, int], seconds: float) -> bool:
 
 
 def without_answer(nodes: Runs, running: Sequence[str], topology: Topology) -> list[Problem]:
-    """The problems of those nodes whose PostgreSQL takes new connections and does not answer them."""
+    """Find the nodes whose PostgreSQL accepts new connections but does not answer them.
+
+    Args:
+        nodes: Runs commands on the nodes, to read the state of the postmaster process.
+        running: The names of the running PostgreSQL nodes.
+        topology: The lab's topology, which has their addresses and port.
+
+    Returns:
+        One problem for each such node.
+    """
     if not bridge_is_up(topology):
         return []
-    silent = [
+    hanging = [
         node
         for node in running
         if is_ignored((topology.node(node).address, topology.port), ANSWER_SECONDS * timeout_factor())
     ]
     script = f'ps -o pid=,stat= -p "$(head -n 1 {topology.data_directory}/postmaster.pid)"'
-    return [_problem(each.node, each.stdout) for each in nodes.try_run(silent, script, timeout=SECONDS)]
+    return [_problem(result.node, result.stdout) for result in nodes.try_run(hanging, script, timeout=SECONDS)]
 
 
 def _problem(node: str, process: str) -> Problem:
     pid, _, state = process.strip().partition(" ")
     if state.strip().startswith("T"):
         return Problem(
-            "postgres-hangs", node,
-            tr("its PostgreSQL is suspended (process {pid}): new connections get no answer, while the old ones go on",
-               pid=pid),
-            remedy=f"kill -CONT {pid}", endangers=True,
-        )  # fmt: skip
+            "postgres-hangs",
+            node,
+            tr(
+                "its PostgreSQL is suspended (process {pid}): new connections get no answer, while the old ones go on",
+                pid=pid,
+            ),
+            remedy=f"kill -CONT {pid}",
+            endangers=True,
+        )
     return Problem(
-        "postgres-hangs", node,
+        "postgres-hangs",
+        node,
         tr("its PostgreSQL does not answer new connections, though Patroni's old one may still work"),
-        remedy="systemctl status 'patroni@*'; uptime; df -h", endangers=True,
-    )  # fmt: skip
+        remedy="systemctl status 'patroni@*'; uptime; df -h",
+        endangers=True,
+    )

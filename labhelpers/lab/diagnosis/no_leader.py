@@ -1,4 +1,4 @@
-"""Finds out why there is no leader: for each member the reason that prevents it, as far as it can be proved.
+"""Finds out why a cluster has no leader: the provable reasons that keep each member from being promoted.
 
 The conditions for a leader are in ``is_healthiest_node`` and ``_is_healthiest_node`` in patroni/ha.py (4.0.7).
 """
@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import bytes_text, tr
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis.members import NOT_STARTED, NOT_UP, SAID_WITHIN_SECONDS, STARTED_WITHIN_SECONDS
+from labhelpers.lab.diagnosis.members import MAX_LINE_AGE_SECONDS, MAX_START_AGE_SECONDS, NOT_STARTED, NOT_UP
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.nodes.topology import Topology
@@ -32,29 +32,47 @@ def why_nobody_leads(
     sync_key: str | None,
     topology: Topology,
 ) -> list[Problem]:
-    """``members``: the listed ones by their nodes. ``states``: LXC's of the nodes. ``sync_key``: Patroni's /sync.
+    """Return the reasons why no member becomes the leader.
 
-    Returns one problem for each reason, with all members that it prevents from being leader. A member without any
-    reason is left out: an election may be going on.
+    Args:
+        cluster: The cluster without a leader.
+        members: Its members, by node name.
+        states: The container state of each node, by name.
+        reports: The reports of the nodes that answer, by name.
+        settings: The dynamic configuration.
+        sync_key: The value of Patroni's ``/sync`` key, or None if there is none.
+        topology: The lab's topology.
+
+    Returns:
+        One problem for each reason, naming all members to which it applies. Members without any reason are left out,
+        because a leader race may be going on.
     """
     if cluster.paused:
         return [paused(cluster)]
-    barred: dict[str, list[str]] = {}
+    nodes_by_reason: dict[str, list[str]] = {}
     proofs: dict[str, tuple[str, LogLine]] = {}
     candidates = _synchronous(settings, sync_key)
     for node in topology.postgres:
-        for reason, line in _bars(node, members.get(node), states, reports.get(node), settings, candidates):
-            barred.setdefault(reason, []).append(node)
+        for reason, line in _obstacles(node, members.get(node), states, reports.get(node), settings, candidates):
+            nodes_by_reason.setdefault(reason, []).append(node)
             if line:
                 proofs.setdefault(reason, (node, line))
-    free = [node for node in topology.postgres if not any(node in nodes for nodes in barred.values())]
+    eligible = [node for node in topology.postgres if not any(node in nodes for nodes in nodes_by_reason.values())]
     return [
-        _told(reason, nodes, proofs.get(reason), settings, candidates or (), not free, topology)
-        for reason, nodes in barred.items()
+        _problem_for(reason, nodes, proofs.get(reason), settings, candidates or (), not eligible, topology)
+        for reason, nodes in nodes_by_reason.items()
     ]
 
 
 def paused(cluster: Cluster) -> Problem:
+    """Describe a cluster that is in maintenance mode.
+
+    Args:
+        cluster: The paused cluster.
+
+    Returns:
+        The problem, with the command that resumes the cluster.
+    """
     return Problem(
         "paused",
         None,
@@ -64,38 +82,42 @@ def paused(cluster: Cluster) -> Problem:
     )
 
 
-def _bars(
-    node: str, member: Member | None, states: Mapping[str, str], report: NodeReport | None, settings: Settings,
+def _obstacles(
+    node: str,
+    member: Member | None,
+    states: Mapping[str, str],
+    report: NodeReport | None,
+    settings: Settings,
     candidates: Sequence[str] | None,
-) -> list[tuple[str, LogLine | None]]:  # fmt: skip
-    """The reasons why this member can't be leader, each with its log line, if any."""
+) -> list[tuple[str, LogLine | None]]:
+    """Return the reasons why a member can't be the leader, each with its log line, if any."""
     state = states.get(node, "absent")
     if state != "running":
         return [("node", None)]
     if report is not None and not report.patroni_runs:
         return [("patroni", None)]
-    found: list[tuple[str, LogLine | None]] = []
+    reasons: list[tuple[str, LogLine | None]] = []
     if member is not None:
         if not member.may_lead:
-            found.append(("nofailover", None))
+            reasons.append(("nofailover", None))
         if candidates is not None and member.name not in candidates:
-            found.append(("sync", None))
+            reasons.append(("sync", None))
         if member.state not in NOT_UP and (member.lag_bytes or 0) > settings.maximum_lag_bytes:
-            found.append(("lag", None))
+            reasons.append(("lag", None))
     if report is None:
-        return found
+        return reasons
     if member is not None and member.state in NOT_UP:
-        found.append(("postgres", report.find(NOT_STARTED, STARTED_WITHIN_SECONDS)))
-    for reason, words in (("lag", _TOO_FAR_BEHIND), ("timeline", _OLD_TIMELINE), ("watchdog", _WATCHDOG)):
-        line = report.find(words, SAID_WITHIN_SECONDS)
+        reasons.append(("postgres", report.find(NOT_STARTED, MAX_START_AGE_SECONDS)))
+    for reason, pattern in (("lag", _TOO_FAR_BEHIND), ("timeline", _OLD_TIMELINE), ("watchdog", _WATCHDOG)):
+        line = report.find(pattern, MAX_LINE_AGE_SECONDS)
         if line:
-            found = [each for each in found if each[0] != reason]
-            found.append((reason, line))
-    return found
+            reasons = [entry for entry in reasons if entry[0] != reason]
+            reasons.append((reason, line))
+    return reasons
 
 
 def _synchronous(settings: Settings, sync_key: str | None) -> list[str] | None:
-    """The only members that may be promoted in synchronous mode; None: all."""
+    """Return the only members that synchronous mode may promote, or None if any member may be promoted."""
     if settings.synchronous != "on":
         return None  # in quorum mode any member that has enough votes may
     try:
@@ -108,37 +130,48 @@ def _synchronous(settings: Settings, sync_key: str | None) -> list[str] | None:
     return [sync["leader"], *(standby.split(",") if isinstance(standby, str) and standby else ())]
 
 
-def _told(
-    reason: str, nodes: Sequence[str], proof: tuple[str, LogLine] | None, settings: Settings,
-    candidates: Sequence[str], all_barred: bool, topology: Topology,
-) -> Problem:  # fmt: skip
-    who, may, limit = joined(nodes), " / ".join(candidates), bytes_text(settings.maximum_lag_bytes)
+def _problem_for(
+    reason: str,
+    nodes: Sequence[str],
+    proof: tuple[str, LogLine] | None,
+    settings: Settings,
+    candidates: Sequence[str],
+    all_barred: bool,
+    topology: Topology,
+) -> Problem:
+    node_list, candidate_list, limit = joined(nodes), " / ".join(candidates), bytes_text(settings.maximum_lag_bytes)
     text = {
-        "node": tr("the node does not run: {who}", who=who),
-        "patroni": tr("Patroni does not run: {who}", who=who),
-        "nofailover": tr("a tag forbids it (nofailover, or failover_priority 0): {who}", who=who),
-        "sync": tr("synchronous mode allows only those in /sync ({may}), and these are not: {who}", may=may, who=who),
-        "lag": tr("further behind than maximum_lag_on_failover ({limit}): {who}", limit=limit, who=who),
-        "postgres": tr("PostgreSQL does not run: {who}", who=who),
-        "timeline": tr("on an old timeline (check_timeline): {who}", who=who),
-        "watchdog": tr("no usable watchdog: {who}", who=who),
+        "node": tr("the node does not run: {who}", who=node_list),
+        "patroni": tr("Patroni does not run: {who}", who=node_list),
+        "nofailover": tr("a tag forbids it (nofailover, or failover_priority 0): {who}", who=node_list),
+        "sync": tr(
+            "synchronous mode allows only those in /sync ({may}), and these are not: {who}",
+            may=candidate_list,
+            who=node_list,
+        ),
+        "lag": tr("further behind than maximum_lag_on_failover ({limit}): {who}", limit=limit, who=node_list),
+        "postgres": tr("PostgreSQL does not run: {who}", who=node_list),
+        "timeline": tr("on an old timeline (check_timeline): {who}", who=node_list),
+        "watchdog": tr("no usable watchdog: {who}", who=node_list),
     }[reason]
     file, unit = topology.patroni_config, topology.patroni_unit
     remedy = {
         "node": command_hint("heal", topology.lab),
         "patroni": f"systemctl start {unit}",
         "nofailover": tr(
-            "on {node}, remove this tag from {file}, then: systemctl reload {unit}",
-            node=nodes[0],
-            file=file,
-            unit=unit,
+            "on {node}, remove this tag from {file}, then: systemctl reload {unit}", node=nodes[0], file=file, unit=unit
         ),
-        "sync": tr("bring {may} back; patronictl failover to another may lose commits", may=may),
+        "sync": tr("bring {may} back; patronictl failover to another may lose commits", may=candidate_list),
         "lag": tr("bring the former leader back, or accept the loss: patronictl failover"),
     }.get(reason, "")
     log, line = (f"{proof[0]}, {proof[1].log}", proof[1].text) if proof else ("", "")
     return Problem(
-        f"no-leader-{reason}", None,
+        f"no-leader-{reason}",
+        None,
         tr("there is no leader. {why}", why=text[0].upper() + text[1:]),
-        log, line, remedy, lasts=all_barred, bars=True,
-    )  # fmt: skip
+        log,
+        line,
+        remedy,
+        lasts=all_barred,
+        bars=True,
+    )

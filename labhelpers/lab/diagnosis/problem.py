@@ -1,4 +1,4 @@
-"""A problem of the cluster, with its proof and its remedy."""
+"""Defines ``Problem``, the result of a diagnosis, and formats problems as text."""
 
 from __future__ import annotations
 
@@ -10,11 +10,20 @@ from labhelpers.common.i18n import tr
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """What is wrong, on which node (None: the cluster), the log line that proves it, and the command to type.
+    """A problem of the cluster, with its proof and its remedy.
 
-    ``kind`` is the same in every language. ``diverged``: PostgreSQL, Patroni or the positions show that the member has
-    diverged, so that only a copy of the leader repairs it. ``lasts``: waiting does not repair it. ``endangers``: the
-    members may look healthy, but the next failover may fail. ``bars``: it is the reason why there is no leader.
+    Attributes:
+        kind: An identifier that is the same in every language, such as ``disk-full``.
+        node: The affected node, or None for the whole cluster.
+        text: The description, in the user's language.
+        log: The log that ``line`` comes from.
+        line: The log line that proves the problem; may be empty.
+        remedy: The command to type, or other advice; may be empty.
+        diverged: PostgreSQL, Patroni or the WAL positions show that the member has diverged, so that only a copy of the
+            leader repairs it.
+        lasts: Waiting does not repair the problem.
+        endangers: The members may look healthy, but the next failover may fail.
+        bars: The problem is the reason why there is no leader.
     """
 
     kind: str
@@ -35,36 +44,57 @@ class Problem:
 
     @property
     def said(self) -> str:
-        """The problem with its log line, for places that show node and remedy separately."""
+        """The description with its log line, for displays that show the node and the remedy separately."""
         return f"{self.text} ({self.log}: {self.line})" if self.line else self.text
 
     def __str__(self) -> str:
-        said = tr("{node}: {text}", node=self.node, text=self.text) if self.node else self.text
+        sentence = tr("{node}: {text}", node=self.node, text=self.text) if self.node else self.text
         if self.line:
-            said += tr(". {log} says: {line}", log=self.log, line=self.line)
+            sentence += tr(". {log} says: {line}", log=self.log, line=self.line)
         if self.remedy:
-            said += tr(". To repair it: {remedy}", remedy=self.remedy)
-        return said
+            sentence += tr(". To repair it: {remedy}", remedy=self.remedy)
+        return sentence
 
 
-def listed(troubles: Iterable[Problem]) -> list[str]:
-    """One sentence for each problem; the same one on several nodes is listed once."""
-    alike: dict[Problem, list[str]] = {}
-    for trouble in troubles:
-        alike.setdefault(replace(trouble, node=None), []).extend([trouble.node] if trouble.node else [])
+def listed(problems: Iterable[Problem]) -> list[str]:
+    """Format problems as sentences.
+
+    Args:
+        problems: The problems, in the order in which to show them.
+
+    Returns:
+        One sentence for each problem. The same problem on several nodes is listed once.
+    """
+    nodes_by_problem: dict[Problem, list[str]] = {}
+    for problem in problems:
+        nodes_by_problem.setdefault(replace(problem, node=None), []).extend([problem.node] if problem.node else [])
     return [
-        tr("{nodes}: {trouble}", nodes=joined(nodes), trouble=trouble) if nodes else str(trouble)
-        for trouble, nodes in alike.items()
+        tr("{nodes}: {trouble}", nodes=joined(nodes), trouble=problem) if nodes else str(problem)
+        for problem, nodes in nodes_by_problem.items()
     ]
 
 
 def joined(names: Sequence[str]) -> str:
-    """``pg-1, pg-2 and pg-3``"""
+    """Join names as in a sentence.
+
+    Args:
+        names: The names, in order.
+
+    Returns:
+        A text such as ``pg-1, pg-2 and pg-3``, in the user's language.
+    """
     if len(names) < 2:
         return "".join(names)
     return tr("{names} and {name}", names=", ".join(names[:-1]), name=names[-1])
 
 
 def lsn_text(position: int) -> str:
-    """The position in PostgreSQL's notation, ``0/3000060``."""
+    """Format a WAL position.
+
+    Args:
+        position: The position in bytes.
+
+    Returns:
+        PostgreSQL's notation, such as ``0/3000060``.
+    """
     return f"{position >> 32:X}/{position & 0xFFFFFFFF:X}"

@@ -1,5 +1,7 @@
-"""Finds out whether the leader's WAL has what a replica has replayed. A list of members can't show it: a replica that
-was written to by hand and then follows again is on the same timeline, streams, and has a lag of 0.
+"""Checks whether the leader's WAL contains what a replica has replayed.
+
+The member list can't show this: a replica that was written to by hand and then follows the leader again is on the same
+timeline, streams, and has a lag of 0.
 
 **Invariant.** WAL only grows. So the order of reading is part of a proof: a replica is ahead only if it is beyond the
 position that the leader has *afterwards*. Where the leader is already further, its WAL is read: it must have the
@@ -26,15 +28,28 @@ LONGEST_PAGE_HEADER = 40
 
 
 def present_end(leader: Mapping[str, Any]) -> list[HistoryLine]:
-    """The leader's own timeline with its end so far, from its own status; nothing if it does not answer as leader."""
+    """Return the leader's present timeline, with its end so far, as a history line.
+
+    Args:
+        leader: The leader's answer to ``GET /patroni``.
+
+    Returns:
+        A list of one line; empty if the node does not answer as a leader.
+    """
     timeline, location = integer(leader.get("timeline")), integer(_xlog(leader).get("location"))
     return [] if timeline is None or location is None else [HistoryLine(timeline, location, "", None, None)]
 
 
 def is_in_doubt(replica: Mapping[str, Any], before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
-    """Whether a replica needs a closer look, although it streams: it is ahead of the leader, or not as far as it was.
+    """Decide whether a streaming replica's WAL must be compared with the leader's.
 
-    All three are nodes' own statuses. Those of the leader were read ``before`` and ``after`` the replica's.
+    Args:
+        replica: The replica's answer to ``GET /patroni``.
+        before: The leader's answer, read before the replica's.
+        after: The leader's answer, read after the replica's.
+
+    Returns:
+        True if the replica is ahead of the leader's later position, or behind its earlier one.
     """
     replayed = integer(_xlog(replica).get("replayed_location"))
     if replayed is None:
@@ -44,42 +59,73 @@ def is_in_doubt(replica: Mapping[str, Any], before: Mapping[str, Any], after: Ma
 
 
 @dataclass(frozen=True, slots=True)
-class Passed:
-    """A position that a node has passed. ``redo``: its data has a checkpoint there, which begins its redo here."""
+class ReplayedPosition:
+    """A WAL position that a node has passed.
+
+    Attributes:
+        node: The node's name.
+        position: The position in bytes.
+        segment_bytes: The size of the node's WAL segments.
+        redo: If the node has a checkpoint at ``position``, that checkpoint's redo position; otherwise None.
+    """
 
     node: str
     position: int
     segment_bytes: int
     redo: int | None = None
 
-    def is_missing(self, dumped: str) -> bool:
-        """Whether the leader's WAL has something else there. ``dumped``: what pg_waldump printed from there on."""
-        match = re.search(r"\blsn: ([0-9A-F]+/[0-9A-F]+), .*", dumped)
-        begins = lsn(match[1]) if match else None
-        if match is None or begins is None or "OVERWRITE_CONTRECORD" in match[0]:
-            return False  # the last one takes the place of a record that broke off when a leader crashed
+    def is_missing(self, dump: str) -> bool:
+        """Compare this position with the leader's WAL.
+
+        Args:
+            dump: The output of ``pg_waldump`` on the leader, from this position on.
+
+        Returns:
+            True if the leader's WAL provably has something else there.
+        """
+        match = re.search(r"\blsn: ([0-9A-F]+/[0-9A-F]+), .*", dump)
+        record_start = lsn(match[1]) if match else None
+        if match is None or record_start is None or "OVERWRITE_CONTRECORD" in match[0]:
+            return False  # OVERWRITE_CONTRECORD replaces a record that a leader's crash left incomplete
         if self.redo is not None:
-            return begins != self.position or f" redo {lsn_text(self.redo)};" not in match[0]
-        return begins - self.position > (0 if self.position % PAGE else LONGEST_PAGE_HEADER)
+            return record_start != self.position or f" redo {lsn_text(self.redo)};" not in match[0]
+        return record_start - self.position > (0 if self.position % PAGE else LONGEST_PAGE_HEADER)
 
 
 def strayed(
-    nodes: Runs, leader: str, timeline: int, reports: Mapping[str, NodeReport], own: Mapping[str, Mapping[str, Any]],
+    nodes: Runs,
+    leader: str,
+    timeline: int,
+    reports: Mapping[str, NodeReport],
+    statuses: Mapping[str, Mapping[str, Any]],
     topology: Topology,
-) -> set[str]:  # fmt: skip
-    """The nodes that have replayed WAL which the node ``leader`` does not have; none if it does not answer.
+) -> set[str]:
+    """Find the nodes that have replayed WAL which the leader does not have.
 
-    ``timeline``: the leader's.
+    Args:
+        nodes: Runs ``pg_waldump`` on the leader.
+        leader: The name of the leader's node.
+        timeline: The leader's timeline.
+        reports: The reports of the nodes to check, by name.
+        statuses: Their answers to ``GET /patroni``, by name.
+        topology: The lab's topology.
+
+    Returns:
+        The names of those nodes; empty if the leader does not answer.
     """
-    passed = [each for node, report in reports.items() for each in _passed(node, report, own.get(node, {}))]
-    if not passed:
+    positions = [
+        position
+        for node, report in reports.items()
+        for position in _replayed_positions(node, report, statuses.get(node, {}))
+    ]
+    if not positions:
         return set()
-    [result] = nodes.try_run([leader], _script(passed, timeline, topology), timeout=SECONDS)
-    dumped = result.stdout.split(_MARK)[1:]
-    return {each.node for each, text in zip(passed, dumped, strict=False) if each.is_missing(text)}
+    [result] = nodes.try_run([leader], _script(positions, timeline, topology), timeout=SECONDS)
+    dumps = result.stdout.split(_MARK)[1:]
+    return {position.node for position, text in zip(positions, dumps, strict=False) if position.is_missing(text)}
 
 
-def _passed(node: str, report: NodeReport, own: Mapping[str, Any]) -> Iterable[Passed]:
+def _replayed_positions(node: str, report: NodeReport, status: Mapping[str, Any]) -> Iterable[ReplayedPosition]:
     size = report.control.get("Bytes per WAL segment", "")
     if not size.isdigit() or not int(size):
         return
@@ -88,27 +134,27 @@ def _passed(node: str, report: NodeReport, own: Mapping[str, Any]) -> Iterable[P
         for label in ("Latest checkpoint location", "Latest checkpoint's REDO location")
     )
     if checkpoint and redo:
-        yield Passed(node, checkpoint, int(size), redo)
-    if replayed := integer(_xlog(own).get("replayed_location")):
-        yield Passed(node, replayed, int(size))
+        yield ReplayedPosition(node, checkpoint, int(size), redo)
+    if replayed := integer(_xlog(status).get("replayed_location")):
+        yield ReplayedPosition(node, replayed, int(size))
 
 
 _MARK = "=====wal\n"
 
 
-def _script(passed: Sequence[Passed], timeline: int, topology: Topology) -> str:
-    """Prints, for each position, the next record in the leader's WAL.
+def _script(positions: Sequence[ReplayedPosition], timeline: int, topology: Topology) -> str:
+    """Return a script that prints, for each position, the next record in the leader's WAL.
 
     A new timeline begins with a copy of the segment where it forked off, so its file is the one to read.
     """
     lines = [f"export LC_ALL=C; cd {topology.data_directory}/pg_wal || exit"]
-    for each in passed:
-        high, low = each.position >> 32, (each.position & 0xFFFFFFFF) // each.segment_bytes
+    for replayed in positions:
+        high, low = replayed.position >> 32, (replayed.position & 0xFFFFFFFF) // replayed.segment_bytes
         lines.append(
             f"echo '{_MARK.strip()}'\n"
             f"file=$(printf '%s\\n' ????????{high:08X}{low:08X} | awk '$0 < \"{timeline + 1:08X}\"' | tail -n 1)\n"
             f'[ "$file" ] && timeout 5 /usr/lib/postgresql/{topology.postgres_version}/bin/pg_waldump'
-            f' -s {lsn_text(each.position)} -n 1 "$file" 2>/dev/null'
+            f' -s {lsn_text(replayed.position)} -n 1 "$file" 2>/dev/null'
         )
     return "\n".join((*lines, "exit 0"))
 

@@ -1,5 +1,6 @@
-"""Reads the nodes' container states from the kernel's cgroup files. No process is started, so a sampler can ask twenty
-times a second.
+"""Reads the nodes' container states from the kernel's cgroup files.
+
+No process is started, so a sampler can poll twenty times a second.
 """
 
 from __future__ import annotations
@@ -21,7 +22,15 @@ FIND_AGAIN_SECONDS = 0.5
 
 
 def find_cgroup(lab: str, node: str) -> Path | None:
-    """The node's cgroup, in the hierarchy that can freeze it; None while the node is stopped."""
+    """Locate a node's cgroup, in the hierarchy that can freeze it.
+
+    Args:
+        lab: The lab's name.
+        node: The node's name.
+
+    Returns:
+        The cgroup's directory, or None while the node is stopped.
+    """
     root = CGROUPS / "freezer" if (CGROUPS / "freezer").is_dir() else CGROUPS
     # LXC adds a number if an empty cgroup of an earlier, killed container still exists.
     with contextlib.suppress(FileNotFoundError):  # the lab is being taken down
@@ -32,13 +41,27 @@ def find_cgroup(lab: str, node: str) -> Path | None:
 
 
 def freezer_file(cgroup: Path) -> Path:
-    """The file that tells whether the cgroup is frozen."""
+    """Locate the file that says whether a cgroup is frozen.
+
+    Args:
+        cgroup: The cgroup's directory.
+
+    Returns:
+        Its ``freezer.state`` (cgroups version 1) or ``cgroup.freeze`` (version 2).
+    """
     version_1 = cgroup / "freezer.state"
     return version_1 if version_1.exists() else cgroup / "cgroup.freeze"
 
 
 def is_frozen(cgroup: Path) -> bool:
-    """Whether the cgroup is frozen; one that has disappeared is not."""
+    """Check whether a cgroup is frozen.
+
+    Args:
+        cgroup: The cgroup's directory.
+
+    Returns:
+        True if it is frozen or freezing; False otherwise, also if it has disappeared.
+    """
     try:
         return freezer_file(cgroup).read_bytes().strip() in FROZEN
     except OSError:
@@ -53,7 +76,7 @@ def _is_populated(cgroup: Path) -> bool:
 
 
 def _read(file: Path) -> str:
-    """The file's text; "" if it has disappeared. A running node's groups come and go."""
+    """Return the file's text; empty if it has disappeared, because a running node creates and removes cgroups."""
     try:
         return file.read_text(encoding="ascii")
     except OSError:
@@ -63,15 +86,39 @@ def _read(file: Path) -> str:
 class ContainerStates(Protocol):
     """The part of ``containers.Containers`` that is used here."""
 
-    def state(self, name: str) -> str: ...
-    def freezer_file(self, name: str) -> Path | None: ...
+    def state(self, name: str) -> str:
+        """Return a node's state.
+
+        Args:
+            name: The node's name.
+
+        Returns:
+            ``running``, ``frozen``, ``stopped`` or ``absent``.
+        """
+        ...
+
+    def freezer_file(self, name: str) -> Path | None:
+        """Locate the file that says whether a node is frozen.
+
+        Args:
+            name: The node's name.
+
+        Returns:
+            The file's path, or None while the node is stopped.
+        """
+        ...
 
 
 class StatesReader:
-    """``reader()`` gives the state of each node.
+    """A callable that returns the state of each node by name, cheaply enough for polling.
 
-    Finding a node's cgroup means listing directories. That is done once, and again only when the node has stopped or
-    started.
+    Finding a node's cgroup means listing directories. For a running node that is done once, and its files are kept
+    open. A stopped node is looked up again every ``FIND_AGAIN_SECONDS``.
+
+    Args:
+        containers: Looks up the states and the freezer files.
+        names: The nodes to report on.
+        clock: Returns a monotonic time in seconds.
     """
 
     def __init__(
@@ -79,12 +126,13 @@ class StatesReader:
     ) -> None:
         self._containers = containers
         self._clock = clock
-        self._files: dict[str, _Kept] = {}
-        self._found: dict[str, str] = {}
-        self._look_again: dict[str, float] = dict.fromkeys(names, 0.0)
+        self._files: dict[str, _OpenCgroup] = {}
+        self._states: dict[str, str] = {}
+        self._next_lookup_at: dict[str, float] = dict.fromkeys(names, 0.0)
 
     def __call__(self) -> dict[str, str]:
-        return {name: self._state(name) for name in self._look_again}
+        """Return the state of each node, by name."""
+        return {name: self._state(name) for name in self._next_lookup_at}
 
     def _state(self, name: str) -> str:
         file = self._files.get(name)
@@ -94,20 +142,20 @@ class StatesReader:
                 return state
             file.close()
             del self._files[name]
-            self._look_again[name] = 0.0
+            self._next_lookup_at[name] = 0.0
         now = self._clock()
-        if now >= self._look_again[name]:
-            self._look_again[name] = now + FIND_AGAIN_SECONDS
-            self._found[name] = state = self._containers.state(name)
+        if now >= self._next_lookup_at[name]:
+            self._next_lookup_at[name] = now + FIND_AGAIN_SECONDS
+            self._states[name] = state = self._containers.state(name)
             if state in ("running", "frozen"):
-                found = self._containers.freezer_file(name)
-                if found is not None:
+                path = self._containers.freezer_file(name)
+                if path is not None:
                     with contextlib.suppress(OSError):  # without the open file, the state is looked up again
-                        self._files[name] = _Kept(found)
-        return self._found[name]
+                        self._files[name] = _OpenCgroup(path)
+        return self._states[name]
 
 
-class _Kept:
+class _OpenCgroup:
     """A node's cgroup files, kept open: each further reading costs one system call."""
 
     def __init__(self, file: Path) -> None:
@@ -122,7 +170,7 @@ class _Kept:
                 raise
 
     def read(self) -> str | None:
-        """``running`` or ``frozen``; None if the cgroup is gone or empty (its node was killed)."""
+        """Return ``running`` or ``frozen``, or None if the cgroup is gone or empty because its node was killed."""
         try:
             state, second = (os.pread(descriptor, 256, 0) for descriptor in self._descriptors)
         except OSError:

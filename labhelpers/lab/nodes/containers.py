@@ -1,4 +1,4 @@
-"""The nodes' LXC containers: their state, and the methods that change it.
+"""Starts, stops and freezes the nodes' LXC containers, and reads their state.
 
 A method changes only containers that carry the lab's mark (``lxc.group``).
 """
@@ -19,26 +19,40 @@ from labhelpers.lab.nodes.topology import Topology
 
 
 class NodesRefusedError(HostError):
-    """LXC's hook could not mount the nodes' disks. ``refusals`` has its message for each node."""
+    """LXC's hook could not mount the nodes' disks.
+
+    Attributes:
+        refusals: The hook's message for each node, by name.
+    """
 
     def __init__(self, refusals: Mapping[str, str], lab: str | None = None) -> None:
         self.refusals = dict(refusals)
         names = ", ".join(self.refusals)
-        words = next(iter(self.refusals.values()))
-        saves, fresh = command_hint("snapshots", lab), command_hint("goto fresh", lab)
+        message = next(iter(self.refusals.values()))
+        snapshots, fresh = command_hint("snapshots", lab), command_hint("goto fresh", lab)
         super().__init__(
             tr(
                 "Can't start {names}: {words}. If you can't repair that, go to another snapshot (see {snapshots}) or "
-                "to new nodes: {fresh}", names=names, words=words, snapshots=saves, fresh=fresh)
-        )  # fmt: skip
+                "to new nodes: {fresh}",
+                names=names,
+                words=message,
+                snapshots=snapshots,
+                fresh=fresh,
+            )
+        )
 
 
 class Containers:
-    """The containers of one lab.
+    """The LXC containers of one lab.
 
-    >>> lab.containers.freeze("e1", "e2")
-    >>> lab.containers.state("e1")
-    'frozen'
+    Except for ``kill``, the methods that change containers also accept the groups of ``Topology.expand``. They check
+    all names and marks before they change anything::
+
+        lab.containers.freeze("e1", "e2")
+        lab.containers.state("e1")  # 'frozen'
+
+    Args:
+        topology: The lab's topology.
     """
 
     def __init__(self, topology: Topology) -> None:
@@ -46,8 +60,17 @@ class Containers:
         self._paths = LabPaths(topology.lab)
 
     def state(self, name: str) -> State:
-        """LXC's state of a node, in lower case; ``absent`` where it was never created. Raises
-        :class:`UnknownNodeError`."""
+        """Read a node's state.
+
+        Args:
+            name: The node's name.
+
+        Returns:
+            LXC's state in lower case, or ``absent`` if the node was never created.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
+        """
         cgroup = self.cgroup(name)
         if cgroup is None:
             return "stopped" if self._was_created(name) else "absent"
@@ -59,47 +82,83 @@ class Containers:
         return True
 
     def states(self) -> dict[str, State]:
-        """The state of each node, in node order."""
+        """Return the state of each node by name, in node order."""
         return {name: self.state(name) for name in self._topology.names}
 
     def cgroup(self, name: str) -> Path | None:
-        """The node's cgroup, in the hierarchy that can freeze it; ``None`` while the node is stopped.
+        """Locate a node's cgroup, in the hierarchy that can freeze it.
 
-        Raises :class:`UnknownNodeError`.
+        Args:
+            name: The node's name.
+
+        Returns:
+            The cgroup's directory, or None while the node is stopped.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
         """
         self._topology.node(name)
         return find_cgroup(self._topology.lab, name)
 
     def freezer_file(self, name: str) -> Path | None:
-        """The kernel's file that tells whether the node is frozen; ``None`` while the node is stopped.
+        """Locate the kernel's file that says whether a node is frozen.
 
-        Raises :class:`UnknownNodeError`.
+        Args:
+            name: The node's name.
+
+        Returns:
+            The file's path, or None while the node is stopped.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
         """
         cgroup = self.cgroup(name)
         return None if cgroup is None else freezer_file(cgroup)
 
     def pid(self, name: str) -> int | None:
-        """The process on this machine that is the node's init; ``None`` while it is stopped."""
+        """Find a node's init process.
+
+        Args:
+            name: The node's name.
+
+        Returns:
+            Its process id on this machine, or None while the node is stopped.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
+        """
         self._topology.node(name)
         answer = as_root(["lxc-info", "-P", str(self._topology.lxc_path), "-n", name, "-pH"], check=False)
         return int(answer.stdout) if answer.stdout.strip().isdigit() else None
 
     def freeze(self, *names: str) -> None:
-        """Freeze the nodes: none of their processes runs, and their connections stay open. Frozen nodes stay frozen.
+        """Freeze nodes: none of their processes runs, and their connections stay open.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is frozen.
+        Args:
+            *names: Nodes or groups. Frozen nodes stay frozen.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            LabNotFoundError: The lab does not exist.
+            HostError: A container is not the lab's, or LXC failed.
         """
-        self._each("lxc-freeze", names, unless="frozen")
+        self._run_on_each("lxc-freeze", names, unless="frozen")
 
     def unfreeze(self, *names: str) -> None:
-        """Thaw the nodes. Running nodes stay as they are.
+        """Thaw nodes.
 
-        Where an ``lxc-freeze`` was killed half-way, LXC calls the node FREEZING, and ``lxc-unfreeze`` does nothing and
-        exits with 0 (LXC 5.0.2): frozen once more, such a node can be thawed.
+        If an ``lxc-freeze`` was killed half-way, LXC reports the node as FREEZING, and ``lxc-unfreeze`` does nothing
+        and exits with 0 (LXC 5.0.2). Such a node is frozen once more and then thawed.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is thawed.
+        Args:
+            *names: Nodes or groups. Running nodes stay as they are.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            LabNotFoundError: The lab does not exist.
+            HostError: A container is not the lab's, or LXC failed.
         """
-        self._each("lxc-unfreeze", names, unless="running")
+        self._run_on_each("lxc-unfreeze", names, unless="running")
         for name in self._topology.expand(names):
             if self.state(name) == "frozen":
                 self._lxc("lxc-freeze", name)
@@ -108,27 +167,45 @@ class Containers:
     def hold(self, *names: str) -> None:
         """Suspend the nodes' init: the network answers and running processes continue, but nothing new is started.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is held.
+        Args:
+            *names: Nodes or groups.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            LabNotFoundError: The lab does not exist.
+            HostError: A container is not the lab's.
         """
-        for name in self._ours(names):
+        for name in self._verified_names(names):
             self._signal_init(name, "STOP")
 
     def release(self, *names: str) -> None:
-        """Resume the nodes' init. A node whose init runs stays as it is.
+        """Resume the nodes' init after ``hold``.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is released.
+        Args:
+            *names: Nodes or groups. A node whose init runs stays as it is.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            LabNotFoundError: The lab does not exist.
+            HostError: A container is not the lab's.
         """
-        for name in self._ours(names):
+        for name in self._verified_names(names):
             self._signal_init(name, "CONT")
 
     def start(self, *names: str) -> None:
-        """Start the nodes, or resume those that are held. This does not wait for their services.
+        """Start nodes, or resume those that ``hold`` suspended, without waiting for their services.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is started,
-        and :class:`NodesRefusedError`.
+        Args:
+            *names: Nodes or groups.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            LabNotFoundError: The lab does not exist.
+            NodesRefusedError: A node's disk could not be mounted.
+            HostError: A container is not the lab's, or LXC failed.
         """
         log = self._paths.log
-        for name in self._ours(names):
+        for name in self._verified_names(names):
             if self.state(name) != "stopped":
                 self._signal_init(name, "CONT")
             else:
@@ -139,7 +216,14 @@ class Containers:
                     raise
 
     def require_not_refused(self, *names: str) -> None:
-        """Raises :class:`NodesRefusedError` where LXC's hook refused the last start of one of the nodes."""
+        """Check that LXC's hook did not refuse the last start of these nodes.
+
+        Args:
+            *names: Nodes or groups.
+
+        Raises:
+            NodesRefusedError: The hook could not mount the disk of at least one of them.
+        """
         refusals = {}
         for name in self._topology.expand(names):
             answer = as_root(["cat", str(self._paths.nodes / name / "refusal")], check=False)
@@ -149,28 +233,42 @@ class Containers:
             raise NodesRefusedError(refusals, self._topology.lab)
 
     def stop(self, *names: str, timeout: float = 30) -> None:
-        """Shut the nodes down cleanly, all at once; one that still runs after ``timeout`` seconds is killed.
+        """Shut nodes down cleanly, all at once.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`, before anything is stopped.
+        Args:
+            *names: Nodes or groups.
+            timeout: Seconds to wait for each node before it is killed.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            LabNotFoundError: The lab does not exist.
+            HostError: A container is not the lab's, or LXC failed.
         """
-        ours = self._ours(names)
-        for name in ours:
+        nodes = self._verified_names(names)
+        for name in nodes:
             if self.state(name) != "stopped":
                 self._lxc("lxc-stop", name, "--nowait")
-        for name in ours:
-            ended = self._lxc(
+        for name in nodes:
+            has_stopped = self._lxc(
                 "lxc-wait", name, "-s", "STOPPED", "-t", f"{timeout:.0f}", timeout=timeout + 10, check=False
             )
-            if not ended:
+            if not has_stopped:
                 self.kill(name)
 
     def kill(self, name: str) -> None:
-        """End the node's processes at once. The kernel closes their connections, so this alone does not simulate a
-        power cut.
+        """Kill all processes of a node.
 
-        Raises :class:`UnknownNodeError`, :class:`LabNotFoundError` and :class:`HostError`.
+        The kernel closes their connections, so this alone does not simulate a power failure.
+
+        Args:
+            name: The node's name.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
+            LabNotFoundError: The lab does not exist.
+            HostError: The container is not the lab's, or it did not stop.
         """
-        self._ours([name])
+        self._verified_names([name])
         self._lxc("lxc-stop", name, "-k", check=False)
         self._lxc("lxc-wait", name, "-s", "STOPPED", "-t", "20", timeout=30)
 
@@ -179,20 +277,20 @@ class Containers:
         if pid is not None:
             as_root(["kill", f"-{signal}", str(pid)], check=False)  # it may have exited meanwhile
 
-    def _each(self, command: str, names: tuple[str, ...], *, unless: State) -> None:
-        for name in self._ours(names):
+    def _run_on_each(self, command: str, names: tuple[str, ...], *, unless: State) -> None:
+        for name in self._verified_names(names):
             if self.state(name) != unless:
                 self._lxc(command, name)
 
-    def _ours(self, names: tuple[str, ...] | list[str]) -> list[str]:
-        """The named nodes, after checking that each carries our mark."""
-        ours = self._topology.expand(names)
+    def _verified_names(self, names: tuple[str, ...] | list[str]) -> list[str]:
+        """Return the nodes for these names and groups, after checking that each container carries the lab's mark."""
+        nodes = self._topology.expand(names)
         if not self._paths.exists:
             raise LabNotFoundError(self._topology.lab)
-        for name in ours:
+        for name in nodes:
             config = self._topology.lxc_path / name / "config"
-            marked = as_root(["grep", "-qx", f"lxc.group = {self._topology.group}", str(config)], check=False)
-            if marked.returncode != 0:
+            grep = as_root(["grep", "-qx", f"lxc.group = {self._topology.group}", str(config)], check=False)
+            if grep.returncode != 0:
                 raise HostError(
                     tr(
                         "The container {name} in {parent} does not belong to the lab (the mark {group} is "
@@ -202,7 +300,7 @@ class Containers:
                         group=self._topology.group,
                     )
                 )
-        return ours
+        return nodes
 
     def _lxc(self, command: str, name: str, *arguments: str, timeout: float = 60, check: bool = True) -> bool:
         argv = [command, "-P", str(self._topology.lxc_path), "-n", name, *arguments]

@@ -1,4 +1,4 @@
-"""The machine that the lab runs on: runs commands as root and checks what the machine has."""
+"""Runs commands as root on the machine that hosts the lab, and inspects the lab's network there."""
 
 from __future__ import annotations
 
@@ -34,18 +34,23 @@ logger = logging.getLogger(__name__)
 
 
 class RootCommandFailedError(HostError):
-    """A command that this machine runs as root failed; ``exited`` and ``stderr`` say how."""
+    """A command that ran as root on this machine failed.
+
+    Attributes:
+        exited: Its exit status.
+        stderr: Its standard error.
+    """
 
     def __init__(self, argv: Sequence[str], exited: int, stderr: str) -> None:
         self.exited, self.stderr = exited, stderr
-        last = " ".join(stderr.strip().splitlines()[-3:]) or "—"
+        last_lines = " ".join(stderr.strip().splitlines()[-3:]) or "—"
         command = " ".join(argv[:6])
         super().__init__(
             tr(
                 "`{command}` failed on this machine (exit status {exited}): {last}",
                 command=command,
                 exited=exited,
-                last=last,
+                last=last_lines,
             )
         )
 
@@ -53,7 +58,9 @@ class RootCommandFailedError(HostError):
 class RootNeedsPasswordError(HostError):
     """This user can't become root without a password, and a notebook has no terminal to type one on.
 
-    ``remedy`` is for users who may use ``sudo`` with a password. Others need root's own password, once.
+    Attributes:
+        remedy: The command that allows passwordless ``sudo``. It asks for the user's own password if the user may use
+            ``sudo``, and otherwise for root's, once.
     """
 
     def __init__(self) -> None:
@@ -76,14 +83,21 @@ class RootNeedsPasswordError(HostError):
 
 
 def _may_use_sudo() -> bool:
-    """Whether this user is in the group that may use ``sudo`` on Debian."""
+    """Return whether this user is in the group that may use ``sudo`` on Debian."""
     return any(group.gr_name == "sudo" and group.gr_gid in os.getgroups() for group in grp.getgrall())
 
 
 def root_argv(argv: Sequence[str]) -> list[str]:
-    """The command line that runs this command as root: unchanged for root, through ``sudo`` for others.
+    """Return the command line that runs a command as root.
 
-    Raises :class:`RootNeedsPasswordError` where there is neither.
+    Args:
+        argv: The program and its arguments.
+
+    Returns:
+        The same arguments if this process is root's; otherwise prefixed with ``sudo -n``.
+
+    Raises:
+        RootNeedsPasswordError: This user is not root, and ``sudo`` is not installed.
     """
     if os.geteuid() == 0:
         return list(argv)
@@ -94,31 +108,48 @@ def root_argv(argv: Sequence[str]) -> list[str]:
 
 
 def require_root_without_terminal() -> None:
-    """Check that a notebook's kernel can become root. It has no terminal, so a password typed into this one does not
-    help.
+    """Check that a notebook's kernel can become root.
 
-    Raises :class:`RootNeedsPasswordError`.
+    The kernel has no terminal, so a password that was typed into the present terminal does not help.
+
+    Raises:
+        RootNeedsPasswordError: ``sudo`` is missing or requires a password.
     """
     argv = root_argv(["true"])
     if argv == ["true"]:
         return
-    asked = subprocess.run(
-        argv, stdin=subprocess.DEVNULL, capture_output=True, start_new_session=True, timeout=30, check=False,
+    result = subprocess.run(
+        argv,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        start_new_session=True,
+        timeout=30,
+        check=False,
         **as_child(),
-    )  # fmt: skip
-    if asked.returncode != 0:
+    )
+    if result.returncode != 0:
         raise RootNeedsPasswordError
 
 
-def require_sudo_did_not_refuse(exited: int | None, said: str) -> None:
-    """Raises :class:`RootNeedsPasswordError` where a command behind :func:`root_argv` ended so."""
-    if exited == 1 and os.geteuid() != 0 and SUDO_REFUSED.search(said):
+def require_sudo_did_not_refuse(exited: int | None, output: str) -> None:
+    """Check that a command built by ``root_argv`` did not fail because of ``sudo``.
+
+    Args:
+        exited: The command's exit status, or None if it has none.
+        output: Its output, including standard error.
+
+    Raises:
+        RootNeedsPasswordError: ``sudo`` asked for a password or refused this user.
+    """
+    if exited == 1 and os.geteuid() != 0 and SUDO_REFUSED.search(output):
         raise RootNeedsPasswordError
 
 
 def _bounded(argv: Sequence[str], timeout: float) -> tuple[list[str], float | None]:
-    """The command and the time limit for ``subprocess``. It can't kill what sudo runs, so there ``timeout`` runs as
-    root."""
+    """Return the command line and the timeout for ``subprocess``.
+
+    ``subprocess`` can't kill what sudo runs, so with sudo the program ``timeout`` enforces the limit, as root.
+    """
     if os.geteuid() == 0:
         return list(argv), timeout
     return root_argv(["timeout", "--foreground", "-k", "2", f"{timeout:g}", *argv]), None
@@ -132,29 +163,46 @@ def as_root(
     timeout: float = 60,
     check: bool = True,
 ) -> subprocess.CompletedProcess[str]:
-    """Run a command of this machine as root, bounded by ``timeout`` seconds.
+    """Run a command on this machine as root.
 
-    ``output``: the file for its standard output. Root must not open one by its name where other users may replace it.
+    Args:
+        argv: The program and its arguments.
+        input: The text for its standard input.
+        output: An open file for its standard output. It is not a path, because root must not open a file that other
+            users may replace.
+        timeout: Seconds that the command may take.
+        check: Whether a non-zero exit status is an error.
 
-    Raises :class:`RootCommandFailedError` where it fails and ``check`` is set, :class:`HostError` where nobody can
-    become root or the time is up.
+    Returns:
+        The finished process, with its captured output as text.
+
+    Raises:
+        RootCommandFailedError: The command failed and ``check`` is set.
+        HostError: This user can't become root, the program is missing, or the command timed out.
     """
     logger.debug("running %s as root", argv[0])
-    command, bound = _bounded(argv, timeout)
+    command, subprocess_timeout = _bounded(argv, timeout)
     try:
-        done = subprocess.run(
-            command, input=input, stdin=None if input is not None else subprocess.DEVNULL,
-            stdout=output or subprocess.PIPE, stderr=subprocess.PIPE, encoding="utf-8", errors="replace",
-            timeout=bound, check=False, **as_child(),
-        )  # fmt: skip
-        if bound is None and done.returncode in TIME_IS_UP:
+        result = subprocess.run(
+            command,
+            input=input,
+            stdin=None if input is not None else subprocess.DEVNULL,
+            stdout=output or subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            encoding="utf-8",
+            errors="replace",
+            timeout=subprocess_timeout,
+            check=False,
+            **as_child(),
+        )
+        if subprocess_timeout is None and result.returncode in TIME_IS_UP:
             raise subprocess.TimeoutExpired(command, timeout)
     except subprocess.TimeoutExpired as error:
-        said, doctor = " ".join(argv[:6]), command_hints.command_hint("doctor")
+        summary, doctor = " ".join(argv[:6]), command_hints.command_hint("doctor")
         raise HostError(
             tr(
                 "`{said}` did not finish within {timeout:g} s on this machine. Check it: {doctor}",
-                said=said,
+                said=summary,
                 timeout=timeout,
                 doctor=doctor,
             )
@@ -168,23 +216,37 @@ def as_root(
         raise HostError(
             tr("This machine has no {program}. See what is missing: {doctor}", program=argv[0], doctor=doctor)
         ) from error
-    require_sudo_did_not_refuse(done.returncode, done.stderr)
-    if check and done.returncode != 0:
-        raise RootCommandFailedError(argv, done.returncode, done.stderr)
-    return done
+    require_sudo_did_not_refuse(result.returncode, result.stderr)
+    if check and result.returncode != 0:
+        raise RootCommandFailedError(argv, result.returncode, result.stderr)
+    return result
 
 
 def bridge_is_up(topology: Topology) -> bool:
-    """Whether the lab's bridge exists. Without it, nothing may be sent to the lab's addresses, because a real network
-    may use them."""
+    """Check whether the lab's bridge exists.
+
+    Without it, nothing may be sent to the lab's addresses, because a real network may use them.
+
+    Args:
+        topology: The topology that names the bridge.
+
+    Returns:
+        True if there is a bridge of that name.
+    """
     return (NETWORK_DEVICES / topology.bridge / "bridge").is_dir()
 
 
 def network_is_up(topology: Topology) -> bool:
-    """Whether the lab's network was brought up since this machine started.
+    """Check whether the lab's network was brought up since this machine started.
 
-    The bridge alone does not tell: lxc-net makes the default lab's at each boot. So this looks for the route that
-    ``lab/playbook/files/network.sh`` adds, one without an interface.
+    The bridge alone does not prove it: lxc-net creates the default lab's bridge at each boot. So this also looks for
+    the route without an interface that ``lab/playbook/files/network.sh`` adds.
+
+    Args:
+        topology: The topology that names the bridge and the subnet.
+
+    Returns:
+        True if both the bridge and the route exist.
     """
     subnet = int.from_bytes(topology.subnet.network_address.packed, sys.byteorder)
     routes = (line.split()[:2] for line in ROUTES.read_text(encoding="ascii").splitlines())
@@ -192,12 +254,27 @@ def network_is_up(topology: Topology) -> bool:
 
 
 def bridge_is_unfinished(topology: Topology) -> bool:
-    """Whether an ``up`` was killed before ``network.sh`` had given the bridge its mark and its name."""
+    """Check whether an ``up`` was killed before ``network.sh`` had marked and renamed the bridge.
+
+    Args:
+        topology: The topology that has the prefix of the lab's interfaces.
+
+    Returns:
+        True if the bridge exists under its temporary name.
+    """
     return (NETWORK_DEVICES / f"{topology.prefix}-new").exists()
 
 
 def bridge_is_ours(topology: Topology) -> bool:
-    """Whether the bridge exists and was created by the lab. Another one of that name (lxc-net's) is used but never
-    removed."""
+    """Check whether the lab created its bridge.
+
+    Another program's bridge of that name (lxc-net's) is used but never removed.
+
+    Args:
+        topology: The topology that names the bridge.
+
+    Returns:
+        True if the bridge exists and carries the lab's mark.
+    """
     alias = NETWORK_DEVICES / topology.bridge / "ifalias"
     return alias.exists() and alias.read_text(encoding="utf-8").strip() == f"patroni-workshop:{topology.lab}"

@@ -13,8 +13,8 @@ from typing import Any
 from labhelpers.common.command_output import OutputStream, decoded
 
 TICK_SECONDS = 0.1
-LAST_WORDS_SECONDS = 2.0
-"""How long to wait for output after the command's end, since a child in the background may keep the stream open."""
+DRAIN_TIMEOUT_SECONDS = 2.0
+"""Seconds to wait for output after the command's end, since a child in the background may keep the stream open."""
 
 
 def run_streaming(
@@ -27,12 +27,21 @@ def run_streaming(
     tick: Callable[[], None] | None = None,
     **options: Any,
 ) -> int | None:
-    """Run a command; returns its exit status, or None if it took longer than ``timeout`` seconds.
+    """Run a command, and pass on its output as it arrives.
 
-    ``streams`` take what it writes to ``stdout`` and ``stderr``, each on a thread; without the second, both go to the
-    first. ``tick`` is called several times a second. ``end`` stops the command after the timeout or any exception,
-    including ``KeyboardInterrupt``; its standard input is closed by then. ``options`` are those of
-    ``subprocess.Popen``.
+    Args:
+        argv: The program and its arguments.
+        streams: The receivers of ``stdout`` and ``stderr``, under these keys, each written to by its own thread.
+            Without ``stderr``, both go to ``stdout``.
+        timeout: Seconds that the command may take.
+        end: Stops the process after the timeout or any exception, including ``KeyboardInterrupt``. Its standard input
+            is closed by then.
+        env: The command's whole environment.
+        tick: Called several times a second while the command runs.
+        **options: Further arguments of ``subprocess.Popen``.
+
+    Returns:
+        The exit status, or None if the command timed out.
     """
     errors = subprocess.PIPE if "stderr" in streams else subprocess.STDOUT
     process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=errors, env=env, **options)
@@ -45,18 +54,18 @@ def run_streaming(
     try:
         for reader in readers:
             reader.start()
-        while exited is None and (left := deadline - time.monotonic()) > 0:
+        while exited is None and (remaining := deadline - time.monotonic()) > 0:
             if tick:
                 tick()
             with suppress(subprocess.TimeoutExpired):
-                exited = process.wait(min(TICK_SECONDS, left) if tick else left)
+                exited = process.wait(min(TICK_SECONDS, remaining) if tick else remaining)
     finally:
         if process.stdin:
             process.stdin.close()
         if exited is None:
             end(process)
     for reader in readers:
-        reader.join(LAST_WORDS_SECONDS)
+        reader.join(DRAIN_TIMEOUT_SECONDS)
     return exited
 
 

@@ -1,11 +1,11 @@
-"""Run commands on nodes over SSH, in parallel, as they would be typed there.
+"""Runs commands on nodes over SSH, in parallel, as they would be typed there.
 
 Each node has one connection, which stays open because opening one costs as much as ten commands. The kernel accepts
 connections for a frozen node that never answers, so every step has its own time limit.
 
 A command is a script, which the node's bash gets as an argument (``bash -c SCRIPT``), with ``timeout`` around it. So
 the script is visible in the node's process list, and so is its ``input``, in base64. Only ``env`` is sent through the
-connection's standard input (:mod:`.remote_command`).
+connection's standard input (``remote_command``).
 """
 
 from __future__ import annotations
@@ -49,10 +49,10 @@ TIMED_OUT = 124
 """The exit status of coreutils' timeout (https://man7.org/linux/man-pages/man1/timeout.1.html)."""
 
 INPUT_SLEEP = 0.001
-"""Seconds between two looks at a command's streams: Fabric's default of 10 ms is most of a short command's time."""
+"""Seconds between two polls of a command's streams: Fabric's default of 10 ms is most of a short command's time."""
 
 LONGEST_PAUSE = 0.03
-"""Seconds between two looks at a command that has been running for a while."""
+"""Seconds between two polls of a command that has been running for a while."""
 
 OnLine = Callable[[str, str, str], None]
 """Called with the node, a line, and ``stdout`` or ``stderr``, from the thread of that node."""
@@ -61,10 +61,16 @@ logger = logging.getLogger(__name__)
 
 
 class Node:
-    """One node of a running lab.
+    """One node of a running lab, on which commands are run over SSH.
 
-    >>> lab.nodes["pg-1"].run("hostname").stdout
-    'pg-1\\n'
+    Example::
+
+        lab.nodes["pg-1"].run("hostname").stdout
+
+    Args:
+        spec: The node's name, role and address.
+        topology: The lab's topology.
+        containers: The lab's containers, whose state explains why a node does not answer.
     """
 
     def __init__(self, spec: NodeSpec, topology: Topology, containers: Containers) -> None:
@@ -76,25 +82,69 @@ class Node:
         self._lock = threading.Lock()
 
     def run(
-        self, command: str, *, user: str | None = None, login: bool = False, timeout: float = 60,
-        input: str | None = None, env: Mapping[str, str] | None = None, on_line: OnLine | None = None,
-    ) -> CommandResult:  # fmt: skip
-        """Like :meth:`try_run`, ``timeout`` in seconds; raises :class:`CommandFailedError` where the command fails."""
+        self,
+        command: str,
+        *,
+        user: str | None = None,
+        login: bool = False,
+        timeout: float = 60,
+        input: str | None = None,
+        env: Mapping[str, str] | None = None,
+        on_line: OnLine | None = None,
+    ) -> CommandResult:
+        """Run a bash script on the node, like ``try_run``, and raise if it fails.
+
+        Args:
+            command: The script.
+            user: The user to run it as; by default root.
+            login: Whether to use the environment of that user's login.
+            timeout: Seconds that the script may take.
+            input: The text for its standard input.
+            env: Variables to export, which appear in no command line.
+            on_line: Called for each line of output as it arrives.
+
+        Returns:
+            The result of the successful script.
+
+        Raises:
+            CommandFailedError: The script failed or timed out, or the node can't be reached.
+            UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
+        """
         result = self.try_run(command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line)
         if result.failed:
             raise CommandFailedError([result])
         return result
 
     def try_run(
-        self, command: str, *, user: str | None = None, login: bool = False, timeout: float = 60,
-        input: str | None = None, env: Mapping[str, str] | None = None, on_line: OnLine | None = None,
-    ) -> CommandResult:  # fmt: skip
-        """Run a bash script on the node, as root or as ``user``, for at most ``timeout`` seconds.
+        self,
+        command: str,
+        *,
+        user: str | None = None,
+        login: bool = False,
+        timeout: float = 60,
+        input: str | None = None,
+        env: Mapping[str, str] | None = None,
+        on_line: OnLine | None = None,
+    ) -> CommandResult:
+        """Run a bash script on the node, and report any failure in the result.
 
-        Nothing that the node's shells print gets into its output, and nothing that they set into its environment but
-        with ``login``, which is for a person's commands. ``input`` is what a person would type to it. ``env`` is set in
-        its environment and shown nowhere. The node's faults (stopped, frozen, no answer) are in the result, never
-        raised. Raises :class:`UsageError` where ``timeout`` is not finite, or a name in ``env`` is no variable's.
+        Nothing that the node's login shell prints gets into the output. Nothing that it sets gets into the environment
+        either, except with ``login``.
+
+        Args:
+            command: The script.
+            user: The user to run it as; by default root.
+            login: Whether to use the environment of that user's login, as for a command that a person types.
+            timeout: Seconds that the script may take.
+            input: The text for its standard input.
+            env: Variables to export, which appear in no command line.
+            on_line: Called for each line of output as it arrives.
+
+        Returns:
+            The exit status and the output, or the reason why there is none, such as a stopped or frozen node.
+
+        Raises:
+            UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
         """
         bounded(timeout)
         for variable in env or {}:
@@ -111,34 +161,57 @@ class Node:
             logger.debug("command on %s, %.2f s: %s", self.name, seconds, error or f"exit status {exited}")
             return CommandResult(self.name, command, exited, stdout.text, stderr.text, seconds, error)
 
-        trouble = self._problem_before()
-        if trouble:
-            return result(None, trouble)
+        problem = self._problem_before()
+        if problem:
+            return result(None, problem)
         with self._lock:
             try:
-                done = self._execute(remote, timeout, (stdout, stderr))
+                outcome = self._execute(remote, timeout, (stdout, stderr))
             except Exception as error:
                 self.close()
                 return result(None, self._explain(error, timeout))
             except BaseException:  # on an interrupt, closing the channel ends the remote command
                 self.close()
                 raise
-        if done.exited == TIMED_OUT and time.monotonic() - started >= timeout:
+        if outcome.exited == TIMED_OUT and time.monotonic() - started >= timeout:
             return result(None, tr("the command did not finish within {timeout:g} s and was stopped", timeout=timeout))
         if not stdout.has_begun:
-            said = (stderr.before + stdout.before).strip() or tr("its shell ended, perhaps in ~/.bashrc or ~/.profile")
-            return result(None, tr("the login failed: {said}", said=said.splitlines()[-1]))
-        return result(done.exited)
+            login_output = (stderr.before + stdout.before).strip() or tr(
+                "its shell ended, perhaps in ~/.bashrc or ~/.profile"
+            )
+            return result(None, tr("the login failed: {said}", said=login_output.splitlines()[-1]))
+        return result(outcome.exited)
 
     def read(self, path: str, *, timeout: float = 20) -> str:
-        """The text of a file on the node, within ``timeout`` seconds. Raises :class:`CommandFailedError`."""
+        """Read a text file on the node, as root.
+
+        Args:
+            path: The file's path on the node.
+            timeout: Seconds that the command may take.
+
+        Returns:
+            The file's content.
+
+        Raises:
+            CommandFailedError: The file can't be read, or the node can't be reached.
+        """
         return self.run(f"cat -- {shlex.quote(path)}", timeout=timeout).stdout
 
     def write(self, path: str, text: str, *, owner: str = "root:root", mode: str = "644", timeout: float = 20) -> str:
-        """Replace a file in one step and return the difference ("" if nothing changed).
+        """Replace or create a text file on the node, atomically.
 
-        Each of its two commands may take ``timeout`` seconds. Raises :class:`CommandFailedError`; the old file then
-        stays.
+        Args:
+            path: The file's path on the node.
+            text: The new content.
+            owner: The owner and group, as for ``chown``.
+            mode: The permissions, as for ``chmod``.
+            timeout: Seconds for each of the two commands that this runs.
+
+        Returns:
+            A unified diff of the content; empty if it is unchanged.
+
+        Raises:
+            CommandFailedError: A command failed. The old file then stays.
         """
         quoted, new = shlex.quote(path), shlex.quote(f"{path}.workshop-new")
         before = self.run(f"if [ -e {quoted} ]; then cat -- {quoted}; fi", timeout=timeout).stdout
@@ -160,7 +233,7 @@ class Node:
         )
 
     def _problem_before(self) -> str | None:
-        """Why nothing should be sent to the node at all, or ``None``."""
+        """Return the reason why nothing should be sent to the node, or None if there is none."""
         if not bridge_is_up(self._topology):
             up = command_hint("up", self._topology.lab)
             return tr("the lab's network is down; bring it back: {up}", up=up)
@@ -188,12 +261,19 @@ class Node:
             return self._connection
         paths = LabPaths(self._topology.lab)
         connection = _connection_class()(
-            self.spec.address, user="root", connect_timeout=CONNECT_TIMEOUT, config=_fabric_config(),
+            self.spec.address,
+            user="root",
+            connect_timeout=CONNECT_TIMEOUT,
+            config=_fabric_config(),
             connect_kwargs={
-                "key_filename": str(paths.private_key), "look_for_keys": False, "allow_agent": False,
-                "banner_timeout": CONNECT_TIMEOUT, "auth_timeout": CONNECT_TIMEOUT, "channel_timeout": CONNECT_TIMEOUT,
+                "key_filename": str(paths.private_key),
+                "look_for_keys": False,
+                "allow_agent": False,
+                "banner_timeout": CONNECT_TIMEOUT,
+                "auth_timeout": CONNECT_TIMEOUT,
+                "channel_timeout": CONNECT_TIMEOUT,
             },
-        )  # fmt: skip
+        )
         client = connection.client
         client.load_host_keys(str(paths.known_hosts))
         client.set_missing_host_key_policy(paramiko.RejectPolicy())
@@ -211,16 +291,21 @@ class Node:
     def _execute(
         self, remote: RemoteCommand, timeout: float, streams: tuple[OutputStream, OutputStream]
     ) -> InvokeResult:
-        """Run one command line over the open connection. The time limit is also kept here, because a hung node ignores
-        its own."""
+        """Return the result of one command line. The timeout is enforced here too, because a hung node ignores it."""
         connection = self._connect()
 
         def begin(connection: Connection) -> Promise:
             return connection.run(
-                remote.line, hide=True, warn=True, in_stream=False, asynchronous=True, timeout=None, encoding="utf-8",
+                remote.line,
+                hide=True,
+                warn=True,
+                in_stream=False,
+                asynchronous=True,
+                timeout=None,
+                encoding="utf-8",
                 out_stream=streams[0],
                 err_stream=streams[1],
-            )  # fmt: skip
+            )
 
         try:
             promise = begin(connection)
@@ -249,13 +334,19 @@ class Node:
                 stream.end()
 
     def close(self) -> None:
+        """Close the SSH connection, which ends a running command. The next command opens a new connection."""
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.close()
 
 
 class Nodes(Mapping[str, Node]):
-    """The nodes of a lab by name, and commands on several at once."""
+    """The nodes of a lab by name, with methods that run a command on several at once.
+
+    Args:
+        topology: The lab's topology.
+        containers: The lab's containers, whose state explains why a node does not answer.
+    """
 
     def __init__(self, topology: Topology, containers: Containers) -> None:
         self._topology = topology
@@ -271,13 +362,36 @@ class Nodes(Mapping[str, Node]):
         return len(self._nodes)
 
     def run(
-        self, names: Iterable[str], command: str, *, user: str | None = None, login: bool = False,
-        timeout: float = 60, input: str | None = None, env: Mapping[str, str] | None = None,
+        self,
+        names: Iterable[str],
+        command: str,
+        *,
+        user: str | None = None,
+        login: bool = False,
+        timeout: float = 60,
+        input: str | None = None,
+        env: Mapping[str, str] | None = None,
         on_line: OnLine | None = None,
-    ) -> list[CommandResult]:  # fmt: skip
-        """Like :meth:`try_run`, ``timeout`` in seconds for each node.
+    ) -> list[CommandResult]:
+        """Run a bash script on several nodes in parallel, like ``try_run``, and raise if it fails on any.
 
-        Raises :class:`CommandFailedError`, which carries all nodes' results, where one fails.
+        Args:
+            names: Nodes, or groups such as ``postgres`` and ``all``.
+            command: The script.
+            user: The user to run it as; by default root.
+            login: Whether to use the environment of that user's login.
+            timeout: Seconds that the script may take on each node.
+            input: The text for its standard input.
+            env: Variables to export, which appear in no command line.
+            on_line: Called for each line of output as it arrives.
+
+        Returns:
+            One result for each node, in node order.
+
+        Raises:
+            CommandFailedError: The script failed on at least one node. The error has the results of all.
+            UnknownNodeError: A name is unknown.
+            UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
         """
         results = self.try_run(
             names, command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line
@@ -287,17 +401,38 @@ class Nodes(Mapping[str, Node]):
         return results
 
     def try_run(
-        self, names: Iterable[str], command: str, *, user: str | None = None, login: bool = False,
-        timeout: float = 60, input: str | None = None, env: Mapping[str, str] | None = None,
+        self,
+        names: Iterable[str],
+        command: str,
+        *,
+        user: str | None = None,
+        login: bool = False,
+        timeout: float = 60,
+        input: str | None = None,
+        env: Mapping[str, str] | None = None,
         on_line: OnLine | None = None,
-    ) -> list[CommandResult]:  # fmt: skip
-        """Run the script on the named nodes (or groups) side by side; the results are in node order.
+    ) -> list[CommandResult]:
+        """Run a bash script on several nodes in parallel, and report any failure in the results.
 
-        A silent node costs its own ``timeout`` (seconds) and delays no other. Raises :class:`UnknownNodeError`, and
-        :class:`UsageError` as :meth:`Node.try_run` does.
+        Args:
+            names: Nodes, or groups such as ``postgres`` and ``all``.
+            command: The script.
+            user: The user to run it as; by default root.
+            login: Whether to use the environment of that user's login.
+            timeout: Seconds that the script may take on each node. An unreachable node delays no other.
+            input: The text for its standard input.
+            env: Variables to export, which appear in no command line.
+            on_line: Called for each line of output as it arrives.
+
+        Returns:
+            One result for each node, in node order.
+
+        Raises:
+            UnknownNodeError: A name is unknown.
+            UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
         """
-        wanted = self._topology.expand(names)
-        if not wanted:
+        targets = self._topology.expand(names)
+        if not targets:
             return []
 
         def on_node(name: str) -> CommandResult:
@@ -305,20 +440,21 @@ class Nodes(Mapping[str, Node]):
                 command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line
             )
 
-        if len(wanted) == 1:
-            return [on_node(wanted[0])]
-        pool = ThreadPoolExecutor(max_workers=len(wanted), thread_name_prefix="node")
+        if len(targets) == 1:
+            return [on_node(targets[0])]
+        pool = ThreadPoolExecutor(max_workers=len(targets), thread_name_prefix="node")
         try:
-            return list(pool.map(on_node, wanted))
+            return list(pool.map(on_node, targets))
         except BaseException:
             # An interrupt reaches only the waiting thread. Closing the connections ends the other nodes' commands.
-            for name in wanted:
+            for name in targets:
                 self._nodes[name].close()
             raise
         finally:
             pool.shutdown(wait=False, cancel_futures=True)
 
     def close(self) -> None:
+        """Close the SSH connections to all nodes."""
         for node in self._nodes.values():
             node.close()
 
@@ -351,8 +487,7 @@ def _fabric_config() -> Any:
             return decoded(reader)
 
         def respond(self, buffer_: list[str]) -> None:
-            """Forget the text: Invoke would join the whole output after each piece to answer prompts, which are not
-            used here."""
+            """Discard the text, which Invoke would join after each piece to answer prompts that are not used here."""
             buffer_.clear()
 
     return fabric_config(remote=QuickRemote)

@@ -1,4 +1,4 @@
-"""The nodes of a lab: their names, roles and addresses, read from the Ansible inventory, their only source."""
+"""Loads the names, roles and addresses of a lab's nodes from the Ansible inventory, which is their only source."""
 
 from __future__ import annotations
 
@@ -39,11 +39,18 @@ INVENTORY = PLAYBOOK / "inventory.yml"
 
 
 def scratch_lab_name(lab: str | None = None) -> str:
-    """The name of the second lab that chapter 02 builds beside ``lab``. It differs for each lab, so that they never
-    collide.
+    """Return the name of the second lab that chapter 02 builds beside a lab.
+
+    The name differs for each lab, so that the second labs never collide.
 
     >>> scratch_lab_name("main"), scratch_lab_name("test-en")
     ('scratch', 'test-en-s')
+
+    Args:
+        lab: The first lab's name; by default that of the default lab.
+
+    Returns:
+        ``scratch`` for the trainee's lab, and a name that ends in ``-s`` for the others.
     """
     lab = lab or default_lab()
     return "scratch" if lab == MAIN else f"{lab[: LONGEST_LAB_NAME - 2]}-s"
@@ -51,7 +58,14 @@ def scratch_lab_name(lab: str | None = None) -> str:
 
 @dataclass(frozen=True, slots=True)
 class NodeSpec:
-    """One node. ``interface`` is the machine's end of the node's network link."""
+    """The name, role and address of one node.
+
+    Attributes:
+        name: Its host name, such as ``pg-1``.
+        role: The service that it runs.
+        address: Its IPv4 address.
+        interface: The name of this machine's end of the node's network link.
+    """
 
     name: str
     role: Role
@@ -61,7 +75,18 @@ class NodeSpec:
 
 @dataclass(frozen=True, slots=True)
 class Topology:
-    """The nodes of one lab and the network that they share."""
+    """The nodes of one lab and the network that they share.
+
+    Attributes:
+        lab: The lab's name.
+        network: The first three numbers of its /24 network, such as ``10.0.3``.
+        bridge: The name of its bridge on this machine.
+        nodes: Its nodes in node order: etcd, PostgreSQL, backup.
+        postgres_version: The major version of the PostgreSQL instance.
+        client_address: The IPv4 address of the lab's client.
+        instance_name: Debian's name of that instance, without the version.
+        port: The port of that instance.
+    """
 
     lab: str
     network: str
@@ -73,12 +98,21 @@ class Topology:
     port: int = POSTGRES_PORT
 
     def for_instance(self, instance: str, port: int) -> Topology:
-        """The same nodes, with another of Debian's instances in place of the course's, such as ``15-shop``."""
+        """Return the same nodes with another PostgreSQL instance in place of the course's.
+
+        Args:
+            instance: Debian's name of the instance, such as ``15-shop``.
+            port: The port of its PostgreSQL.
+
+        Returns:
+            A copy of this topology.
+        """
         version, _, name = instance.partition("-")
         return replace(self, postgres_version=version, instance_name=name, port=port)
 
     @property
     def subnet(self) -> ipaddress.IPv4Network:
+        """The lab's /24 network."""
         return ipaddress.IPv4Network(f"{self.network}.0/24")
 
     @property
@@ -88,7 +122,7 @@ class Topology:
 
     @property
     def group(self) -> str:
-        """Our mark on a container: its ``lxc.group``."""
+        """The ``lxc.group`` that marks a container as this lab's."""
         return f"workshop-{self.lab}"
 
     @property
@@ -98,40 +132,40 @@ class Topology:
 
     @property
     def instance(self) -> str:
-        """Debian's name of the PostgreSQL instance on each database node, which Patroni's service and file there
-        share."""
+        """Debian's name of the PostgreSQL instance, such as ``17-main``, which also names Patroni's unit and file."""
         return f"{self.postgres_version}-{self.instance_name}"
 
     @property
     def patroni_unit(self) -> str:
-        """Patroni's service on a database node."""
+        """Patroni's systemd unit on a PostgreSQL node."""
         return f"patroni@{self.instance}"
 
     @property
     def patroni_config(self) -> str:
-        """The path of Patroni's own file on a database node."""
+        """The path of Patroni's local configuration file on a PostgreSQL node."""
         return f"/etc/patroni/{self.instance}.yml"
 
     @property
     def data_directory(self) -> str:
-        """The path of PostgreSQL's data directory on a database node."""
+        """The path of the data directory on a PostgreSQL node."""
         return f"/var/lib/postgresql/{self.postgres_version}/{self.instance_name}"
 
     @property
     def scope(self) -> str:
-        """The course's Patroni cluster: ``pg_createconfig_patroni`` calls it as the instance.
+        """The name of the course's Patroni cluster, which ``pg_createconfig_patroni`` takes from the instance.
 
-        A node may run another one under the same service.
+        A node may run another cluster under the same systemd unit.
         """
         return self.instance
 
     @property
     def lxc_path(self) -> Path:
-        """Where LXC finds the containers: its own directory for the trainee's lab, the lab's for the others."""
+        """The directory of the containers: LXC's own for the trainee's lab, one inside the lab's for the others."""
         return Path("/var/lib/lxc") if self.lab == MAIN else STATE / "labs" / self.lab / "lxc"
 
     @property
     def names(self) -> tuple[str, ...]:
+        """The names of all nodes, in node order."""
         return tuple(node.name for node in self.nodes)
 
     @property
@@ -144,46 +178,79 @@ class Topology:
 
     @property
     def etcd(self) -> tuple[str, ...]:
+        """The names of the etcd nodes."""
         return self._with_role("etcd")
 
     @property
     def postgres(self) -> tuple[str, ...]:
+        """The names of the PostgreSQL nodes."""
         return self._with_role("postgres")
 
     @property
     def backup(self) -> tuple[str, ...]:
+        """The names of the backup servers."""
         return self._with_role("backup")
 
     def replicas(self, leader: str | None) -> list[str]:
-        """The PostgreSQL nodes except the leader; all of them if there is none."""
+        """List the PostgreSQL nodes other than the leader.
+
+        Args:
+            leader: The leader's node, or None if there is no leader.
+
+        Returns:
+            Their names, in node order.
+        """
         return [node for node in self.postgres if node != leader]
 
     def node(self, name: str) -> NodeSpec:
-        """The node of that name. Raises :class:`UnknownNodeError`."""
+        """Look up a node.
+
+        Args:
+            name: The node's name.
+
+        Returns:
+            Its role and address.
+
+        Raises:
+            UnknownNodeError: The lab has no such node.
+        """
         for node in self.nodes:
             if node.name == name:
                 return node
         raise UnknownNodeError(name, self.names)
 
     def expand(self, names: Iterable[str]) -> list[str]:
-        """The nodes for a list of node names and groups (``etcd``, ``postgres``, ``all``), each once, in node order.
+        """Resolve names of nodes and groups to nodes.
 
-        Raises :class:`UnknownNodeError`.
+        Args:
+            names: Node names, roles (``etcd``, ``postgres``, ``backup``) or ``all``.
+
+        Returns:
+            The nodes' names, each once, in node order.
+
+        Raises:
+            UnknownNodeError: A name is neither a node nor a group.
         """
-        wanted: set[str] = set()
+        selection: set[str] = set()
         for name in names:
             if name == "all":
-                wanted.update(self.names)
+                selection.update(self.names)
             elif name in ROLES:
-                wanted.update(self._with_role(name))
+                selection.update(self._with_role(name))
             else:
-                wanted.add(self.node(name).name)
-        return [name for name in self.names if name in wanted]
+                selection.add(self.node(name).name)
+        return [name for name in self.names if name in selection]
 
 
 @dataclass(frozen=True, slots=True)
 class Variables:
-    """The inventory's variables for all nodes."""
+    """The inventory's variables for all nodes.
+
+    Attributes:
+        network: The first three numbers of the main lab's network.
+        postgres_version: The major version of PostgreSQL.
+        client_host: The last number of the client's address.
+    """
 
     network: str
     postgres_version: str
@@ -191,18 +258,23 @@ class Variables:
 
 
 def interface_prefix(network: str) -> str:
-    """The prefix of the lab's interfaces on this machine: ``w`` and the network's second and third number in hex.
+    """Return the prefix of a lab's interface names on this machine.
 
     >>> interface_prefix("10.0.3")
     'w0003'
+
+    Args:
+        network: The first three numbers of the lab's network.
+
+    Returns:
+        ``w``, followed by the second and third number in hexadecimal.
     """
     _, second, third = (int(number) for number in network.split("."))
     return f"w{second:02x}{third:02x}"
 
 
 def _network_of(lab: str, main_network: str) -> str:
-    """Each lab has a /24 network: the main lab that of the inventory, the others one in 10.64.0.0/10 derived from the
-    name."""
+    """Return a lab's /24 network: the inventory's for the main lab, else one in 10.64.0.0/10 derived from the name."""
     if lab == MAIN:
         return main_network
     digest = hashlib.sha256(lab.encode()).digest()
@@ -215,13 +287,13 @@ def _as_dict(value: Any, path: Path, key: str) -> dict[str, Any]:
     return value
 
 
-def _no_mapping(what: str, value: Any) -> str:
+def _no_mapping(subject: str, value: Any) -> str:
     kind = type(value).__name__
-    return tr("{what} must be a mapping, not {kind}", what=what, kind=kind)
+    return tr("{what} must be a mapping, not {kind}", what=subject, kind=kind)
 
 
 def _read_inventory(path: Path) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The variables, and the groups below ``nodes``."""
+    """Return the inventory's variables, and its groups below ``nodes``."""
     try:
         document = yaml.safe_load(path.read_text(encoding="utf-8"))
     except OSError as error:
@@ -244,46 +316,48 @@ def _read_inventory(path: Path) -> tuple[dict[str, Any], dict[str, Any]]:
 
 @lru_cache
 def _inventory(path: Path) -> tuple[Variables, tuple[tuple[str, Role, int], ...]]:
-    """The inventory's variables, and its nodes as (name, role, host number)."""
-    written, groups = _read_inventory(path)
-    variables = _variables(path, written)
+    """Return the inventory's variables, and its nodes as (name, role, host number)."""
+    raw_variables, groups = _read_inventory(path)
+    variables = _variables(path, raw_variables)
     nodes: list[tuple[str, Role, int]] = []
-    whose = {variables.client_host: "client_host"}
+    owners = {variables.client_host: "client_host"}
     for role in ROLES:
         group = _as_dict(groups.get(GROUPS[role]), path, GROUPS[role])
         for key, host in _as_dict(group.get("hosts"), path, GROUPS[role]).items():
             name = str(key)
             if not _NODE_NAME.fullmatch(name):
                 rule = _NODE_NAME.pattern
-                why = tr("{name!r} is not a node's name ({rule})", name=name, rule=rule)
-                raise _bad_inventory(path, _line_of(path, name), why)
+                reason = tr("{name!r} is not a node's name ({rule})", name=name, rule=rule)
+                raise _bad_inventory(path, _line_of(path, name), reason)
             address = str(_as_dict(host, path, name).get("address", ""))
             match = _HOST.fullmatch(address)
             if not match or int(match[1]) not in HOSTS:
-                why = tr(
+                reason = tr(
                     "the address of {name} must be '{{{{ network }}}}.N', N from {lowest} to {highest}",
                     name=name,
                     lowest=HOSTS[0],
                     highest=HOSTS[-1],
                 )
-                raise _bad_inventory(path, _line_of(path, name), why)
+                raise _bad_inventory(path, _line_of(path, name), reason)
             number = int(match[1])
-            if number in whose:
-                why = tr("{name} has the address of {other} (.{number})", name=name, other=whose[number], number=number)
-                raise _bad_inventory(path, _line_of(path, name), why)
-            whose[number] = name
+            if number in owners:
+                reason = tr(
+                    "{name} has the address of {other} (.{number})", name=name, other=owners[number], number=number
+                )
+                raise _bad_inventory(path, _line_of(path, name), reason)
+            owners[number] = name
             nodes.append((name, role, number))
     return variables, tuple(nodes)
 
 
-def _variables(path: Path, written: dict[str, Any]) -> Variables:
-    def checked(name: str, rule: str, holds: Callable[[str], bool]) -> str:
-        if name not in written:
+def _variables(path: Path, raw_variables: dict[str, Any]) -> Variables:
+    def checked(name: str, rule: str, is_valid: Callable[[str], bool]) -> str:
+        if name not in raw_variables:
             raise _bad_inventory(path, _line_of(path, "vars"), tr("'vars' lacks {name!r}", name=name))
-        value = str(written[name])
-        if not holds(value):
-            why = tr("{name} must be {rule}, not {value!r}", name=name, rule=rule, value=value)
-            raise _bad_inventory(path, _line_of(path, name), why)
+        value = str(raw_variables[name])
+        if not is_valid(value):
+            reason = tr("{name} must be {rule}, not {value!r}", name=name, rule=rule, value=value)
+            raise _bad_inventory(path, _line_of(path, name), reason)
         return value
 
     network = tr("the first three numbers of an IPv4 network, such as 10.0.3")
@@ -291,11 +365,11 @@ def _variables(path: Path, written: dict[str, Any]) -> Variables:
     host = tr("a number from {lowest} to {highest}", lowest=HOSTS[0], highest=HOSTS[-1])
     return Variables(
         network=checked("network", network, _is_network),
-        postgres_version=checked("postgres_version", version, lambda it: bool(_VERSION.fullmatch(it))),
+        postgres_version=checked("postgres_version", version, lambda text: bool(_VERSION.fullmatch(text))),
         client_host=int(
-            checked("client_host", host, lambda it: it.isascii() and it.isdigit() and int(it) in HOSTS)
+            checked("client_host", host, lambda text: text.isascii() and text.isdigit() and int(text) in HOSTS)
         ),
-    )  # fmt: skip
+    )
 
 
 def _is_network(text: str) -> bool:
@@ -308,7 +382,14 @@ def _is_network(text: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class LabConfig:
-    """``lab.json``: how the set-up built the lab. ``id_base`` is the first user id of its nodes on this machine."""
+    """The content of ``lab.json``, which records how the lab was built.
+
+    Attributes:
+        network: The first three numbers of the lab's network.
+        bridge: The name of its bridge.
+        image: The image that its nodes are based on.
+        id_base: The first user id of its nodes on this machine.
+    """
 
     network: str
     bridge: str
@@ -321,7 +402,13 @@ class LabConfig:
 
 
 class LabConfigDamagedError(LabError):
-    """``lab.json`` can't be used. Nothing is lost: the set-up writes it again."""
+    """``lab.json`` can't be used. Nothing is lost: the set-up writes it again.
+
+    Attributes:
+        damaged: The underlying error.
+        path: The file's path.
+        why: The damage, in words.
+    """
 
     def __init__(self, damaged: StateFileDamagedError, lab: str) -> None:
         self.damaged, self.path, self.why = damaged, damaged.path, damaged.why
@@ -337,7 +424,17 @@ class LabConfigDamagedError(LabError):
 
 
 def read_lab_config(lab: str) -> LabConfig | None:
-    """How the lab was built; None if it does not exist. Raises :class:`LabConfigDamagedError`."""
+    """Read a lab's ``lab.json``.
+
+    Args:
+        lab: The lab's name.
+
+    Returns:
+        The settings with which the lab was built, or None if the file does not exist.
+
+    Raises:
+        LabConfigDamagedError: The file can't be used.
+    """
     try:
         return read(LabPaths(lab).description, LabConfig)
     except FileNotFoundError:
@@ -352,22 +449,31 @@ def _line_of(path: Path, key: str) -> int | None:
 
 
 def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topology:
-    """The topology of ``lab`` as it was built or, if it does not exist, as it would be built.
+    """Return a lab's topology as it was built or, if the lab does not exist, as it would be built.
 
-    With a damaged description it is also computed: the next build gives the same result.
-    Raises :class:`UsageError`.
+    If ``lab.json`` is damaged, that is reported and the topology is computed too: the next build gives the same result.
+
+    Args:
+        lab: The lab's name; by default that of the default lab.
+        inventory: The Ansible inventory that lists the nodes.
+
+    Returns:
+        The topology, for the course's PostgreSQL instance.
+
+    Raises:
+        UsageError: The lab's name or the inventory is not valid.
     """
     lab = validate_lab_name(lab or default_lab())
     variables, hosts = _inventory(inventory)
     network = _network_of(lab, variables.network)
     bridge = "lxcbr0" if lab == MAIN else f"{interface_prefix(network)}-br"
     try:
-        built = read_lab_config(lab)
+        config = read_lab_config(lab)
     except LabConfigDamagedError as problem:
         report_once(problem)
-        built = None
-    if built:
-        network, bridge = built.network, built.bridge
+        config = None
+    if config:
+        network, bridge = config.network, config.bridge
     prefix = interface_prefix(network)
     return Topology(
         lab=lab,
@@ -379,6 +485,6 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
     )
 
 
-def _bad_inventory(path: object, line: int | None, why: str) -> UsageError:
-    where = f"{path}:{line}" if line else f"{path}"
-    return UsageError(tr("{where}: {why}. Correct the inventory, then try again.", where=where, why=why))
+def _bad_inventory(path: object, line: int | None, reason: str) -> UsageError:
+    location = f"{path}:{line}" if line else f"{path}"
+    return UsageError(tr("{where}: {why}. Correct the inventory, then try again.", where=location, why=reason))

@@ -1,9 +1,8 @@
-"""Exports a save to a file and imports it on another machine, for example from a trainer.
+"""Exports a snapshot to a file and imports it on another machine, for example from a trainer.
 
-The file is a compressed tar: ``save.json``, then the layers with owners, extended attributes and the overlay's marks
-(a removed file is a character device 0:0). An import unpacks it as root into a closed directory and checks the result
-(:mod:`labhelpers.lifecycle.snapshots.disks.archive_check`): it may only contain a layer's files that belong to the
-nodes' own users.
+The file is a compressed tar: ``save.json``, then the layers with owners, extended attributes and the overlay's marks (a
+removed file is a character device 0:0). An import unpacks it as root into a closed directory and checks the result
+(``disks.archive_check``): it may only contain a layer's files that belong to the nodes' own users.
 """
 
 from __future__ import annotations
@@ -26,13 +25,7 @@ from labhelpers.common.state_files import LARGEST_BYTES, decode, write
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
-from labhelpers.lifecycle.snapshots.compatibility import (
-    FreeBytes,
-    free_bytes,
-    lab_config,
-    require_room,
-    require_usable,
-)
+from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, lab_config, require_room, require_usable
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
 from labhelpers.lifecycle.snapshots.disks.idshift import ID_RANGE
 from labhelpers.lifecycle.snapshots.disks.survey import IMPORT
@@ -59,7 +52,7 @@ LONGEST_HEADER = 16 << 20
 
 
 def export(
-    save: Snapshot,
+    snapshot: Snapshot,
     paths: LabPaths,
     file: Path,
     *,
@@ -67,15 +60,24 @@ def export(
     progress: ProgressCallback = no_progress,
     free: FreeBytes = free_bytes,
 ) -> Path:
-    """Write the save into ``file``, or into a directory under its own name; returns the file.
+    """Write a snapshot to an archive that only its owner can read.
 
-    ``without``: layers that the receiver has. The file is then of use to nobody else.
+    Args:
+        snapshot: The snapshot to export.
+        paths: The paths of the lab that has it.
+        file: The archive to write, or a directory, in which it is named after the snapshot.
+        without: Layers to omit because the receiver has them. The archive is then of use to nobody else.
+        progress: Called with the description of each step.
+        free: Returns the free bytes for a directory.
 
-    Raises :class:`LabError` if the file can't be made, or if the uncompressed save
-    might not fit.
+    Returns:
+        The path of the archive.
+
+    Raises:
+        LabError: The file can't be made, or the uncompressed snapshot might not fit.
     """
     if file.is_dir():
-        file = file / f"{save.name}{SUFFIX}"
+        file = file / f"{snapshot.name}{SUFFIX}"
     if not file.parent.is_dir():
         raise LabError(
             tr(
@@ -91,32 +93,45 @@ def export(
                 directory=file.parent,
             )
         )
-    weights = call(paths, "sizes", {})
-    sent = [layer for layer in save.layers if layer not in without]
-    needed, available = sum(int(weights[layer]) for layer in sent), free(file.parent)
-    if available < needed:
+    layer_sizes = call(paths, "sizes", {})
+    included = [layer for layer in snapshot.layers if layer not in without]
+    needed_bytes, available_bytes = sum(int(layer_sizes[layer]) for layer in included), free(file.parent)
+    if available_bytes < needed_bytes:
         raise LabError(
             tr(
                 "The snapshot may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a "
                 "file on another disk.",
-                needed=needed >> 20,
-                free=available >> 20,
+                needed=needed_bytes >> 20,
+                free=available_bytes >> 20,
                 directory=file.parent,
             )
         )
     part = file.resolve().with_name(f"{file.name}.part")
     with tempfile.TemporaryDirectory() as directory, locked(paths.lab, say_waiting):
-        write(Path(directory, "save.json"), save)
-        layers = [f"layers/{layer}/{node}" for layer in sent for node in save.nodes]  # a layer may be a link
+        write(Path(directory, "save.json"), snapshot)
+        layers = [f"layers/{layer}/{node}" for layer in included for node in snapshot.nodes]  # a layer may be a link
         argv = [
-            "tar", *ATTRIBUTES, "--sparse", "--format=posix", "--sort=name", "-I", "gzip -1", "-cf", "-",
-            "-C", directory, "save.json", "-C", str(paths.snapshots), *layers,
-        ]  # fmt: skip
-        progress(tr("Packing {needed}", needed=megabytes(needed)), {})
+            "tar",
+            *ATTRIBUTES,
+            "--sparse",
+            "--format=posix",
+            "--sort=name",
+            "-I",
+            "gzip -1",
+            "-cf",
+            "-",
+            "-C",
+            directory,
+            "save.json",
+            "-C",
+            str(paths.snapshots),
+            *layers,
+        ]
+        progress(tr("Packing {needed}", needed=megabytes(needed_bytes)), {})
         try:
             as_root(["rm", "-f", str(part)])  # an interrupted export may have left it, an earlier version as root's
-            with open(part, "xb", opener=_for_owner_only) as packed:
-                as_root(argv, output=packed, timeout=TAR_SECONDS)
+            with open(part, "xb", opener=_for_owner_only) as output:
+                as_root(argv, output=output, timeout=TAR_SECONDS)
             part.replace(file)
         finally:
             as_root(["rm", "-f", str(part)], check=False)
@@ -124,99 +139,139 @@ def export(
 
 
 def _for_owner_only(path: str, flags: int) -> int:
-    """Open a new file that nobody else can read, because a save contains the nodes' keys and secrets."""
+    """Open a new file that nobody else can read, because a snapshot contains the nodes' keys and secrets."""
     return os.open(path, flags, 0o600)
 
 
 def take(lab: Lab, file: Path, *, progress: ProgressCallback = no_progress) -> Snapshot:
-    """Import a save from a file. Raises :class:`BadArchiveError`, :class:`LabError` and :class:`UsageError`."""
+    """Import a snapshot from an archive. The lab's present state does not change.
+
+    Args:
+        lab: The lab that receives the snapshot.
+        file: An archive written by ``export``; it is not trusted.
+        progress: Called with the description of each step.
+
+    Returns:
+        The imported snapshot, with a new id.
+
+    Raises:
+        BadArchiveError: The file is not a valid snapshot.
+        UsageError: The lab has a snapshot of that name.
+        LabError: The snapshot can't be used in this lab, or the disk is nearly full.
+    """
     base = lab_config(lab).id_base
     progress(tr("Reading {file}", file=file.name), {})
-    save = record_in(file)
-    owners = base if save.id_base is None else save.id_base
-    save = replace(save, id_base=save.id_base and base)  # its files will belong to this lab's users
-    require_usable(lab, save)
-    if any(known.name == save.name for known in read_snapshots(lab.paths)):  # before the whole file is read
-        delete = command_hint(f"snapshots --delete {save.name}", lab.name)
-        raise name_is_taken(save.name, tr("Remove it first: {delete}", delete=delete))
-    size = judge(file, save, free_bytes(lab.paths.root))
+    snapshot = record_in(file)
+    archive_base = base if snapshot.id_base is None else snapshot.id_base
+    snapshot = replace(snapshot, id_base=snapshot.id_base and base)  # its files will belong to this lab's users
+    require_usable(lab, snapshot)
+    if any(existing.name == snapshot.name for existing in read_snapshots(lab.paths)):  # before the whole file is read
+        delete = command_hint(f"snapshots --delete {snapshot.name}", lab.name)
+        raise name_is_taken(snapshot.name, tr("Remove it first: {delete}", delete=delete))
+    size = judge(file, snapshot, free_bytes(lab.paths.root))
     require_room(lab, lambda directory: free_bytes(directory) - size)
-    saves = lab.paths.snapshots
-    part = saves / f"{IMPORT}{new_id()}"
+    snapshots_dir = lab.paths.snapshots
+    part = snapshots_dir / f"{IMPORT}{new_id()}"
     with locked(lab.name, say_waiting):
         try:
-            as_root(["mkdir", "-p", str(saves / "layers")])
+            as_root(["mkdir", "-p", str(snapshots_dir / "layers")])
             # closed, because the files may seem to belong to users of this machine
             as_root(["mkdir", "-m", "700", str(part)])
             progress(tr("Unpacking {size}", size=megabytes(size)), {})
-            _unpack(file, part, lab.paths, save, owners)
-            if owners != base:
-                call(lab.paths, "shift", {"part": part.name, "old": owners, "new": base})
-            for layer in save.layers:
-                if not (saves / "layers" / layer).exists():
-                    _move(part / "layers" / layer, saves / "layers" / layer, file)
-            # Import automatic saves as named, or the next prune would delete them.
-            taken = replace(save, id=new_id(), kind="named" if save.kind == "automatic" else save.kind)
-            write(record_path(lab.paths, taken), taken, mode=0o600)
+            _unpack(file, part, lab.paths, snapshot, archive_base)
+            if archive_base != base:
+                call(lab.paths, "shift", {"part": part.name, "old": archive_base, "new": base})
+            for layer in snapshot.layers:
+                if not (snapshots_dir / "layers" / layer).exists():
+                    _move(part / "layers" / layer, snapshots_dir / "layers" / layer, file)
+            # Import automatic snapshots as named, or the next prune would delete them.
+            imported = replace(snapshot, id=new_id(), kind="named" if snapshot.kind == "automatic" else snapshot.kind)
+            write(record_path(lab.paths, imported), imported, mode=0o600)
         finally:
             call(lab.paths, "collect", {})
-    return taken
+    return imported
 
 
-def _move(layer: Path, to: Path, file: Path) -> None:
+def _move(layer: Path, destination: Path, file: Path) -> None:
     try:
-        as_root(["mv", str(layer), str(to)])
-    except RootCommandFailedError as problem:
-        raise BadArchiveError(file, tr("it builds on another snapshot, which this lab does not have")) from problem
+        as_root(["mv", str(layer), str(destination)])
+    except RootCommandFailedError as error:
+        raise BadArchiveError(file, tr("it builds on another snapshot, which this lab does not have")) from error
 
 
-def _unpack(file: Path, part: Path, paths: LabPaths, save: Snapshot, owners: int) -> None:
-    """Unpack the file. Raises :class:`BadArchiveError`; the caller then removes the rest."""
+def _unpack(file: Path, part: Path, paths: LabPaths, snapshot: Snapshot, archive_base: int) -> None:
+    """Unpack the file and check the result. After a ``BadArchiveError``, the caller removes the unpacked files."""
     try:
         as_root(["tar", *ATTRIBUTES, "-I", "gzip", "-xpf", str(file.resolve()), "-C", str(part)], timeout=TAR_SECONDS)
-        call(paths, "judge", {"part": part.name, "layers": save.layers, "nodes": save.nodes, "base": owners})
-    except RootCommandFailedError as problem:
-        raise BadArchiveError(file, (problem.stderr.strip() or str(problem)).splitlines()[0]) from problem
-    except DiskError as problem:
-        raise BadArchiveError(file, str(problem)) from problem
+        call(
+            paths,
+            "judge",
+            {"part": part.name, "layers": snapshot.layers, "nodes": snapshot.nodes, "base": archive_base},
+        )
+    except RootCommandFailedError as error:
+        raise BadArchiveError(file, (error.stderr.strip() or str(error)).splitlines()[0]) from error
+    except DiskError as error:
+        raise BadArchiveError(file, str(error)) from error
 
 
 def record_in(file: Path) -> Snapshot:
-    """The record of the save in the file. Raises :class:`BadArchiveError`."""
+    """Read and validate the snapshot's record in an archive.
+
+    Args:
+        file: The archive.
+
+    Returns:
+        The record from ``save.json``.
+
+    Raises:
+        BadArchiveError: The record is missing or invalid.
+    """
     with _readable(file) as archive:
         first = archive.next()
-        written = archive.extractfile(first) if first and first.name == "save.json" and first.isfile() else None
-        if written is None:
+        record_file = archive.extractfile(first) if first and first.name == "save.json" and first.isfile() else None
+        if record_file is None:
             raise BadArchiveError(file, tr("it does not begin with save.json"))
-        save = decode(written.read(LARGEST_BYTES), Snapshot)
-        names = all(ID.fullmatch(each) for each in save.layers) and NAME.fullmatch(save.name)
-        if not names or not are_secrets(save.secrets) or save.expected.first not in (None, *save.nodes):
+        snapshot = decode(record_file.read(LARGEST_BYTES), Snapshot)
+        has_valid_names = all(ID.fullmatch(layer) for layer in snapshot.layers) and NAME.fullmatch(snapshot.name)
+        if (
+            not has_valid_names
+            or not are_secrets(snapshot.secrets)
+            or snapshot.expected.first not in (None, *snapshot.nodes)
+        ):
             raise BadArchiveError(file, tr("it contains unexpected names"))
-        if save.id_base is not None and save.id_base < ID_RANGE:
+        if snapshot.id_base is not None and snapshot.id_base < ID_RANGE:
             raise BadArchiveError(file, tr("its files would belong to users of this machine"))
-    return save
+    return snapshot
 
 
-def judge(file: Path, save: Snapshot, room: int) -> int:
-    """The unpacked size of the file in bytes, after checking that it only contains the save's layers. Raises
-    :class:`BadArchiveError`.
+def judge(file: Path, snapshot: Snapshot, room: int) -> int:
+    """Check that an archive only contains the snapshot's layers, and return its unpacked size.
 
-    It stops after ``room`` bytes, because a small file may unpack to any size.
+    Args:
+        file: The archive.
+        snapshot: The record in the archive.
+        room: The number of bytes after which reading stops, because a small file may unpack to any size.
+
+    Returns:
+        The size in bytes; a lower bound if it exceeds ``room``.
+
+    Raises:
+        BadArchiveError: A member is outside the layers, or the archive is malformed.
     """
     size = 0
     with _readable(file) as archive:
         archive.next()
         while size <= room and (member := archive.next()):
-            why = _why_not(member, save)
-            if why:
-                raise BadArchiveError(file, f"{member.name}: {why}")
+            reason = _why_not(member, snapshot)
+            if reason:
+                raise BadArchiveError(file, f"{member.name}: {reason}")
             parts: Any = member.sparse  # for a sparse file: the offset and length of each part
             size += member.size if parts is None else sum(length for _, length in parts)
     return size
 
 
 class _Stream(gzip.GzipFile):
-    """Limits the size of headers, which are read into memory at once."""
+    """A gzip stream that limits the size of tar headers, which are read into memory at once."""
 
     def read(self, size: int | None = -1) -> bytes:
         if size is not None and size > LONGEST_HEADER:
@@ -233,9 +288,9 @@ def _readable(file: Path) -> Iterator[tarfile.TarFile]:
         raise BadArchiveError(file, tr("it is not a snapshot ({error})", error=error)) from error
 
 
-def _why_not(member: tarfile.TarInfo, save: Snapshot) -> str | None:
+def _why_not(member: tarfile.TarInfo, snapshot: Snapshot) -> str | None:
     parts = Path(member.name).parts
-    if len(parts) < 2 or parts[0] != "layers" or parts[1] not in save.layers or ".." in parts:
+    if len(parts) < 2 or parts[0] != "layers" or parts[1] not in snapshot.layers or ".." in parts:
         return tr("outside the snapshot's layers")
     if member.size < 0:  # otherwise the same header would be read again endlessly
         return tr("a negative size")

@@ -1,9 +1,9 @@
-"""Checks whether a save fits a lab: the same nodes and addresses, an image for its layers, and enough disk space.
+"""Checks whether a snapshot fits a lab: the same nodes and addresses, an image for its layers, enough disk space.
 
-These are recorded with the save (:func:`new_snapshot`) and compared before anything is changed.
+These facts are recorded with the snapshot (``new_snapshot``) and compared before anything is changed.
 
 A disk's layers only fit the image on which they were written. After an update, the lab has a new image
-(:attr:`LabConfig.image`), but its nodes stay on the old one until a ``goto`` gives them new disks. So each save keeps
+(``LabConfig.image``), but its nodes stay on the old one until a ``goto`` gives them new disks. So each snapshot keeps
 its own image.
 """
 
@@ -46,49 +46,96 @@ FreeBytes = Callable[[Path], int]
 
 
 def free_bytes(directory: Path) -> int:
+    """Return the free space of a file system.
+
+    Args:
+        directory: Any directory on that file system.
+
+    Returns:
+        The free space in bytes.
+    """
     return shutil.disk_usage(directory).free
 
 
 def lab_config(lab: Lab) -> LabConfig:
-    """How the lab was built. Raises :class:`LabConfigDamagedError` and :class:`LabNotFoundError`."""
-    built = read_lab_config(lab.name)
-    if built is None:
+    """Read the configuration with which a lab was built.
+
+    Args:
+        lab: The lab whose configuration is read.
+
+    Returns:
+        The configuration, including the image and the first user id.
+
+    Raises:
+        LabConfigDamagedError: The file is damaged.
+        LabNotFoundError: The lab has not been built.
+    """
+    config = read_lab_config(lab.name)
+    if config is None:
         raise LabNotFoundError(lab.name)
-    return built
+    return config
 
 
 @cache
 def packages_of(image: str) -> str:
-    """A digest of the packages in an image, with their versions. Only root can read it."""
+    """Return a digest of the packages in an image, with their versions. Reading them needs root.
+
+    Args:
+        image: The name of an image on this machine.
+
+    Returns:
+        16 hexadecimal digits.
+    """
     status = STATE / "images" / image / "root/var/lib/dpkg/status"
-    kept = sorted(as_root(["grep", "-E", "^(Package|Version): ", str(status)]).stdout.splitlines())
-    return hashlib.sha256("\n".join(kept).encode()).hexdigest()[:16]
+    lines = sorted(as_root(["grep", "-E", "^(Package|Version): ", str(status)]).stdout.splitlines())
+    return hashlib.sha256("\n".join(lines).encode()).hexdigest()[:16]
 
 
 def present_layers(lab: Lab) -> tuple[str, ...]:
-    """The layers below the nodes' disks and above their image, the uppermost first."""
+    """Return the layers between the nodes' disks and their image.
+
+    Args:
+        lab: The lab whose current generation is read.
+
+    Returns:
+        The layers' ids, the uppermost first.
+    """
     return generations.below(lab.paths.root)[0]
 
 
 def present_image(lab: Lab) -> str:
-    """The image on which the nodes are."""
+    """Return the image on which the nodes run.
+
+    Args:
+        lab: The lab whose current generation is read.
+
+    Returns:
+        The image's name.
+    """
     return generations.below(lab.paths.root)[1]
 
 
-def image_for(lab: Lab, save: Snapshot) -> str | None:
-    """The image for the save's layers: its own or, if that is not on this machine, the lab's. None: neither fits.
+def image_for(lab: Lab, snapshot: Snapshot) -> str | None:
+    """Return the image to put below a snapshot's layers.
 
     Images may differ in unimportant details, such as their mirror, but not in their packages.
+
+    Args:
+        lab: The lab that would restore the snapshot.
+        snapshot: The snapshot to restore.
+
+    Returns:
+        The snapshot's own image or, if that is not on this machine, the lab's. None if neither fits.
     """
-    about = lab_config(lab)
-    for image in (save.image, about.image):
-        if _is_here(image, about.id_base) and packages_of(image) == save.packages:
+    config = lab_config(lab)
+    for image in (snapshot.image, config.image):
+        if _is_here(image, config.id_base) and packages_of(image) == snapshot.packages:
             return image
     return None
 
 
 def _is_here(image: str, id_base: int) -> bool:
-    """Whether this machine has the image, and its files belong to the users from ``id_base`` on."""
+    """Return whether this machine has the image, and its files belong to the users from ``id_base`` on."""
     roots = (STATE / "images").glob("[!.]*/root")
     return any(root.parent.name == image and root.stat().st_uid == id_base for root in roots)
 
@@ -103,78 +150,133 @@ def new_snapshot(
     state: str | None = None,
     before: str | None = None,
 ) -> Snapshot:
-    """A new save of the lab's present state: the nodes' present layers and a new one for their changes, or the given
-    ``layers``."""
-    about = lab_config(lab)
-    image = about.image
+    """Return the record for a new snapshot of the lab. Nothing is written yet.
+
+    Args:
+        lab: The lab whose present state is recorded.
+        name: The snapshot's name.
+        kind: The snapshot's origin: ``named``, ``automatic``, or ``state`` for the state after a chapter.
+        expected: The services that work now.
+        layers: The snapshot's layers; by default the nodes' present layers and a new one for their changes.
+        state: For the state after a chapter, a digest of what it depends on.
+        before: For an automatic snapshot, the target of the ``goto`` that takes it.
+
+    Returns:
+        The record, with the id of the generation in use.
+    """
+    config = lab_config(lab)
+    image = config.image
     if layers is None:
         layers, image = (new_id(), *present_layers(lab)), present_image(lab)
     return Snapshot(
-        id=generations.current(lab.paths.root), name=name, kind=kind, created_at=now(),
-        network=lab.topology.network, image=image,
-        packages=packages_of(image), nodes=lab.topology.names, layers=layers, expected=expected,
-        secrets=_secrets(lab.paths), state=state, before=before, id_base=about.id_base,
-    )  # fmt: skip
+        id=generations.current(lab.paths.root),
+        name=name,
+        kind=kind,
+        created_at=now(),
+        network=lab.topology.network,
+        image=image,
+        packages=packages_of(image),
+        nodes=lab.topology.names,
+        layers=layers,
+        expected=expected,
+        secrets=_secrets(lab.paths),
+        state=state,
+        before=before,
+        id_base=config.id_base,
+    )
 
 
 def fresh(lab: Lab) -> Snapshot:
-    """The save with fresh nodes. It needs no layer, so it always exists."""
+    """Return the snapshot with fresh nodes. It needs no layer, so it always exists.
+
+    Args:
+        lab: The lab whose image and nodes it has.
+
+    Returns:
+        The record named ``fresh``.
+    """
     return replace(new_snapshot(lab, FRESH, "state", NOTHING_EXPECTED, layers=()), id=FRESH)
 
 
 def _secrets(paths: LabPaths) -> dict[str, str]:
-    """The lab's secrets, without damaged ones, which nobody could use."""
-    found = {path.stem: path.read_text(encoding="ascii", errors="replace") for path in paths.keys.glob("*.secret")}
-    return {name: secret for name, secret in found.items() if are_secrets({name: secret})}
+    """Return the lab's secrets, without damaged ones, which nobody could use."""
+    secrets = {path.stem: path.read_text(encoding="ascii", errors="replace") for path in paths.keys.glob("*.secret")}
+    return {name: secret for name, secret in secrets.items() if are_secrets({name: secret})}
 
 
-def why_unusable(lab: Lab, save: Snapshot) -> str | None:
-    """The reason why the save can't be used in this lab, None if it can."""
-    about = lab_config(lab)
-    if save.format > FORMAT:
+def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
+    """Return the reason why a snapshot can't be used in a lab.
+
+    Args:
+        lab: The lab that would restore the snapshot.
+        snapshot: The snapshot to check.
+
+    Returns:
+        A clause in the user's language, or None if the snapshot can be used.
+    """
+    config = lab_config(lab)
+    if snapshot.format > FORMAT:
         return tr(
             "it was made by another version of the workshop (format {format}, this one is {own_format})",
-            format=save.format,
+            format=snapshot.format,
             own_format=FORMAT,
         )
-    if save.network != lab.topology.network:
+    if snapshot.network != lab.topology.network:
         return tr(
             "its nodes are in {network}.0/24, and this lab is in {own_network}.0/24",
-            network=save.network,
+            network=snapshot.network,
             own_network=lab.topology.network,
         )
-    if save.nodes != lab.topology.names:
-        return tr("it has other nodes ({nodes})", nodes=", ".join(save.nodes))
-    if save.id_base is None and not _is_here(save.image, about.id_base):
-        return tr("it needs the image {image}, and this lab uses {own_image}", image=save.image, own_image=about.image)
-    if save.id_base not in (None, about.id_base):
+    if snapshot.nodes != lab.topology.names:
+        return tr("it has other nodes ({nodes})", nodes=", ".join(snapshot.nodes))
+    if snapshot.id_base is None and not _is_here(snapshot.image, config.id_base):
+        return tr(
+            "it needs the image {image}, and this lab uses {own_image}", image=snapshot.image, own_image=config.image
+        )
+    if snapshot.id_base not in (None, config.id_base):
         return tr(
             "its files have owner ids from {id_base} on, and those of this lab start at {own_id_base}",
-            id_base=save.id_base,
-            own_id_base=about.id_base,
+            id_base=snapshot.id_base,
+            own_id_base=config.id_base,
         )
-    if image_for(lab, save) is None:
+    if image_for(lab, snapshot) is None:
         return tr("the image here has other versions of the packages")
     return None
 
 
-def require_usable(lab: Lab, save: Snapshot) -> None:
-    """Raises :class:`LabError` if the save can't be used in this lab, with the reason."""
-    why = why_unusable(lab, save)
-    if why:
-        saves = command_hint("snapshots", lab.name)
+def require_usable(lab: Lab, snapshot: Snapshot) -> None:
+    """Check that a snapshot can be used in a lab.
+
+    Args:
+        lab: The lab that would restore the snapshot.
+        snapshot: The snapshot to check.
+
+    Raises:
+        LabError: It can't be used; the message has the reason.
+    """
+    reason = why_unusable(lab, snapshot)
+    if reason:
+        list_hint = command_hint("snapshots", lab.name)
         raise LabError(
             tr(
                 "The snapshot {name!r} can't be used here: {why}. See the others: {snapshots}",
-                name=save.name,
-                why=why,
-                snapshots=saves,
+                name=snapshot.name,
+                why=reason,
+                snapshots=list_hint,
             )
         )
 
 
 def require_room(lab: Lab, free: FreeBytes) -> None:
-    """Raises :class:`LabError` if fewer than ``ROOM_BYTES`` bytes are free."""
+    """Check that the lab's disk has enough free space for the nodes to continue.
+
+    Args:
+        lab: The lab whose directory is checked.
+        free: Returns the free bytes for a directory.
+
+    Raises:
+        LabError: Fewer than ``ROOM_BYTES`` bytes are free.
+    """
     available = free(lab.paths.root)
     if available < ROOM_BYTES:
         delete = command_hint(tr("snapshots --delete NAME"), lab.name)

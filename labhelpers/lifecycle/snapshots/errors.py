@@ -1,4 +1,4 @@
-"""The errors of saves: of their disks, their names and their files."""
+"""The errors of snapshots: of their disks, their names and their archives."""
 
 from __future__ import annotations
 
@@ -13,10 +13,15 @@ class DiskError(LabError):
 
 
 class UnknownSnapshotError(UsageError):
-    """There is no such save. ``saves``: the existing ones."""
+    """There is no snapshot of that name.
 
-    def __init__(self, name: str, saves: Iterable[str]) -> None:
-        self.name, self.snapshots = name, tuple(saves)
+    Attributes:
+        name: The requested name.
+        snapshots: The names of the existing snapshots.
+    """
+
+    def __init__(self, name: str, snapshots: Iterable[str]) -> None:
+        self.name, self.snapshots = name, tuple(snapshots)
         names = ", ".join(self.snapshots) or tr("none")
         super().__init__(
             tr("There is no snapshot {name!r}. Snapshots: {names}.", name=name, names=names)
@@ -25,7 +30,12 @@ class UnknownSnapshotError(UsageError):
 
 
 class BadArchiveError(LabError):
-    """The file is not a save."""
+    """The file cannot be imported as a snapshot.
+
+    Args:
+        path: The file.
+        why: The reason, as a clause.
+    """
 
     def __init__(self, path: object, why: str) -> None:
         super().__init__(tr("{path} can't be imported: {why}. Nothing was changed.", path=path, why=why))

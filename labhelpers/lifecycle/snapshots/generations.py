@@ -1,15 +1,16 @@
-"""A generation is one set of disks for all nodes. A link names the one in use, as in OSTree
-(https://ostreedev.github.io/ostree/atomic-upgrades/).
+"""Manages the generations of a lab's disks. A generation is one set of disks for all nodes.
+
+A link names the one in use, as in OSTree (https://ostreedev.github.io/ostree/atomic-upgrades/).
 
     current                     a link to a generation
     generations/ID/layers       its read-only layers, the uppermost first, and the image below them
     generations/ID/keys         the host keys and the secrets that belong to these disks
-    generations/ID/state.json   the save at which it began
+    generations/ID/state.json   the snapshot at which it began
     saves/disks/ID/NODE         what the node has written since
     saves/layers/LAYER          a link to the disks of a generation that was saved; a directory, if imported or merged
 
-A layer gets its own name when it is saved: machines that were cloned from one have the same generation, and may
-exchange saves.
+A layer gets its own name when the snapshot is taken: machines that were cloned from one have the same generation, and
+may exchange snapshots.
 """
 
 from __future__ import annotations
@@ -25,43 +26,80 @@ from labhelpers.common.state_files import sync
 
 
 def current(lab_dir: Path) -> str:
-    """The id of the generation in use."""
+    """Return the generation in use.
+
+    Args:
+        lab_dir: The lab's directory.
+
+    Returns:
+        The generation's id.
+    """
     return (lab_dir / "current").resolve().name
 
 
 def is_from_earlier_version(lab_dir: Path) -> bool:
-    """Whether the lab was built before there were generations."""
+    """Return whether the lab was built before there were generations.
+
+    Args:
+        lab_dir: The lab's directory.
+
+    Returns:
+        True for a built lab without the link ``current``.
+    """
     return all((lab_dir / name).exists() for name in ("lab.json", "mount-node")) and not (lab_dir / "current").exists()
 
 
 def below(lab_dir: Path) -> tuple[tuple[str, ...], str]:
-    """The layers in use, the uppermost first, and their image. Raises :class:`LabError` if their list is damaged."""
+    """Return the read-only layers and the image of the generation in use.
+
+    Args:
+        lab_dir: The lab's directory.
+
+    Returns:
+        The layers' ids, the uppermost first, and the image's name.
+
+    Raises:
+        LabError: The list of layers is damaged.
+    """
     file = lab_dir / "current" / "layers"
-    listed = [Path(os.fsdecode(line)) for line in file.read_bytes().splitlines()] if file.is_file() else []
-    if not listed or listed[-1].name != "root":
-        said = tr(
+    directories = [Path(os.fsdecode(line)) for line in file.read_bytes().splitlines()] if file.is_file() else []
+    if not directories or directories[-1].name != "root":
+        message = tr(
             "{file} is damaged. Remove the lab, whose named snapshots stay: {down}",
             file=file,
             down=command_hint("down", lab_dir.name),
         )
-        raise LabError(said)
-    return tuple(layer.name for layer in listed[:-1]), listed[-1].parent.name
+        raise LabError(message)
+    return tuple(layer.name for layer in directories[:-1]), directories[-1].parent.name
 
 
 def begin(lab_dir: Path, generation: str) -> Path:
-    """Make a new generation's directory, with the present keys. Its disks are not collected while that exists."""
-    new = lab_dir / "generations" / generation
-    shutil.copytree(lab_dir / "current" / "keys", new / "keys", copy_function=_copy_for_good)
-    return new
+    """Make a new generation's directory, with the present keys. Its disks are not collected while it exists.
+
+    Args:
+        lab_dir: The lab's directory.
+        generation: The new generation's id.
+
+    Returns:
+        The new directory.
+    """
+    directory = lab_dir / "generations" / generation
+    shutil.copytree(lab_dir / "current" / "keys", directory / "keys", copy_function=_copy_and_sync)
+    return directory
 
 
-def _copy_for_good(source: str, target: str) -> None:
+def _copy_and_sync(source: str, target: str) -> None:
     with Path(shutil.copy(source, target)).open("rb") as copy:
         os.fsync(copy.fileno())
 
 
 def switch(lab_dir: Path, generation: str) -> None:
-    """Put a generation into use, in one step. The nodes must be stopped."""
+    """Put a generation into use atomically, and remove the directories of the others. The nodes must be stopped.
+
+    Args:
+        lab_dir: The lab's directory.
+        generation: The id of a completely built generation.
+    """
     link = lab_dir / ".current"
     link.unlink(missing_ok=True)
     link.symlink_to(f"generations/{generation}")

@@ -1,5 +1,4 @@
-"""Inspects the lab's present state: what works, and whether anybody has changed the lab since the last ``goto`` or
-``snapshot``.
+"""Finds out which services of a lab work, and whether it has changed since the last ``goto`` or ``snapshot``.
 
 Untouched nodes still write logs and heartbeats. So only the files are compared that a node does not change by itself,
 together with the database's next transaction, the members' timelines, and all keys in etcd except Patroni's heartbeats.
@@ -29,126 +28,186 @@ if TYPE_CHECKING:
 
 HEARTBEATS = ("/leader", "/status", "/optime/leader")
 OWN_FILES = frozenset(
-    ("etc/hostname", "etc/hosts", "etc/resolv.conf", "etc/machine-id", "root/.ssh/authorized_keys",
-     "etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ed25519_key.pub")
-)  # fmt: skip
+    (
+        "etc/hostname",
+        "etc/hosts",
+        "etc/resolv.conf",
+        "etc/machine-id",
+        "root/.ssh/authorized_keys",
+        "etc/ssh/ssh_host_ed25519_key",
+        "etc/ssh/ssh_host_ed25519_key.pub",
+    )
+)
 """The node's own files, which even a fresh node has written."""
 
 
 def is_unchanged(lab: Lab) -> bool:
-    """Whether the lab is unchanged since the last ``goto`` or ``snapshot``, or since it was built."""
-    where = read_position(lab.paths)
-    if where is None:
+    """Return whether the lab is unchanged since the last ``goto`` or ``snapshot``, or since it was built.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        False also if this cannot be determined.
+    """
+    position = read_position(lab.paths)
+    if position is None:
         return set(lab.containers.states().values()) == {"running"} and is_fresh(lab)
-    return where.settled and where.fingerprint is not None and fingerprint(lab) == where.fingerprint
+    return position.settled and position.fingerprint is not None and fingerprint(lab) == position.fingerprint
 
 
 def is_kept(lab: Lab) -> bool:
-    """Whether the present state is already saved: the lab is unchanged, and its save still exists."""
-    where = read_position(lab.paths)
+    """Return whether a snapshot already has the lab's present state.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        True if the lab is unchanged, and the snapshot that it is at still exists.
+    """
+    position = read_position(lab.paths)
     return (
-        where is None or where.save == FRESH or any(save.id == where.save for save in read_snapshots(lab.paths))
+        position is None
+        or position.save == FRESH
+        or any(snapshot.id == position.save for snapshot in read_snapshots(lab.paths))
     ) and is_unchanged(lab)
 
 
 def fingerprint(lab: Lab) -> str | None:
-    """The lab's fingerprint; None if something can't be read, as after an incident."""
+    """Return a digest of the lab's state that stays the same while nobody changes the lab.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The digest; None if something can't be read, as after an incident.
+    """
     if set(lab.containers.states().values()) != {"running"}:
         return None
     try:
         with ThreadPoolExecutor(max_workers=1) as pool:
-            scanning = pool.submit(call, lab.paths, "scan", {"nodes": list(lab.topology.names)})
+            scan_future = pool.submit(call, lab.paths, "scan", {"nodes": list(lab.topology.names)})
             expected = expectations(lab)
             etcd = _etcd_digest(lab) if expected.etcd else None
             database = _database(lab) if expected.replicas is not None else None
-            files = scanning.result()
+            files = scan_future.result()
         if has_unreadable_data(files, expected):
             return None
-        seen = {
-            "files": {node: found["digest"] for node, found in files.items()},
+        facts = {
+            "files": {node: scan["digest"] for node, scan in files.items()},
             "expected": asdict(expected),
             "etcd": etcd,
             "database": database,
         }
     except (LabError, DiskError):
         return None
-    return hashlib.sha256(json.dumps(seen, sort_keys=True).encode()).hexdigest()
+    return hashlib.sha256(json.dumps(facts, sort_keys=True).encode()).hexdigest()
 
 
 def has_unreadable_data(files: Mapping[str, Mapping[str, Any]], expected: Expected) -> bool:
-    """Whether a node has data of a service that can't be asked about it: a PostgreSQL without Patroni, or a stopped
-    etcd."""
-    silent = {"postgresql": expected.replicas is None, "etcd": not expected.etcd}
-    return any(silent[service] for found in files.values() for service in found["data"])
+    """Return whether a node has data of a service that can't be asked about it.
+
+    Args:
+        files: The result of ``disks.survey.scan``, by node.
+        expected: The services that work now.
+
+    Returns:
+        True for data of a PostgreSQL without Patroni, or of a stopped etcd.
+    """
+    is_unavailable = {"postgresql": expected.replicas is None, "etcd": not expected.etcd}
+    return any(is_unavailable[service] for scan in files.values() for service in scan["data"])
 
 
 def is_fresh(lab: Lab) -> bool:
-    """Whether nobody has changed any node since the lab was built."""
+    """Return whether nobody has changed any node since the lab was built.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        False also if the disks cannot be scanned.
+    """
     if is_from_earlier_version(lab.paths.root) or present_layers(lab):
         return False
     try:
-        found = call(lab.paths, "scan", {"nodes": list(lab.topology.names)})
+        scans = call(lab.paths, "scan", {"nodes": list(lab.topology.names)})
     except DiskError:
         return False
     hosts = lab.paths.root / "hosts"
     return all(
-        OWN_FILES.issuperset(seen["names"]) and seen["hosts"] == hosts.read_text(encoding="utf-8", errors="replace")
-        for seen in found.values()
+        OWN_FILES.issuperset(scan["names"]) and scan["hosts"] == hosts.read_text(encoding="utf-8", errors="replace")
+        for scan in scans.values()
     )
 
 
 def expectations(lab: Lab) -> Expected:
-    """What works now, and is expected to work after a return to this state."""
-    running = lab.containers.states()
-    etcd = all(running[node] == "running" for node in lab.topology.etcd) and lab.etcd.has_quorum()
+    """Return the services that work now, and are expected to work after a return to this state.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The state of etcd, the leader, and the number of streaming replicas.
+    """
+    states = lab.containers.states()
+    etcd = all(states[node] == "running" for node in lab.topology.etcd) and lab.etcd.has_quorum()
     replicas = first = None
     if etcd:
         try:
             cluster = lab.patroni.cluster()
         except LabError:
             cluster = None
-        found = health(cluster, ()) if cluster else None
-        if found and found.leader:
-            first, replicas = found.leader.node, len(found.streaming)
+        cluster_health = health(cluster, ()) if cluster else None
+        if cluster_health and cluster_health.leader:
+            first, replicas = cluster_health.leader.node, len(cluster_health.streaming)
     return Expected(etcd, replicas, first)
 
 
 def _etcd_digest(lab: Lab) -> str:
-    told: dict[str, dict[str, str]] = {}
+    keys_by_node: dict[str, dict[str, str]] = {}
     for node in lab.topology.etcd:
         with suppress_and_log(EtcdUnreachableError):
-            told[node] = lab.etcd.contents(node)
-    if not told:
+            keys_by_node[node] = lab.etcd.contents(node)
+    if not keys_by_node:
         raise DiskError("etcd does not answer")
-    return digest_of(told)
+    return digest_of(keys_by_node)
 
 
-def digest_of(told: Mapping[str, Mapping[str, str]]) -> str:
-    """A digest of the keys from each node. The nodes of one cluster return the same keys, whichever of them answer;
-    separate ones may differ."""
-    kept = {
+def digest_of(keys_by_node: Mapping[str, Mapping[str, str]]) -> str:
+    """Return a digest of etcd's contents, without Patroni's heartbeats and member keys.
+
+    The nodes of one cluster return the same keys, so the digest does not depend on which of them answer. Nodes of
+    separate clusters may differ.
+
+    Args:
+        keys_by_node: The keys and values that each etcd node returned; at least one node.
+
+    Returns:
+        The SHA-256 in hexadecimal.
+    """
+    stable_keys = {
         node: {
             key: value
             for key, value in keys.items()
             if not (key.startswith("/postgresql-common/") and (key.endswith(HEARTBEATS) or "/members/" in key))
         }
-        for node, keys in told.items()
+        for node, keys in keys_by_node.items()
     }
-    first = next(iter(kept.values()))
-    same = all(keys == first for keys in kept.values())
-    return hashlib.sha256(json.dumps(first if same else kept, sort_keys=True).encode()).hexdigest()
+    first = next(iter(stable_keys.values()))
+    are_equal = all(keys == first for keys in stable_keys.values())
+    return hashlib.sha256(json.dumps(first if are_equal else stable_keys, sort_keys=True).encode()).hexdigest()
 
 
 def _database(lab: Lab) -> list[Any]:
-    """The leader, its next transaction, and each member's role and timeline."""
+    """Return the leader's next transaction id, each member's role and timeline, and whether Patroni is paused."""
     cluster = lab.patroni.cluster()
     leader = cluster.leader
     if leader is None:
         raise DiskError("no leader")
-    asked = 'psql -XAtc "select pg_snapshot_xmax(pg_current_snapshot())"'
-    following = lab.nodes[leader.node].run(asked, user="postgres", timeout=10).stdout.strip()
+    command = 'psql -XAtc "select pg_snapshot_xmax(pg_current_snapshot())"'
+    next_xid = lab.nodes[leader.node].run(command, user="postgres", timeout=10).stdout.strip()
     return [
-        following,
-        [(m.name, m.role, m.timeline, m.pending_restart) for m in cluster.members],
+        next_xid,
+        [(member.name, member.role, member.timeline, member.pending_restart) for member in cluster.members],
         cluster.paused,
     ]

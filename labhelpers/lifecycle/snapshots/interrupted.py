@@ -11,19 +11,35 @@ from labhelpers.lifecycle.snapshots.records import read_position
 
 
 def is_cut_off(paths: LabPaths) -> bool:
-    """Whether there is something to resume: nodes whose start nobody has awaited, or a lab without generations."""
-    where = read_position(paths)
-    return not where.settled if where else is_from_earlier_version(paths.root)
+    """Return whether an interrupted command has left something to resume.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        True if nobody has awaited the start of the nodes, or the lab has no generations yet.
+    """
+    position = read_position(paths)
+    return not position.settled if position else is_from_earlier_version(paths.root)
 
 
 def unfinished_text(lab: str) -> str | None:
-    """The message about a running or interrupted ``goto`` or ``snapshot``, with what to do; None: there is none."""
-    where = read_position(LabPaths(lab))
-    if where is None or where.settled:
+    """Return the message about a running or interrupted ``goto`` or ``snapshot``, with what to do.
+
+    Args:
+        lab: The name of the lab.
+
+    Returns:
+        The message, or None if there is no such command.
+    """
+    position = read_position(LabPaths(lab))
+    if position is None or position.settled:
         return None
-    what, up = f"{program()} {where.command}", command_hint("up", lab)
+    command, up = f"{program()} {position.command}", command_hint("up", lab)
     if is_held(lab):
-        return tr("Under way: {what}.", what=what)
-    if where.leaving:
-        return tr("Interrupted: {what}. No disk was replaced. Start the nodes again: {up}", what=what, up=up)
-    return tr("The lab was put at {name!r} and has not become healthy yet. Wait for it: {up}", name=where.name, up=up)
+        return tr("Under way: {what}.", what=command)
+    if position.leaving:
+        return tr("Interrupted: {what}. No disk was replaced. Start the nodes again: {up}", what=command, up=up)
+    return tr(
+        "The lab was put at {name!r} and has not become healthy yet. Wait for it: {up}", name=position.name, up=up
+    )

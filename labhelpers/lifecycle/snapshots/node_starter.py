@@ -24,14 +24,20 @@ POLL_SECONDS = 0.1
 
 
 class NodeStarter:
-    """Its methods raise :class:`NodesRefusedError` at once if a node's disk can't be mounted, because it would never
-    start. The other nodes are started before that."""
+    """A context manager that starts a lab's nodes in parallel.
+
+    Its methods raise ``NodesRefusedError`` at once if a node's disk can't be mounted, because that node would never
+    start. The other nodes are started before that.
+
+    Args:
+        lab: The lab whose nodes are started.
+    """
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
         self._pool = ThreadPoolExecutor(max_workers=len(lab.topology.names))
-        self._said = ""
-        """What LXC said last, where it did not start a node."""
+        self._last_error = ""
+        """The latest reason why a node has not started, for the message after a timeout."""
         self._refusals: dict[str, str] = {}
 
     def __enter__(self) -> Self:
@@ -41,42 +47,64 @@ class NodeStarter:
         self._pool.shutdown()
 
     def start(self, nodes: Sequence[str]) -> None:
-        """Start those that are stopped, once."""
+        """Try once to start the nodes that are stopped.
+
+        Args:
+            nodes: The names of the nodes, in any state.
+        """
         self._start_each(nodes)
         self._require_none_refused()
 
     def hold(self, nodes: Sequence[str]) -> None:
         """Start the nodes without their services, so that their kernels refuse connections.
 
-        The leader asks its replicas for their positions before it takes the key. A stopped replica does not answer,
-        which costs two seconds (``fetch_node_status`` in https://github.com/patroni/patroni/blob/master/patroni/ha.py).
+        The leader asks its replicas for their positions before it takes the leader key. A stopped replica does not
+        answer, which costs two seconds (``fetch_node_status`` in
+        https://github.com/patroni/patroni/blob/master/patroni/ha.py).
+
+        Args:
+            nodes: The names of the replicas.
         """
         list(self._pool.map(self._hold, nodes))
         self._require_none_refused()
 
-    def start_until(self, nodes: Sequence[str], holds: Callable[[], bool], what: str) -> None:
-        """Start the stopped nodes, repeatedly, until ``holds`` returns true. Raises :class:`WaitTimeoutError`, which
-        names ``what``."""
+    def start_until(self, nodes: Sequence[str], condition: Callable[[], bool], description: str) -> None:
+        """Start the stopped nodes, repeatedly, until a condition holds.
 
-        def started() -> bool:
+        Args:
+            nodes: The names of the nodes.
+            condition: Returns true when the wait is over.
+            description: The awaited condition in words, for the error message.
+
+        Raises:
+            WaitTimeoutError: The condition does not hold after ``READY_SECONDS``.
+        """
+
+        def start_and_check() -> bool:
             self.start(nodes)
-            return holds()
+            return condition()
 
-        wait_until(started, what=what, timeout=READY_SECONDS, every=POLL_SECONDS, seen=lambda: self._said)
+        wait_until(
+            start_and_check, what=description, timeout=READY_SECONDS, every=POLL_SECONDS, seen=lambda: self._last_error
+        )
 
     def start_until_ssh_answers(self) -> None:
-        """Start the nodes until SSH answers on all of them. Raises :class:`WaitTimeoutError`."""
-        silent = list(self._lab.topology.names)
-        address = self._lab.topology.node
+        """Start the nodes until SSH answers on all of them.
+
+        Raises:
+            WaitTimeoutError: A node does not answer after ``READY_SECONDS``.
+        """
+        pending = list(self._lab.topology.names)
+        node_named = self._lab.topology.node
 
         def all_answer() -> bool:
-            self._said = ""
-            self.start(silent)
-            answers = list(self._pool.map(lambda node: ssh_answers(address(node).address), silent))
-            silent[:] = [node for node, answer in zip(silent, answers, strict=True) if not answer]
-            listed = ", ".join(silent)
-            self._said = self._said or tr("no SSH server on {listed}", listed=listed)
-            return not silent
+            self._last_error = ""
+            self.start(pending)
+            answers = list(self._pool.map(lambda node: ssh_answers(node_named(node).address), pending))
+            pending[:] = [node for node, answer in zip(pending, answers, strict=True) if not answer]
+            node_list = ", ".join(pending)
+            self._last_error = self._last_error or tr("no SSH server on {listed}", listed=node_list)
+            return not pending
 
         self.start_until((), all_answer, tr("SSH on all nodes"))
 
@@ -95,10 +123,10 @@ class NodeStarter:
     def _start(self, node: str) -> None:
         try:
             self._lab.containers.start(node)
-        except NodesRefusedError as refused:
-            self._refusals |= refused.refusals
+        except NodesRefusedError as error:
+            self._refusals |= error.refusals
         except RootCommandFailedError as error:
-            self._said = str(error)
+            self._last_error = str(error)
 
     def _hold(self, node: str) -> None:
         self._start(node)

@@ -1,11 +1,11 @@
-"""Saves and restores the whole lab in seconds, with disks, DCS and data.
+"""Takes, restores, finds and deletes snapshots of the whole lab, with disks, DCS and data.
 
-    operations.save(lab, "before-my-idea")         # a clean stop, the disks become layers, and the nodes start again
-    operations.goto(lab, "before-my-idea")         # return; the present state becomes an automatic save
+    operations.save(lab, "before-my-idea")  # a clean stop, the disks become layers, and the nodes start again
+    operations.goto(lab, "before-my-idea")  # return; the present state becomes an automatic snapshot
 
-Nothing is copied (:mod:`labhelpers.lifecycle.snapshots.disks`). After an interruption at any moment, the lab is in the
-old state or in the new one. Every function first calls :func:`resume`, which starts the nodes again. How a lab goes
-from one state to another is in :mod:`labhelpers.lifecycle.snapshots.restore`.
+Nothing is copied (see ``disks``). After an interruption at any moment, the lab is in the old state or in the new one.
+Every function that changes the state first calls ``resume``, which starts the nodes again. The module ``restore`` has
+the steps from one state to another.
 """
 
 from __future__ import annotations
@@ -40,11 +40,25 @@ if TYPE_CHECKING:
 def goto(
     lab: Lab, target: str, *, progress: ProgressCallback = no_progress, free: FreeBytes = free_bytes, keep: bool = True
 ) -> RestoreResult:
-    """Put the lab into a save's state.
+    """Restore a snapshot.
 
-    The present state becomes an automatic save first, unless it is unchanged (``keep=False``: never). Only the last
-    five automatic saves are kept. Raises :class:`UnknownSnapshotError`, :class:`LabError` if it can't be used or lacks
-    room, and :class:`WaitTimeoutError` if the nodes do not become healthy.
+    The present state becomes an automatic snapshot first, unless it is unchanged. Only the last five automatic
+    snapshots are kept.
+
+    Args:
+        lab: The lab whose disks are replaced.
+        target: The snapshot's name or id.
+        progress: Called at each step, with its description and the nodes' states.
+        free: Returns the free bytes for a directory.
+        keep: False to discard the present state without an automatic snapshot.
+
+    Returns:
+        The restored snapshot, the automatic one, and the durations.
+
+    Raises:
+        UnknownSnapshotError: There is no such snapshot.
+        LabError: The snapshot can't be used here, or the disk is nearly full.
+        WaitTimeoutError: The nodes do not become healthy.
     """
     return Transition(lab, progress, free).goto(find(lab, target), keep=keep)
 
@@ -58,38 +72,49 @@ def save(
     free: FreeBytes = free_bytes,
     longest_chain: int = LONGEST_CHAIN,
 ) -> RestoreResult:
-    """Keep the present state under a name, and continue. This ends running incidents.
+    """Take a named snapshot of the present state, and start the nodes again. This ends running incidents.
 
-    With ``replace``, an existing save of that name is deleted after the new one is made. The same call after an
-    interruption finishes the interrupted save.
+    The same call after an interruption finishes the interrupted snapshot.
 
-    Raises :class:`UsageError`, and :class:`LabError` without room on the disk.
+    Args:
+        lab: The lab whose state is saved.
+        name: The new snapshot's name.
+        replace: If true, an existing snapshot of that name is deleted after the new one is taken.
+        progress: Called at each step, with its description and the nodes' states.
+        free: Returns the free bytes for a directory.
+        longest_chain: The number of layers above which they are merged.
+
+    Returns:
+        The new snapshot, and the durations.
+
+    Raises:
+        UsageError: The name is invalid or taken.
+        LabError: The disk is nearly full.
     """
     checked_name(name, ())  # before anything that takes time
-    began = time.monotonic()
+    started_at = time.monotonic()
     with locked(lab.name, say_waiting):
         finished = _finish(lab, name, progress)
         if finished is None:
             checked_name(name, read_snapshots(lab.paths), replace=replace)
-    arrival = (
-        RestoreResult(finished, None, time.monotonic() - began, {})
+    result = (
+        RestoreResult(finished, None, time.monotonic() - started_at, {})
         if finished
         else Transition(lab, progress, free, longest_chain).save(name, "named")
     )
     for replaced in _all_named(lab.paths, name)[:-1]:
         _delete(lab.paths, replaced)
-    return arrival
+    return result
 
 
 def _finish(lab: Lab, name: str, progress: ProgressCallback) -> Snapshot | None:
-    """Finish what an interrupted command left; returns its save if it was making the one of that name and the lab is up
-    again."""
-    left = read_position(lab.paths)
+    """Resume an interrupted command; return its snapshot if it was taking ``name`` and the lab is up again."""
+    position = read_position(lab.paths)
     if (
         not resume(lab, progress)
-        or left is None
-        or left.leaving
-        or left.command not in (f"snapshot {name}", f"save {name}")  # earlier versions wrote the latter
+        or position is None
+        or position.leaving
+        or position.command not in (f"snapshot {name}", f"save {name}")  # earlier versions wrote the latter
         or not is_up(lab.topology)
     ):
         return None
@@ -97,69 +122,120 @@ def _finish(lab: Lab, name: str, progress: ProgressCallback) -> Snapshot | None:
 
 
 def keep_to_return(lab: Lab, name: str | None = None, *, progress: ProgressCallback = no_progress) -> Snapshot:
-    """A save to which the lab can return: the one at which it is, or a new automatic one.
+    """Return a snapshot of the present state, taking one only if necessary.
 
-    With ``name``, one that stays until somebody deletes it; a new one has that name, with a number where it is taken.
+    Args:
+        lab: The lab that will return to this state.
+        name: If given, the snapshot must be one that stays until somebody deletes it. A new one gets this name, with a
+            number if it is taken. Otherwise a new one is automatic.
+        progress: Called at each step, with its description and the nodes' states.
 
-    Raises :class:`LabError`.
+    Returns:
+        The snapshot that the lab is at, or a new one.
+
+    Raises:
+        LabError: The snapshot could not be taken.
     """
     with locked(lab.name, say_waiting):
         resume(lab, progress)
-        where = read_position(lab.paths)
-        if where and is_kept(lab) and (name is None or find(lab, where.save).kind != "automatic"):
-            return find(lab, where.save)
-        taken = {save.name for save in read_snapshots(lab.paths)}
-        new = free_name(name, taken) if name else automatic_name(taken)
-    kept = Transition(lab, progress).save(new, "named" if name else "automatic").save
-    assert kept is not None
-    return kept
+        position = read_position(lab.paths)
+        if position and is_kept(lab) and (name is None or find(lab, position.save).kind != "automatic"):
+            return find(lab, position.save)
+        taken = {snapshot.name for snapshot in read_snapshots(lab.paths)}
+        new_name = free_name(name, taken) if name else automatic_name(taken)
+    new_snapshot = Transition(lab, progress).save(new_name, "named" if name else "automatic").snapshot
+    assert new_snapshot is not None
+    return new_snapshot
 
 
 def delete(lab_name: str, name: str) -> Snapshot:
-    """Delete all saves of that name, and the layers that nothing else needs; returns the newest.
+    """Delete all snapshots of a name, and the layers that nothing else needs.
 
-    Raises :class:`UnknownSnapshotError`.
+    Args:
+        lab_name: The name of the lab, which may be down.
+        name: The snapshot's name or id.
+
+    Returns:
+        The newest of the deleted snapshots.
+
+    Raises:
+        UnknownSnapshotError: There is no such snapshot.
     """
     paths = LabPaths(lab_name)
-    found = find_in(paths, name)
-    for save in _all_named(paths, name):
-        _delete(paths, save)
-    return found
+    newest = find_in(paths, name)
+    for snapshot in _all_named(paths, name):
+        _delete(paths, snapshot)
+    return newest
 
 
-def _delete(paths: LabPaths, save: Snapshot) -> None:
+def _delete(paths: LabPaths, snapshot: Snapshot) -> None:
     with locked(paths.lab, say_waiting):
-        record_path(paths, save).unlink(missing_ok=True)
+        record_path(paths, snapshot).unlink(missing_ok=True)
         call(paths, "collect", {})
 
 
 def resume(lab: Lab, progress: ProgressCallback = no_progress) -> str | None:
-    """Finish what an interrupted command left; returns the message, or None if nothing was left. After a reboot of this
-    machine, the lab's network is brought up first.
+    """Finish what an interrupted command left. The caller holds the lab's lock.
 
-    The caller holds the lab's lock.
+    After a reboot of this machine, the lab's network is brought up first.
+
+    Args:
+        lab: The lab whose nodes are started again.
+        progress: Called at each step, with its description and the nodes' states.
+
+    Returns:
+        The message that was printed, or None if nothing was left.
     """
     return Transition(lab, progress).resume()
 
 
 def find(lab: Lab, name: str) -> Snapshot:
-    """The save of that name or id; ``fresh`` always exists. Raises :class:`UnknownSnapshotError`."""
+    """Look a snapshot up.
+
+    Args:
+        lab: The lab that has the snapshot.
+        name: The snapshot's name or id; ``fresh`` always exists.
+
+    Returns:
+        The newest snapshot of that name.
+
+    Raises:
+        UnknownSnapshotError: There is no such snapshot.
+    """
     return fresh(lab) if name == FRESH else find_in(lab.paths, name)
 
 
 def find_in(paths: LabPaths, name: str) -> Snapshot:
-    """The same, for a lab that may be down. Raises :class:`UnknownSnapshotError`."""
-    found = _all_named(paths, name)
-    if not found:
-        raise UnknownSnapshotError(name, [save.name for save in read_snapshots(paths)])
-    return found[-1]
+    """Look a snapshot up in a lab that may be down.
+
+    Args:
+        paths: The lab's paths.
+        name: The snapshot's name or id, other than ``fresh``.
+
+    Returns:
+        The newest snapshot of that name.
+
+    Raises:
+        UnknownSnapshotError: There is no such snapshot.
+    """
+    matches = _all_named(paths, name)
+    if not matches:
+        raise UnknownSnapshotError(name, [snapshot.name for snapshot in read_snapshots(paths)])
+    return matches[-1]
 
 
 def _all_named(paths: LabPaths, name: str) -> list[Snapshot]:
-    """The saves of that name or id, the newest last: an interrupted replacement leaves two of one name."""
-    return [save for save in read_snapshots(paths) if name in (save.name, save.id)]
+    """Return the snapshots of that name or id, the newest last: an interrupted replacement leaves two."""
+    return [snapshot for snapshot in read_snapshots(paths) if name in (snapshot.name, snapshot.id)]
 
 
 def sizes(paths: LabPaths) -> dict[str, int]:
-    """The size of each layer in bytes."""
+    """Return the size of each layer.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        Bytes by layer id; empty if the lab has no directory.
+    """
     return {layer: int(size) for layer, size in call(paths, "sizes", {}).items()} if paths.root.is_dir() else {}

@@ -1,4 +1,4 @@
-"""The records on the disk: each save in its own JSON file, and the save that the lab was put at."""
+"""The records of snapshots on the disk: one JSON file for each, and one for the snapshot that the lab is at."""
 
 from __future__ import annotations
 
@@ -20,8 +20,10 @@ from labhelpers.common.state_files import try_read, write
 from labhelpers.lifecycle.snapshots.generations import current
 
 FORMAT = 2
-"""The format of a save; a higher one comes from a later version of the workshop and is refused. 2: its layers may have
-renamed directories, which the mounts of format 1 do not follow."""
+"""The format of a snapshot. A higher one comes from a later version of the workshop and is refused.
+
+In format 2, layers may have renamed directories, which the mounts of format 1 do not follow.
+"""
 
 SnapshotKind = Literal["named", "automatic", "state"]
 
@@ -30,7 +32,7 @@ NAME = re.compile(rf"[a-z][a-z0-9._-]{{0,{LONGEST_NAME - 1}}}")
 FRESH = "fresh"
 """The name of the state with new nodes."""
 RESERVED = ("auto-", "after-", FRESH)
-"""Prefixes and names of the workshop's own saves."""
+"""Prefixes and names of the workshop's own snapshots."""
 
 AUTOMATIC_KEPT = 5
 
@@ -42,15 +44,18 @@ SECRET = re.compile(r"[!-~]{1,256}")
 
 @dataclass(frozen=True, slots=True)
 class Expected:
-    """What worked when the lab was saved, and is awaited after a return."""
+    """The services that worked when a snapshot was taken, and are awaited after it is restored.
+
+    Attributes:
+        etcd: Whether etcd had a majority.
+        replicas: The number of replicas that streamed from a running leader; None if there was no leader.
+        first: The former leader, which is started first. A replica stopped earlier lacks its last WAL: as leader it
+            would lose commits, and the old leader would diverge.
+    """
 
     etcd: bool = False
-    """Whether etcd had a majority."""
     replicas: int | None = None
-    """So many replicas streamed from a running leader; None: there was no leader."""
     first: str | None = None
-    """The former leader. Start it first: a replica stopped earlier lacks its last WAL. As leader, it would lose commits
-    and the old leader would diverge."""
 
 
 NOTHING_EXPECTED = Expected()
@@ -58,30 +63,41 @@ NOTHING_EXPECTED = Expected()
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A saved state of all nodes: their layers, and the conditions for using it."""
+    """A saved state of all nodes: their layers, and the conditions for using it.
+
+    Attributes:
+        id: The id of the generation whose disks it keeps; a new one after an import.
+        name: The name by which users refer to it.
+        kind: ``named`` by a user, ``automatic`` from a ``goto``, or ``state`` for the state after a chapter.
+        created_at: ISO 8601, local time with offset.
+        network: The first three numbers of the nodes' IPv4 addresses.
+        image: The name of the image below the layers.
+        packages: A digest of the image's packages: two machines may have built the same image at different times.
+        nodes: The names of the nodes.
+        layers: The ids of the layers above the image, the uppermost first; empty for fresh nodes.
+        expected: The services that worked when it was taken.
+        secrets: The lab's secrets, by name.
+        state: For the state after a chapter, a digest of what it depends on
+            (``labhelpers.course.execution.start_states``).
+        before: For an automatic snapshot, the target of the ``goto`` that took it.
+        id_base: The first id of the nodes' users, who own the files; None in an older record.
+        format: The version of the format (``FORMAT``).
+    """
 
     id: str
-    """That of the generation which it keeps; a new one after an import."""
     name: str
     kind: SnapshotKind
     created_at: str
-    """ISO 8601, local time with offset."""
     network: str
     image: str
     packages: str
-    """A digest of the image's packages: two machines may have built the same image at different times."""
     nodes: tuple[str, ...]
     layers: tuple[str, ...]
-    """The uppermost first, above the image; none: fresh nodes."""
     expected: Expected
     secrets: dict[str, str]
     state: str | None = None
-    """For the state after a chapter: a digest of what it depends on
-    (:mod:`labhelpers.course.execution.start_states`)."""
     before: str | None = None
-    """For an automatic save: the target of the ``goto`` that made it."""
     id_base: int | None = None
-    """The first id of the nodes' users, who own the files; None in an older record."""
     format: int = FORMAT
 
     def __post_init__(self) -> None:
@@ -90,89 +106,154 @@ class Snapshot:
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """The save that the lab was put at (``state.json``)."""
+    """The snapshot that the lab was last put at (``state.json``).
+
+    Attributes:
+        save: The snapshot's id.
+        name: The snapshot's name.
+        state: The snapshot's ``state``.
+        settled: Whether the wait for healthy nodes has ended.
+        fingerprint: The lab's fingerprint at that moment (``inspection``); None if unknown, which counts as changed.
+        expected: The services to wait for when the nodes start.
+        command: While the lab is not settled, the command in progress, such as ``snapshot mine``.
+        leaving: Whether that command is still stopping the nodes.
+    """
 
     save: str
-    """Its id."""
     name: str
     state: str | None
-    """The same as in the save."""
     settled: bool
-    """Whether the nodes were healthy there."""
     fingerprint: str | None
-    """The lab's fingerprint there (:mod:`labhelpers.lifecycle.snapshots.inspection`); None: unknown, which counts as
-    changed."""
     expected: Expected
     command: str = "goto"
-    """While the lab is not settled, what is under way, such as ``snapshot mine``."""
     leaving: bool = False
-    """Whether that command is still stopping the nodes."""
 
 
 def read_position(paths: LabPaths) -> Position | None:
-    """The lab's position. None: the lab is as it was built, or the position is unknown."""
+    """Read the snapshot that a lab was last put at.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        The position; None if the lab is as it was built, or the position is unknown.
+    """
     return try_read(paths.root / "current" / "state.json", Position)
 
 
 def write_position(paths: LabPaths, position: Position) -> None:
+    """Write the lab's position into its current generation.
+
+    Args:
+        paths: The lab's paths.
+        position: The position, which replaces the previous one.
+    """
     write(paths.root / "current" / "state.json", position)
 
 
 def new_id() -> str:
+    """Return a random id for a layer or a generation."""
     return secrets.token_hex(4)
 
 
-def are_secrets(found: object) -> bool:
-    """Whether the names are valid file names and the values are single lines."""
-    return isinstance(found, dict) and all(
+def are_secrets(candidate: object) -> bool:
+    """Return whether a value is a valid mapping of secrets.
+
+    Args:
+        candidate: Any value, such as one read from an imported file.
+
+    Returns:
+        True for a dict whose keys are valid file names and whose values are single lines.
+    """
+    return isinstance(candidate, dict) and all(
         isinstance(name, str) and isinstance(value, str) and SECRET_NAME.fullmatch(name) and SECRET.fullmatch(value)
-        for name, value in found.items()
+        for name, value in candidate.items()
     )
 
 
 def now() -> str:
+    """Return the local time in ISO 8601, with its offset."""
     return datetime.datetime.now().astimezone().isoformat(timespec="seconds")
 
 
 def automatic_name(taken: Iterable[str]) -> str:
-    """``auto-1123-174510``: month, day, time."""
+    """Return a name for a new automatic snapshot.
+
+    Args:
+        taken: The names in use.
+
+    Returns:
+        A name such as ``auto-1123-174510``: month, day, time.
+    """
     return free_name(f"auto-{datetime.datetime.now():%m%d-%H%M%S}", taken)
 
 
 def free_name(base: str, taken: Iterable[str]) -> str:
-    """``base``, with a number where that name is taken."""
+    """Return a snapshot name that is not in use.
+
+    Args:
+        base: The preferred name.
+        taken: The names in use.
+
+    Returns:
+        ``base``, or else the first free one of ``base-2``, ``base-3``, …
+    """
     names, numbered = set(taken), (f"{base}-{number}" for number in itertools.count(2))
     return next(name for name in itertools.chain([base], numbered) if name not in names)
 
 
 def read_snapshots(paths: LabPaths) -> list[Snapshot]:
-    """All saves of a lab, the oldest first; a damaged record is reported and skipped.
+    """Read the records of a lab's snapshots. A damaged record is reported and skipped.
 
     The record of the generation in use does not count yet, because the nodes may still change its disks.
+
+    Args:
+        paths: The lab's paths.
+
+    Returns:
+        The snapshots, the oldest first.
     """
     in_use = current(paths.root)
-    found = [try_read(path, Snapshot) for path in sorted(paths.snapshots.glob("*.json")) if path.stem != in_use]
-    return sorted(filter(None, found), key=lambda save: (save.created_at, save.name))
+    snapshots = [try_read(path, Snapshot) for path in sorted(paths.snapshots.glob("*.json")) if path.stem != in_use]
+    return sorted(filter(None, snapshots), key=lambda snapshot: (snapshot.created_at, snapshot.name))
 
 
-def record_path(paths: LabPaths, save: Snapshot) -> Path:
-    return paths.snapshots / f"{save.id}.json"
+def record_path(paths: LabPaths, snapshot: Snapshot) -> Path:
+    """Return the path of a snapshot's JSON file.
+
+    Args:
+        paths: The lab's paths.
+        snapshot: The snapshot, whose id names the file.
+
+    Returns:
+        The path, whether or not the file exists.
+    """
+    return paths.snapshots / f"{snapshot.id}.json"
 
 
 def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = False) -> str:
-    """Return the name if a person may use it for a new save; with ``replace``, also that of an existing one.
+    """Validate the name that a user gives to a new snapshot.
 
-    Raises :class:`UsageError`.
+    Args:
+        name: The requested name.
+        existing: The lab's snapshots.
+        replace: Whether the name of an existing snapshot is allowed.
+
+    Returns:
+        ``name``, unchanged.
+
+    Raises:
+        UsageError: The name is reserved, malformed or taken.
     """
     reserved = next((prefix for prefix in RESERVED if name.startswith(prefix)), None)
-    save = command_hint(f"snapshot {_proposed(name)}")
+    hint = command_hint(f"snapshot {_proposed(name)}")
     if reserved:
         raise UsageError(
             tr(
                 "Names that begin with {reserved!r} are reserved for the workshop's own snapshots. You can use this "
                 "one: {snapshot}",
                 reserved=reserved,
-                snapshot=save,
+                snapshot=hint,
             )
         )
     if not NAME.fullmatch(name):
@@ -181,17 +262,17 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
                 "{name!r} can't be a snapshot's name: a lower-case letter, then lower-case letters, digits, '.', '_' "
                 "or '-', at most 40 characters. This one can: {snapshot}",
                 name=name,
-                snapshot=save,
+                snapshot=hint,
             )
         )
-    if not replace and any(save.name == name for save in existing):
+    if not replace and any(snapshot.name == name for snapshot in existing):
         force = command_hint(f"snapshot --force {name}")
         raise name_is_taken(name, tr("Take another name, or replace it: {force}", force=force))
     return name
 
 
 def _proposed(name: str) -> str:
-    """A valid name that is as similar as possible to the given one."""
+    """Return a valid name that is as similar as possible to the given one."""
     letters = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode()  # é: e
     plain = re.sub(r"[^a-z0-9._-]+", "-", letters.lower()).strip("-._")
     if not NAME.fullmatch(plain[:LONGEST_NAME]) or plain.startswith(RESERVED):
@@ -199,12 +280,28 @@ def _proposed(name: str) -> str:
     return "my-save" if plain == "my" else plain[:LONGEST_NAME]
 
 
-def outdated(saves: Iterable[Snapshot], stands_at: str | None = None) -> list[Snapshot]:
-    """The automatic saves to delete: all except the last five and the one at which the lab is (given by id)."""
-    automatic = [save for save in saves if save.kind == "automatic"]
-    return [save for save in automatic[: max(0, len(automatic) - AUTOMATIC_KEPT)] if save.id != stands_at]
+def outdated(snapshots: Iterable[Snapshot], stands_at: str | None = None) -> list[Snapshot]:
+    """Return the automatic snapshots to delete.
+
+    Args:
+        snapshots: All snapshots of the lab, the oldest first.
+        stands_at: The id of the snapshot that the lab is at, which is kept.
+
+    Returns:
+        The automatic snapshots except that one and the last five.
+    """
+    automatic = [snapshot for snapshot in snapshots if snapshot.kind == "automatic"]
+    return [snapshot for snapshot in automatic[: max(0, len(automatic) - AUTOMATIC_KEPT)] if snapshot.id != stands_at]
 
 
-def name_is_taken(name: str, way_on: str) -> UsageError:
-    """The name is taken. ``way_on`` is the sentence that says what to do."""
-    return UsageError(tr("There is a snapshot {name!r} already. {way_on}", name=name, way_on=way_on))
+def name_is_taken(name: str, remedy: str) -> UsageError:
+    """Return the error for a snapshot name that is in use.
+
+    Args:
+        name: The requested name.
+        remedy: The sentence that says what to do.
+
+    Returns:
+        The error, for the caller to raise.
+    """
+    return UsageError(tr("There is a snapshot {name!r} already. {way_on}", name=name, way_on=remedy))

@@ -1,14 +1,15 @@
-"""Puts a lab into another state, or saves its present one, with disks, DCS and data.
+"""Restores a snapshot or takes one, by switching the lab to a new generation of disks.
 
-The nodes' disks come in generations, and the link ``current`` names the one in use (:mod:`.generations`). A ``goto``:
+The link ``current`` names the generation in use (see ``generations``). A ``goto`` has these phases:
 
-look     checks the target, and finds out whether the present state is saved already
-build    lets root make the next generation: empty disks above the target's layers. The nodes still run
-stop     stops the nodes
-switch   renames the link. The old disks are now a save if one was recorded for them, and rubbish otherwise
-start    starts etcd, the leader, its replicas, and waits until the lab is as healthy as when it was saved
+- look: checks the target, and finds out whether a snapshot already has the present state.
+- build: lets root make the next generation, with empty disks above the target's layers. The nodes still run.
+- stop: stops the nodes.
+- switch: renames the link. The old disks are now a snapshot if one was recorded for them, and garbage otherwise.
+- start: starts etcd, the leader and its replicas, and waits until the lab is as healthy as in the snapshot.
 
-A ``snapshot`` is a ``goto`` to the save that it makes. It builds after the stop, since its layer changes until then.
+A ``snapshot`` is a ``goto`` to the snapshot that it takes. It builds after the stop, since its layer changes until
+then.
 
 Before the switch the lab is wholly in the old state, and after it wholly in the new one. So after an interruption the
 nodes only have to be started. The former leader starts first, because its replicas may lack its last commits.
@@ -74,18 +75,26 @@ if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
 LONGEST_CHAIN = 30
-"""The maximum number of layers above the image before they are merged, because each lookup searches all of them. A
-mount allows 87 (``lab/playbook/files/mount-node.sh``)."""
+"""The maximum number of layers above the image before they are merged, because each lookup searches all of them.
+
+A mount allows 87 (``lab/playbook/files/mount-node.sh``).
+"""
 
 POLL_SECONDS = 0.1
 STOP_SECONDS = 40
-"""How long a node may take for a clean stop before it is killed."""
+"""The time that a node may take for a clean stop before it is killed."""
 
 
 class Transition:
-    """One change of a lab's state. It is used once.
+    """One change of a lab's state. Each instance is used once.
 
-    >>> Transition(lab).goto(find(lab, "before-my-idea"))
+        Transition(lab).goto(find(lab, "before-my-idea"))
+
+    Args:
+        lab: The lab whose disks are switched.
+        report: Called at each step, with its description and the nodes' states.
+        free: Returns the free bytes for a directory.
+        longest_chain: The number of layers above which they are merged.
     """
 
     def __init__(
@@ -96,75 +105,106 @@ class Transition:
         longest_chain: int = LONGEST_CHAIN,
     ) -> None:
         self._lab, self._report, self._free, self._longest_chain = lab, report, free, longest_chain
-        self._began = self._ready = time.monotonic()
+        self._started_at = self._ready_at = time.monotonic()
         self._parts: dict[str, float] = {}
 
     def goto(self, target: Snapshot, *, keep: bool = True) -> RestoreResult:
-        """Put the lab into that state. The present one is saved first, unless it is unchanged (``keep=False``:
-        never)."""
-        lab, what = self._lab, f"goto {target.name}"
+        """Restore a snapshot. The present state becomes an automatic snapshot first, unless it is unchanged.
+
+        Args:
+            target: The snapshot to restore.
+            keep: False to discard the present state without an automatic snapshot.
+
+        Returns:
+            The restored snapshot, the automatic one, and the durations.
+
+        Raises:
+            LabError: The snapshot can't be used here, or the disk is nearly full.
+            WaitTimeoutError: The nodes do not become healthy.
+        """
+        lab, command = self._lab, f"goto {target.name}"
         refuse_in_exam(lab.paths)
         with locked(lab.name, say_waiting):
             self.resume()
             automatic = self._look(target, keep)
             self._report(tr("Going to {name}", name=target.name), lab.containers.states())
-            generation = self._build(what, target, automatic)
+            generation = self._build(command, target, automatic)
             with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
-                self._stop(what, automatic.expected if automatic else expectations(lab), _kill)
+                self._stop(command, automatic.expected if automatic else expectations(lab), _kill)
                 self._switch_and_start(generation, automatic)
-        return RestoreResult(target, automatic, self._ready - self._began, self._parts)
+        return RestoreResult(target, automatic, self._ready_at - self._started_at, self._parts)
 
     def save(self, name: str, kind: SnapshotKind, *, state: str | None = None) -> RestoreResult:
-        """Save the present state and continue from it. The nodes stop in order: replicas, leader, then etcd."""
-        lab, what = self._lab, f"snapshot {name}"
+        """Take a snapshot and continue from it. The nodes stop in order: replicas, leader, then etcd.
+
+        Args:
+            name: The new snapshot's name, which is not validated here.
+            kind: The snapshot's origin: ``named``, ``automatic`` or ``state``.
+            state: For the state after a chapter, a digest of what it depends on.
+
+        Returns:
+            The new snapshot, and the durations.
+
+        Raises:
+            LabError: The disk is nearly full, or the next generation could not be built.
+            WaitTimeoutError: The nodes do not become healthy.
+        """
+        lab, command = self._lab, f"snapshot {name}"
         with locked(lab.name, say_waiting):
             self.resume()
             require_room(lab, self._free)
-            new = new_snapshot(lab, name, kind, expectations(lab), state=state)
-            self._stop(what, new.expected, partial(self._shut_down, tr("Taking the snapshot {name}", name=name)))
+            snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
+            self._stop(
+                command, snapshot.expected, partial(self._shut_down, tr("Taking the snapshot {name}", name=name))
+            )
             try:
-                generation = self._build(what, new, new)
+                generation = self._build(command, snapshot, snapshot)
             except LabError:
                 self.resume()
                 raise
             with naming_left_state(lab.paths):
-                self._switch_and_start(generation, new)
-        return RestoreResult(new, None, self._ready - self._began, self._parts)
+                self._switch_and_start(generation, snapshot)
+        return RestoreResult(snapshot, None, self._ready_at - self._started_at, self._parts)
 
     def resume(self) -> str | None:
-        """Start the nodes that an interrupted command left; returns the message, or None if nothing was left. After a
-        reboot of this machine, the lab's network is brought up first, because no node starts without it.
+        """Start the nodes that an interrupted command left. The caller holds the lab's lock.
 
-        The caller holds the lab's lock.
+        After a reboot of this machine, the lab's network is brought up first, because no node starts without it.
+
+        Returns:
+            The message that was printed, or None if nothing was left.
         """
         lab = self._lab
         lab.nodes.close()
         if generations.is_from_earlier_version(lab.paths.root):
             as_root(["bash", str(PLAYBOOK / "files" / "first-generation.sh"), str(lab.paths.root)])
         ensure_network(lab.topology, self._report)
-        where = read_position(lab.paths)
-        if where is None or where.settled:
+        position = read_position(lab.paths)
+        if position is None or position.settled:
             return None
-        if where.leaving:
-            tell(said := tr("`{what}` did not finish: the lab returns to the state that it had.", what=where.command))
+        if position.leaving:
+            tell(
+                message := tr(
+                    "`{what}` did not finish: the lab returns to the state that it had.", what=position.command
+                )
+            )
             holder = _key_holder(lab)  # another may have taken over since
-            first = holder if holder in lab.topology.postgres else where.expected.first
-            self._stop(where.command, replace(where.expected, first=first), _kill)
+            first = holder if holder in lab.topology.postgres else position.expected.first
+            self._stop(position.command, replace(position.expected, first=first), _kill)
         else:
-            tell(said := tr("The lab had been put at {where!r} and was not ready yet.", where=where.name))
+            tell(message := tr("The lab had been put at {where!r} and was not ready yet.", where=position.name))
         # If a state does not become healthy, it must still be possible to leave it.
         with suppress_and_log(LabError), self._failure_is_final():
             self._start()
             self._confirm()
         self._note_settled(None)  # somebody may have changed the nodes since the interruption
         self._parts.clear()
-        return said
+        return message
 
     # --- the phases ---------------------------------------------------------------------------------------------------
 
     def _look(self, target: Snapshot, keep: bool) -> Snapshot | None:
-        """The automatic save to make, if any. Raises :class:`LabError` if the target can't be used, or the disk is
-        nearly full."""
+        """Check the target and the free space, and return the automatic snapshot to take, if any."""
         lab = self._lab
         with self._timed("look"):
             require_usable(lab, target)
@@ -173,11 +213,11 @@ class Transition:
             self._report(tr("Looking at the present state"), lab.containers.states())
             if not keep or is_kept(lab):
                 return None
-            name = automatic_name(save.name for save in read_snapshots(lab.paths))
+            name = automatic_name(snapshot.name for snapshot in read_snapshots(lab.paths))
             return new_snapshot(lab, name, "automatic", expectations(lab), before=target.name)
 
-    def _build(self, what: str, target: Snapshot, new: Snapshot | None) -> str:
-        """Make the next generation and return its id. The save ``new`` counts from the switch on."""
+    def _build(self, command: str, target: Snapshot, new: Snapshot | None) -> str:
+        """Make the next generation and return its id. The snapshot ``new`` counts from the switch on."""
         lab, paths, generation = self._lab, self._lab.paths, new_id()
         image = image_for(lab, target)
         assert image is not None
@@ -186,25 +226,30 @@ class Transition:
             record.unlink(missing_ok=True)  # of an interrupted command
             if new:
                 write(record, new, mode=0o600, owner=paths.snapshots.stat() if os.geteuid() == 0 else None)
-            there = Position(target.id, target.name, target.state, False, None, target.expected, what)
-            write(generations.begin(paths.root, generation) / "state.json", there)
+            position = Position(target.id, target.name, target.state, False, None, target.expected, command)
+            write(generations.begin(paths.root, generation) / "state.json", position)
             order = {
-                "generation": generation, "name": target.name, "layers": target.layers, "secrets": target.secrets,
-                "image_root": str(STATE / "images" / image / "root"), "id_base": lab_config(lab).id_base,
+                "generation": generation,
+                "name": target.name,
+                "layers": target.layers,
+                "secrets": target.secrets,
+                "image_root": str(STATE / "images" / image / "root"),
+                "id_base": lab_config(lab).id_base,
                 "nodes": {node.name: node.address for node in lab.topology.nodes},
-                "merge": len(target.layers) > self._longest_chain, "new_layers": {new.layers[0]: new.id} if new else {},
-            }  # fmt: skip
+                "merge": len(target.layers) > self._longest_chain,
+                "new_layers": {new.layers[0]: new.id} if new else {},
+            }
             call(paths, "build", order)
         return generation
 
-    def _stop(self, what: str, working: Expected, how: Callable[[Lab], None]) -> None:
-        """Note what works now, for a start after an interruption, and stop the nodes. Incidents end with them."""
+    def _stop(self, command: str, expected: Expected, stop_nodes: Callable[[Lab], None]) -> None:
+        """Record what works now, for a start after an interruption, and stop the nodes. Incidents end with them."""
         lab = self._lab
         incidents.engine(lab).forget(keep_data=True)
-        where = read_position(lab.paths) or Position(FRESH, FRESH, None, False, None, working)
-        write_position(lab.paths, replace(where, settled=False, expected=working, command=what, leaving=True))
+        position = read_position(lab.paths) or Position(FRESH, FRESH, None, False, None, expected)
+        write_position(lab.paths, replace(position, settled=False, expected=expected, command=command, leaving=True))
         with self._timed("stop"):
-            how(lab)
+            stop_nodes(lab)
         lab.nodes.close()
 
     def _shut_down(self, step: str, lab: Lab) -> None:
@@ -212,11 +257,11 @@ class Transition:
         groups = _stop_order(lab)
         self._report(step, lab.containers.states())
         # A leader that stops asks its replicas how far they are. One that is off would keep it waiting.
-        for databases in groups[:-1]:
-            lab.nodes.try_run(databases, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
+        for members in groups[:-1]:
+            lab.nodes.try_run(members, "systemctl stop 'patroni@*'", timeout=STOP_SECONDS)
         # etcd's leader comes last: it would wait seven seconds for a follower that is stopping to take its place.
-        last = lab.etcd.leader()
-        rest = [node for node in groups[-1] if node != last]
+        etcd_leader = lab.etcd.leader()
+        rest = [node for node in groups[-1] if node != etcd_leader]
         for group in (lab.topology.postgres, rest, lab.topology.etcd):
             self._report(step, lab.containers.states())
             lab.containers.stop(*group, timeout=STOP_SECONDS)
@@ -234,7 +279,9 @@ class Transition:
     def _start(self) -> None:
         """Start the nodes, and wait until SSH answers on each.
 
-        Raises :class:`WaitTimeoutError`, and :class:`NodesRefusedError` at once if a node can't start.
+        Raises:
+            WaitTimeoutError: A node or a service does not come up.
+            NodesRefusedError: A node can't start; raised at once.
         """
         lab = self._lab
         self._report(tr("Waiting for the nodes"), lab.containers.states())
@@ -249,37 +296,39 @@ class Transition:
                 # Before the leader: a Patroni that does not find etcd asks again only five seconds later
                 # (get_etcd_client in https://github.com/patroni/patroni/blob/master/patroni/dcs/etcd.py).
                 with self._timed("etcd"):
-                    first, what = _started_first(lab, leader), tr("etcd's majority")
-                    nodes.start_until(first, lab.etcd.has_quorum, what)
+                    first, description = _started_first(lab, leader), tr("etcd's majority")
+                    nodes.start_until(first, lab.etcd.has_quorum, description)
             if leader:
                 with self._timed("leader"):
-                    what = tr("{leader} to hold the leader key", leader=leader)
-                    nodes.start_until([leader], lambda: _key_holder(lab) == leader, what)
+                    description = tr("{leader} to hold the leader key", leader=leader)
+                    nodes.start_until([leader], lambda: _key_holder(lab) == leader, description)
                 lab.containers.release(*replicas)
             with self._timed("others"):
                 nodes.start_until_ssh_answers()
 
     def _confirm(self) -> None:
-        """Wait until the lab is as healthy as when it was saved."""
-        lab, wanted = self._lab, self._expected().replicas
-        if wanted is not None:
-            what = tr("{wanted} replicas that the leader sees streaming", wanted=wanted)
+        """Wait until the lab is as healthy as when the snapshot was taken."""
+        lab, replicas = self._lab, self._expected().replicas
+        if replicas is not None:
+            description = tr("{wanted} replicas that the leader sees streaming", wanted=replicas)
             with self._timed("streaming"):
-                wait_until(lambda: _streaming(lab) >= wanted, what=what, timeout=READY_SECONDS, every=POLL_SECONDS)
+                wait_until(
+                    lambda: _streaming(lab) >= replicas, what=description, timeout=READY_SECONDS, every=POLL_SECONDS
+                )
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
-                lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=wanted)
-        self._ready = time.monotonic()
+                lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=replicas)
+        self._ready_at = time.monotonic()
 
-    # --- what the phases share ----------------------------------------------------------------------------------------
+    # --- helpers of the phases ----------------------------------------------------------------------------------------
 
     def _expected(self) -> Expected:
-        where = read_position(self._lab.paths)
-        return where.expected if where else NOTHING_EXPECTED
+        position = read_position(self._lab.paths)
+        return position.expected if position else NOTHING_EXPECTED
 
-    def _note_settled(self, seen: str | None) -> None:
-        where = read_position(self._lab.paths)
-        if where:
-            write_position(self._lab.paths, replace(where, settled=True, fingerprint=seen, leaving=False))
+    def _note_settled(self, lab_fingerprint: str | None) -> None:
+        position = read_position(self._lab.paths)
+        if position:
+            write_position(self._lab.paths, replace(position, settled=True, fingerprint=lab_fingerprint, leaving=False))
 
     @contextmanager
     def _failure_is_final(self) -> Iterator[None]:
@@ -293,14 +342,17 @@ class Transition:
 
     @contextmanager
     def _timed(self, part: str) -> Iterator[None]:
-        began = time.monotonic()
+        started_at = time.monotonic()
         yield
-        self._parts[part] = round(time.monotonic() - began, 3)
+        self._parts[part] = round(time.monotonic() - started_at, 3)
 
 
 def _kill(lab: Lab) -> None:
-    """End all nodes at once. First the databases are frozen and the leader key is released: otherwise a return to this
-    state would have to wait for the ttl."""
+    """Kill all nodes at once.
+
+    First the PostgreSQL nodes are frozen and the leader key is released: otherwise a return to this state would have to
+    wait for the ttl.
+    """
     containers = lab.containers
 
     def freeze(node: str) -> None:
@@ -314,15 +366,18 @@ def _kill(lab: Lab) -> None:
 
 
 def _stop_order(lab: Lab) -> list[list[str]]:
-    """The order for stopping: replicas, leader, then what the leader needs to its end: etcd, and the backup server
-    for its last WAL. Each group waits for the one before it."""
+    """Return the groups of nodes in the order for stopping. Each group waits for the one before it.
+
+    The replicas come first, then the leader, then the nodes that the leader needs until it has stopped: etcd, and the
+    backup server for its last WAL.
+    """
     leader = lab.patroni.known_leader()
     groups = (lab.topology.replicas(leader), [leader] if leader else [], [*lab.topology.etcd, *lab.topology.backup])
     return [list(group) for group in groups if group]
 
 
 def _started_first(lab: Lab, leader: str | None) -> list[str]:
-    """The nodes to start first: all or, if there will be a leader, those on which the databases depend."""
+    """Return the nodes to start first: all or, if there will be a leader, all but the PostgreSQL nodes."""
     return [node for node in lab.topology.names if leader is None or node not in lab.topology.postgres]
 
 
@@ -334,8 +389,10 @@ def _key_holder(lab: Lab) -> str | None:
 
 
 def _streaming(lab: Lab) -> int:
-    """The number of replicas that stream from the leader's PostgreSQL, -1 without a leader. Just after a return, etcd
-    still lists the members' states from the time of the save."""
+    """Return the number of replicas that stream from the leader's PostgreSQL, -1 without a leader.
+
+    The DCS is not asked: just after a restore, it still lists the members' states from the time of the snapshot.
+    """
     for node in lab.topology.postgres:
         status = lab.patroni.node_status(node)
         if status and status.get("role") in WRITABLE_ROLES and status.get("state") == "running":
@@ -344,10 +401,10 @@ def _streaming(lab: Lab) -> int:
 
 
 def _prune(lab: Lab) -> None:
-    """Delete the oldest automatic saves after a new one was made.
+    """Delete the oldest automatic snapshots after a new one was taken.
 
     Without a new one, none is deleted: the state that was just left may be one of them.
     """
-    where = read_position(lab.paths)
-    for save in outdated(read_snapshots(lab.paths), where.save if where else None):
-        record_path(lab.paths, save).unlink(missing_ok=True)
+    position = read_position(lab.paths)
+    for snapshot in outdated(read_snapshots(lab.paths), position.save if position else None):
+        record_path(lab.paths, snapshot).unlink(missing_ok=True)

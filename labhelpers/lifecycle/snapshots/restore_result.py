@@ -1,5 +1,4 @@
-"""The result of a ``goto`` or a ``snapshot``: where the lab is, and how to return. It is also reported after an
-interruption."""
+"""Reports the result of a ``goto`` or a ``snapshot``, also after a failure: where the lab is, and how to return."""
 
 from __future__ import annotations
 
@@ -18,55 +17,72 @@ from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, read_positio
 
 @dataclass(frozen=True, slots=True)
 class RestoreResult:
-    """What a ``goto`` or a ``snapshot`` did."""
+    """The result of a ``goto`` or a ``snapshot``.
 
-    save: Snapshot | None
-    """The save at which the lab is now; None: unchanged, because the chapter starts from any state."""
+    Attributes:
+        snapshot: The snapshot that the lab is at now; None if the lab was left alone because the chapter starts from
+            any state.
+        automatic: The automatic snapshot of the former state; None if none was taken, as for an unchanged lab.
+        ready_seconds: The time from the call until the lab was as healthy as in the snapshot.
+        parts: The seconds of each phase: look, build, stop, start, leader, others, etcd, streaming, listed.
+    """
+
+    snapshot: Snapshot | None
     automatic: Snapshot | None
-    """The automatic save of the former state; None: it was unchanged."""
     ready_seconds: float
-    """The time from the call until the lab was as healthy as when it was saved."""
     parts: dict[str, float]
-    """The seconds of its parts: look, build, stop, start, leader, others, etcd, streaming, listed."""
 
     def __str__(self) -> str:
         return self.describe()
 
     def describe(self) -> str:
-        """The message that says where the lab is and how to return."""
-        if self.save is None:
+        """Return the message that says where the lab is and how to return."""
+        if self.snapshot is None:
             return tr("This chapter starts from any state: the lab stays as it is.")
-        took = in_seconds(self.ready_seconds)
-        said = tr("The lab is at {snapshot!r} ({took}).", snapshot=self.save.name, took=took)
+        duration = in_seconds(self.ready_seconds)
+        message = tr("The lab is at {snapshot!r} ({took}).", snapshot=self.snapshot.name, took=duration)
         if self.automatic is None:
-            return said
-        return f"{said} {_kept_text(self.automatic)}"
+            return message
+        return f"{message} {_kept_text(self.automatic)}"
 
 
-def _kept_text(kept: Snapshot, lab: str | None = None) -> str:
-    back = command_hint(f"goto {kept.name}", lab)
-    return tr("The earlier state is kept as {kept!r}; return to it: {back}", kept=kept.name, back=back)
+def _kept_text(automatic: Snapshot, lab: str | None = None) -> str:
+    goto_hint = command_hint(f"goto {automatic.name}", lab)
+    return tr("The earlier state is kept as {kept!r}; return to it: {back}", kept=automatic.name, back=goto_hint)
 
 
 def tell(sentence: str) -> None:
-    """Print a message to stderr, where the next progress line does not overwrite it."""
+    """Print a message to stderr, where the next progress line does not overwrite it.
+
+    Args:
+        sentence: The message, already translated.
+    """
     print(sentence, file=sys.stderr, flush=True)
 
 
 @contextmanager
-def naming_kept_snapshot(paths: LabPaths, kept: Snapshot | None) -> Iterator[None]:
-    """If ``goto`` ends early, by Ctrl-C too, print the name of the automatic save, if one was made."""
+def naming_kept_snapshot(paths: LabPaths, automatic: Snapshot | None) -> Iterator[None]:
+    """Print the name of the automatic snapshot if the ``with`` block fails or is interrupted after taking it.
+
+    Args:
+        paths: The lab's paths.
+        automatic: The automatic snapshot that the ``goto`` takes, if any.
+    """
     try:
         yield
     except BaseException:
-        if kept and record_path(paths, kept).exists() and kept.id != current(paths.root):
-            tell(_kept_text(kept, paths.lab))
+        if automatic and record_path(paths, automatic).exists() and automatic.id != current(paths.root):
+            tell(_kept_text(automatic, paths.lab))
         raise
 
 
 @contextmanager
 def naming_left_state(paths: LabPaths) -> Iterator[None]:
-    """If the lab fails in its new state, print the name of the state that it left."""
+    """Print the name of the previous snapshot if the ``with`` block fails after the lab has left it.
+
+    Args:
+        paths: The lab's paths.
+    """
     before = read_position(paths)
     try:
         yield
@@ -74,6 +90,6 @@ def naming_left_state(paths: LabPaths) -> Iterator[None]:
         after = read_position(paths)
         name = before.name if before else FRESH
         if after and after.save != (before.save if before else FRESH):
-            back = command_hint(f"goto {name}", paths.lab)
-            tell(tr("The lab was at {name!r} before; return to it: {back}", name=name, back=back))
+            goto_hint = command_hint(f"goto {name}", paths.lab)
+            tell(tr("The lab was at {name!r} before; return to it: {back}", name=name, back=goto_hint))
         raise

@@ -1,4 +1,4 @@
-"""The three bands of an incident's figure, as the arrays of Plotly's traces.
+"""Builds the Plotly traces of the three bands of an incident's figure: lanes, replication lag and commits.
 
 The number and the order of the traces depend only on the members, so a live figure only replaces arrays.
 """
@@ -24,8 +24,12 @@ LABEL_SIZE = 12
 
 @dataclass(frozen=True, slots=True)
 class Window:
-    """The stretch of time that is shown, in seconds since the recording's beginning, and how wide it is
-    drawn.
+    """The period that a figure shows.
+
+    Attributes:
+        begin: The start, in seconds since the recording began.
+        end: The end, in seconds since the recording began.
+        pixels: The width of the time axis.
     """
 
     begin: float
@@ -34,12 +38,21 @@ class Window:
 
     @property
     def span(self) -> float:
+        """The length of the period in seconds, always positive."""
         return max(self.end - self.begin, 1e-6)
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """How one stretch of a lane is drawn."""
+    """The style of one stretch of a lane.
+
+    Attributes:
+        fill: The fill colour.
+        line: The colour of the outline.
+        text: The colour of the label.
+        pattern: Plotly's shape of the fill pattern; empty for none.
+        pattern_colour: The colour of the pattern.
+    """
 
     fill: str
     line: str
@@ -48,10 +61,18 @@ class Look:
     pattern_colour: str = CLEAR
 
 
-def look_of(what: str, colour: str) -> Look:
-    """The fill shows the role: solid for a leader, pale for a replica, hatched for frozen, patterned during a
-    change."""
-    match what:
+def look_of(phase: str, colour: str) -> Look:
+    """Choose the style of a stretch in a member's lane.
+
+    Args:
+        phase: The member's role or state.
+        colour: The member's colour.
+
+    Returns:
+        A style that is solid for a leader, pale for a replica, hatched for a frozen node, and patterned during a
+        change.
+    """
+    match phase:
         case "leader":
             return Look(colour, colour, ON_SOLID)
         case "writable":
@@ -72,15 +93,31 @@ def look_of(what: str, colour: str) -> Look:
             return Look(CLEAR, HATCH, FAINT)
 
 
-def key_look(what: str) -> Look:
-    if what == "absent":
+def key_look(state: str) -> Look:
+    """Choose the style of a stretch in the leader key's lane.
+
+    Args:
+        state: ``held``, ``absent`` or ``unknown``.
+
+    Returns:
+        A grey, a red or a hatched style, respectively.
+    """
+    if state == "absent":
         return Look(RED, RED, ON_SOLID)
-    if what == "unknown":
+    if state == "unknown":
         return Look(CLEAR, HATCH, FAINT, "/", HATCH)
     return Look(rgba(GREY, 0.22), rgba(GREY, 0.45), TEXT)
 
 
 def key_words(stretch: Stretch) -> tuple[str, ...]:
+    """Build the label of a stretch in the leader key's lane.
+
+    Args:
+        stretch: The stretch to label.
+
+    Returns:
+        The translated label, as a single part.
+    """
     if stretch.what == "absent":
         return (tr("no leader key"),)
     if stretch.what == "unknown":
@@ -89,7 +126,7 @@ def key_words(stretch: Stretch) -> tuple[str, ...]:
 
 
 def _label(parts: Sequence[str], stretch: Stretch, window: Window) -> str:
-    """As many parts of the label as fit: all, the first two, the first, the timeline, or none."""
+    """Return as many parts of the label as fit: all, the first two, the first, the timeline, or none."""
     timeline = f"TL {stretch.timeline}" if stretch.timeline is not None else ""
     for candidate in (_joined(parts), _joined(parts[:2]), parts[0], timeline):
         if candidate and fits(candidate, stretch.seconds, window.span, window.pixels):
@@ -101,17 +138,25 @@ def _joined(parts: Sequence[str]) -> str:
     return " · ".join(parts)
 
 
-def lane_arrays(digest: ChartData, window: Window) -> Arrays:
-    """The bars of all lanes: the members' from the top, the leader key's at the bottom."""
+def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
+    """Build the bars of all lanes: the members' from the top, the leader key's at the bottom.
+
+    Args:
+        chart_data: The figure's data.
+        window: The period shown.
+
+    Returns:
+        The arrays of the bar trace, by Plotly's dotted paths.
+    """
     rows: list[tuple[int, Stretch, Look, tuple[str, ...], str]] = []
-    begin = digest.begin or 0.0
-    members = digest.members
+    begin = chart_data.begin or 0.0
+    members = chart_data.members
     since, until = begin + window.begin, begin + window.end
     for row, member in enumerate(members):
         colour = member_colour(member, members)
-        for stretch in digest.stretches_of(digest.lanes[member].stretches, since, until):
+        for stretch in chart_data.stretches_of(chart_data.lanes[member].stretches, since, until):
             rows.append((row, stretch, look_of(stretch.what, colour), words(stretch), member))
-    for stretch in digest.stretches_of(digest.key.stretches, since, until):
+    for stretch in chart_data.stretches_of(chart_data.key.stretches, since, until):
         rows.append((len(members), stretch, key_look(stretch.what), key_words(stretch), "etcd"))
     return {
         "y": [row for row, *_ in rows],
@@ -119,8 +164,8 @@ def lane_arrays(digest: ChartData, window: Window) -> Arrays:
         "x": [round(max(stretch.seconds, window.span / 2000), 3) for _, stretch, *_ in rows],
         "text": [_label(parts, stretch, window) for _, stretch, _, parts, _ in rows],
         "hovertext": [
-            f"<b>{who}</b> {_joined(parts)}<br>{in_seconds(stretch.begin - begin)} – {in_seconds(stretch.end - begin)}"
-            for _, stretch, _, parts, who in rows
+            f"<b>{lane}</b> {_joined(parts)}<br>{in_seconds(stretch.begin - begin)} – {in_seconds(stretch.end - begin)}"
+            for _, stretch, _, parts, lane in rows
         ],
         "insidetextfont.color": [look.text for _, _, look, _, _ in rows],
         "marker.color": [look.fill for _, _, look, _, _ in rows],
@@ -133,47 +178,73 @@ def lane_arrays(digest: ChartData, window: Window) -> Arrays:
 def _points(
     points: Sequence[tuple[float, float | None]], begin: float, limit: int, *, dots: bool = True
 ) -> tuple[list[float], list[float | None]]:
-    shown = (scattered if dots else thin)(list(points), limit)
-    return [round(at - begin, 2) for at, _ in shown], [None if v is None else round(v, 1) for _, v in shown]
+    reduced_points = (scattered if dots else thin)(list(points), limit)
+    return [round(at - begin, 2) for at, _ in reduced_points], [
+        None if v is None else round(v, 1) for _, v in reduced_points
+    ]
 
 
 def trace_arrays(
-    digest: ChartData,
-    window: Window,
-    *,
-    limit: int = 700,
-    lost: Sequence[tuple[float, float]] = (),
+    chart_data: ChartData, window: Window, *, limit: int = 700, lost: Sequence[tuple[float, float]] = ()
 ) -> list[Arrays]:
-    """The arrays of every trace, in the order of :func:`empty_traces`."""
-    begin = digest.begin or 0.0
+    """Build the arrays of every trace.
+
+    Args:
+        chart_data: The figure's data.
+        window: The period shown.
+        limit: The maximum number of points in each line of lag, and about that of all acknowledged commits together.
+            The other series of attempts get half as many.
+        lost: The end time in monotonic seconds and the duration in milliseconds of each lost commit.
+
+    Returns:
+        The arrays of each trace, in the order of ``empty_traces``.
+    """
+    begin = chart_data.begin or 0.0
     since = begin + window.begin
-    arrays = [lane_arrays(digest, window)]
-    for member in digest.members:
-        x, y = _points(digest.lag[member].points(since), begin, limit, dots=False)
+    arrays = [lane_arrays(chart_data, window)]
+    for member in chart_data.members:
+        x, y = _points(chart_data.lag[member].points(since), begin, limit, dots=False)
         arrays.append({"x": x, "y": y})
-    total = sum(len(series) for series in digest.acknowledged.values()) or 1
-    for member in digest.members:
-        series = digest.acknowledged.get(member)
+    total = sum(len(series) for series in chart_data.acknowledged.values()) or 1
+    for member in chart_data.members:
+        series = chart_data.acknowledged.get(member)
         share = int(limit * len(series) / total) + 1 if series else 0
-        x, y = _points(digest.commits(series, since) if series else (), begin, share)
+        x, y = _points(chart_data.commits(series, since) if series else (), begin, share)
         arrays.append({"x": x, "y": y})
-    for series in (digest.pinned_acknowledged, digest.pinned_refused, digest.refused, digest.unknown):
-        x, y = _points(digest.commits(series, since), begin, limit // 2)
+    for series in (chart_data.pinned_acknowledged, chart_data.pinned_refused, chart_data.refused, chart_data.unknown):
+        x, y = _points(chart_data.commits(series, since), begin, limit // 2)
         arrays.append({"x": x, "y": y})
     arrays.append({"x": [round(at - begin, 2) for at, _ in lost], "y": [round(ms, 1) for _, ms in lost]})
     return arrays
 
 
 def empty_traces(members: Sequence[str]) -> list[dict[str, Any]]:
-    """Every trace with its look, without its points."""
+    """Build every trace with its style but without points.
+
+    Args:
+        members: The PostgreSQL nodes, in the inventory's order.
+
+    Returns:
+        Plotly traces: the lanes, each member's lag, each member's acknowledged commits, and the other kinds of
+        attempts.
+    """
     traces: list[dict[str, Any]] = [
         {
-            "type": "bar", "orientation": "h", "xaxis": "x", "yaxis": "y", "width": LANE_WIDTH,
-            "textposition": "inside", "insidetextanchor": "start", "textangle": 0, "constraintext": "none",
-            "insidetextfont": {"size": LABEL_SIZE}, "hoverinfo": "text", "name": "",
+            "type": "bar",
+            "orientation": "h",
+            "xaxis": "x",
+            "yaxis": "y",
+            "width": LANE_WIDTH,
+            "textposition": "inside",
+            "insidetextanchor": "start",
+            "textangle": 0,
+            "constraintext": "none",
+            "insidetextfont": {"size": LABEL_SIZE},
+            "hoverinfo": "text",
+            "name": "",
             "marker": {"line": {"width": 1}, "pattern": {"size": 9, "solidity": 0.16, "fillmode": "overlay"}},
         }
-    ]  # fmt: skip
+    ]
     traces += [
         {
             "type": "scatter",
@@ -191,13 +262,7 @@ def empty_traces(members: Sequence[str]) -> list[dict[str, Any]]:
         _dots(f"{acknowledged} {member}", member_colour(member, members), "circle", 4.5, 0.75) for member in members
     ]
     traces += [
-        _dots(
-            tr("acknowledged to the pinned client"),
-            GREY,
-            "diamond-open",
-            6,
-            0.9,
-        ),
+        _dots(tr("acknowledged to the pinned client"), GREY, "diamond-open", 6, 0.9),
         _dots(tr("refused to the pinned client"), RED, "x-thin", 4, 0.35, line=1),
         _dots(tr("refused"), RED, "x-thin", 8, 1.0, line=1.6),
         _dots(tr("no answer: unknown"), "#C98A00", "circle-open", 9, 1.0, line=1.8),
@@ -211,6 +276,11 @@ def _dots(name: str, colour: str, symbol: str, size: float, opacity: float, line
     if symbol.endswith(("-thin", "-open")):
         marker["line"] = {"width": line, "color": colour}
     return {
-        "type": "scatter", "mode": "markers", "name": name, "xaxis": "x", "yaxis": "y3", "marker": marker,
+        "type": "scatter",
+        "mode": "markers",
+        "name": name,
+        "xaxis": "x",
+        "yaxis": "y3",
+        "marker": marker,
         "hovertemplate": f"{name}<br>%{{x:.2f}} s, %{{y:.3g}} ms<extra></extra>",
-    }  # fmt: skip
+    }

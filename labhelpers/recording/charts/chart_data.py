@@ -20,7 +20,7 @@ from labhelpers.recording.events import (
     NodeState,
     Record,
 )
-from labhelpers.recording.outage import ACT_WITHIN_SECONDS
+from labhelpers.recording.outage import MAX_ACTION_SECONDS
 from labhelpers.recording.stalls import (
     HOLE_SECONDS,
     Stall,
@@ -35,17 +35,20 @@ POINTS = 700
 LINE_POINTS = 500
 KEPT_MARKS = 100
 KEPT_GAPS = 50
-"""So many marks of LXC's observations are kept, besides those that somebody made."""
+"""The number of the client's latest pauses that are kept."""
 KEPT_STALLS = 200
 GAP_SECONDS = 0.5
-"""The shortest pause of the client that gets a bracket."""
+"""The shortest pause of the client that is drawn with a bracket."""
 WAITING_SECONDS = 1.0
 
 
 class ChartData:
-    """What the three bands show. Times are monotonic seconds; ``begin`` is the figure's zero.
+    """The data of a figure's three bands. Times are monotonic seconds; ``begin`` is the figure's zero.
 
-    Points older than ``kept_seconds`` are forgotten: a live figure shows its last minutes only.
+    Args:
+        points: The maximum number of points in a series of acknowledged commits. Other outcomes get fewer.
+        line_points: The maximum number of points in a line of replication lag.
+        kept_seconds: The age beyond which points are dropped, because a live figure shows only its last minutes.
     """
 
     def __init__(
@@ -77,13 +80,24 @@ class ChartData:
 
     @property
     def members(self) -> tuple[str, ...]:
+        """The names of the PostgreSQL nodes, from the header or else from the lanes."""
         return self.header.members if self.header else tuple(self.lanes)
 
     def feed(self, records: Iterable[Record]) -> None:
+        """Add several records.
+
+        Args:
+            records: The next records of the recording.
+        """
         for record in records:
             self.add(record)
 
     def add(self, record: Record) -> None:
+        """Update the bands with one record.
+
+        Args:
+            record: The next record. A kind that is not drawn only advances ``end``.
+        """
         match record:
             case Header():
                 self.header, self.begin = record, record.at
@@ -126,15 +140,15 @@ class ChartData:
         return self.lanes[member]
 
     def _sampled(self, sample: MemberSample) -> None:
-        before = self._lane(sample.member).stretches.last
-        if before is not None and sample.at - before.end > HOLE_SECONDS:
-            self.lag[sample.member].add(before.end, None)
+        last_stretch = self._lane(sample.member).stretches.last
+        if last_stretch is not None and sample.at - last_stretch.end > HOLE_SECONDS:
+            self.lag[sample.member].add(last_stretch.end, None)
         self._lane(sample.member).sampled(sample, self.key.holder)
         self.key.stretches.until(sample.at)
         self.lag[sample.member].add(sample.at, None if sample.lag_bytes is None else float(sample.lag_bytes))
 
     def _node_changed(self, change: NodeChange) -> None:
-        before = self.node_states.get(change.node)
+        old_state = self.node_states.get(change.node)
         self.node_states[change.node] = change.state
         if self.header is None or change.node in self.header.members:
             self._lane(change.node).node_changed(change.at, change.state)
@@ -142,7 +156,7 @@ class ChartData:
             mark = self._frozen_marks.pop(change.node, None)
             if mark is not None and mark.id in self.marks:
                 self.marks[mark.id] = replace(mark, until=change.at)
-        elif before == "running":
+        elif old_state == "running":
             identity = f"seen:{change.node}:{change.at:.3f}"
             mark = Mark(change.at, identity, change.state, (change.node,), origin="node-state")
             self._frozen_marks[change.node] = mark
@@ -176,12 +190,12 @@ class ChartData:
 
     @property
     def unwatched(self) -> list[Stall]:
-        """When the sampler did not run, so that nobody saw the nodes."""
+        """The sampler's long stalls, during which the nodes were not observed."""
         return self._stalls.unwatched(self.end)
 
     @property
     def unmeasured(self) -> list[Stall]:
-        """When the client whose waiting is shown did not run."""
+        """The notable stalls of the client whose pauses are shown."""
         return notable(self._client_stalls)
 
     @property
@@ -191,19 +205,27 @@ class ChartData:
 
     @property
     def measured_gaps(self) -> list[tuple[float, float]]:
-        """The client's times without an acknowledged commit while it ran itself."""
-        stood, unmeasured = self._client_stalls, self.unmeasured
+        """The start and end of each period in which the client ran but had no acknowledged commit."""
+        stalls, unmeasured = self._client_stalls, self.unmeasured
         return [
             (begin, end)
             for gap in self.gaps
-            if running_seconds(stood, *gap) >= GAP_SECONDS
+            if running_seconds(stalls, *gap) >= GAP_SECONDS
             for begin, end in parts_outside(unmeasured, *gap)
             if end - begin >= GAP_SECONDS
         ]
 
     def commits(self, series: Thinned, since: float) -> list[tuple[float, float | None]]:
-        """The points of a series of attempts. One that contains a standstill is left out: nobody knows how long it
-        took."""
+        """Return the points to draw for a series of attempts.
+
+        Args:
+            series: One of this object's series of attempts.
+            since: The earliest time to include, in monotonic seconds.
+
+        Returns:
+            The end time and the milliseconds of each attempt. Attempts that overlap a stall of the client are left out,
+            because their duration is unknown.
+        """
         unmeasured = self.unmeasured
         return [
             (at, milliseconds)
@@ -212,11 +234,27 @@ class ChartData:
         ]
 
     def seen_late(self, at: float) -> bool:
-        """Whether the change that was seen at that moment is older."""
+        """Check whether a stall of the sampler delayed an observation.
+
+        Args:
+            at: The time of the observation, in monotonic seconds.
+
+        Returns:
+            True if the observed change may be older than ``at``.
+        """
         return self._stalls.hides(at) is not None
 
     def stretches_of(self, lane: Stretches, begin: float, end: float) -> Iterator[Stretch]:
-        """The stretches of a lane between two moments, without the time that nobody saw."""
+        """Clip a lane to an interval, and remove the periods in which the nodes were not observed.
+
+        Args:
+            lane: The stretches of a member or of the leader key.
+            begin: The start of the interval, in monotonic seconds.
+            end: The end of the interval, in monotonic seconds.
+
+        Yields:
+            The remaining parts of the stretches.
+        """
         unwatched = self.unwatched
         for stretch in lane.between(begin, end):
             for since, until in parts_outside(unwatched, stretch.begin, stretch.end):
@@ -224,11 +262,11 @@ class ChartData:
 
     @property
     def waiting_since(self) -> float | None:
-        """Since when the client has been waiting now; None if it writes, or never wrote."""
+        """The start of the client's current wait; None if it writes, has stopped, or never wrote."""
         last = self.last_acknowledged
         if last is None or self._client_ended_at is not None:
             return None
-        since = max([last, *(each.end for each in self.unmeasured)])
+        since = max([last, *(stall.end for stall in self.unmeasured)])
         return None if self.end - since < WAITING_SECONDS else since
 
     def _marked(self, mark: Mark) -> None:
@@ -236,46 +274,62 @@ class ChartData:
         while len(self.marks) > KEPT_MARKS:
             del self.marks[next(iter(self.marks))]
 
-    def _retold(self, seen: Mark, told: Iterable[Mark]) -> bool:
-        """Whether the sampler saw an incident only after its standstill. The incident itself has the right time."""
-        causes = (mark for mark in told if mark.begun_at <= seen.at and set(seen.nodes) <= set(mark.nodes))
-        return self.seen_late(seen.at) and any(causes)
+    def _is_late_duplicate(self, state_mark: Mark, incident_marks: Iterable[Mark]) -> bool:
+        """Return whether a state mark repeats an incident after a sampler stall. The incident has the right time."""
+        causes = (
+            mark
+            for mark in incident_marks
+            if mark.begun_at <= state_mark.at and set(state_mark.nodes) <= set(mark.nodes)
+        )
+        return self.seen_late(state_mark.at) and any(causes)
 
     def shown_marks(self) -> list[Mark]:
-        """The marks in order of time.
+        """Return the marks to draw, in time order.
 
         LXC's observation of a frozen node is omitted when an incident explains it; its end time is used if the incident
         has none.
         """
-        told = [mark for mark in self.marks.values() if mark.origin != "node-state"]
-        seen = [mark for mark in self.marks.values() if mark.origin == "node-state" and not self._retold(mark, told)]
-        shown: list[Mark] = []
-        for mark in told:
-            of_it = [each for each in seen if _same(each, mark)]
-            seen = [each for each in seen if each not in of_it]
-            frozen = [each.at for each in of_it if each.what == "frozen"]
-            if frozen and mark.at < min(frozen):
-                mark = replace(mark, at=min(frozen))  # the mark was written before the act was done
-            ends = [each.until for each in of_it]
+        incident_marks = [mark for mark in self.marks.values() if mark.origin != "node-state"]
+        state_marks = [
+            mark
+            for mark in self.marks.values()
+            if mark.origin == "node-state" and not self._is_late_duplicate(mark, incident_marks)
+        ]
+        merged_marks: list[Mark] = []
+        for mark in incident_marks:
+            effects = [state_mark for state_mark in state_marks if _is_caused_by(state_mark, mark)]
+            state_marks = [state_mark for state_mark in state_marks if state_mark not in effects]
+            freeze_times = [state_mark.at for state_mark in effects if state_mark.what == "frozen"]
+            if freeze_times and mark.at < min(freeze_times):
+                mark = replace(mark, at=min(freeze_times))  # the mark was written before the action completed
+            ends = [state_mark.until for state_mark in effects]
             if mark.until is None and ends and None not in ends:
                 mark = replace(mark, until=max(end for end in ends if end is not None))
-            shown.append(mark)
-        return sorted([*shown, *seen], key=lambda mark: mark.at)
+            merged_marks.append(mark)
+        return sorted([*merged_marks, *state_marks], key=lambda mark: mark.at)
 
 
-def _same(seen: Mark, told: Mark) -> bool:
-    """Whether the incident caused the node's standstill. After a clean shutdown the node stops some time later."""
-    until = told.until if told.until is not None else float("inf")
-    latest = until if seen.what == "stopped" else min(until, told.at + ACT_WITHIN_SECONDS)
-    begun = told.begun_at
-    return set(seen.nodes) <= set(told.nodes) and begun - 1.0 <= seen.at <= latest
+def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
+    """Return whether the incident froze or stopped the node. After a clean shutdown the node stops some time later."""
+    until = incident_mark.until if incident_mark.until is not None else float("inf")
+    latest = until if state_mark.what == "stopped" else min(until, incident_mark.at + MAX_ACTION_SECONDS)
+    begun_at = incident_mark.begun_at
+    return set(state_mark.nodes) <= set(incident_mark.nodes) and begun_at - 1.0 <= state_mark.at <= latest
 
 
 def chart_data_of(records: Iterable[Record], points: int = POINTS) -> ChartData:
-    """The digest of records in any order, because the records of several writers are not sorted by time."""
-    digest = ChartData(points)
-    digest.feed(sorted(records, key=_time))
-    return digest
+    """Reduce a whole recording to the data of its figure.
+
+    Args:
+        records: The records in any order. They are sorted here, because several writers do not write in time order.
+        points: The maximum number of points in a series of acknowledged commits.
+
+    Returns:
+        The figure's data.
+    """
+    chart_data = ChartData(points)
+    chart_data.feed(sorted(records, key=_time))
+    return chart_data
 
 
 def _time(record: Record) -> float:

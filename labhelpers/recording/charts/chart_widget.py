@@ -62,7 +62,11 @@ export default {
 
 
 class Drawing(ipywidgets.Widget):
-    """A figure as JSON has it (``data``, ``layout`` and ``config``), and how far browsers are with drawing it."""
+    """The widget model that carries a figure to the browsers, and tracks which version they have drawn.
+
+    Args:
+        figure: The initial figure, as a JSON-compatible mapping with ``data``, ``layout`` and ``config``.
+    """
 
     figure = traitlets.Dict().tag(sync=True)
     drawn = traitlets.Int(-1).tag(sync=True)
@@ -72,7 +76,14 @@ class Drawing(ipywidgets.Widget):
         super().__init__(figure={"number": 0, **figure})
 
     def show(self, figure: Mapping[str, Any]) -> bool:
-        """Show this figure from now on; whether it differs from the one before."""
+        """Send a figure to the browsers, unless it equals the current one.
+
+        Args:
+            figure: A JSON-compatible mapping with ``data``, ``layout`` and ``config``.
+
+        Returns:
+            Whether the figure changed.
+        """
         number = self.figure["number"]
         if self.figure == {"number": number, **figure}:
             return False
@@ -81,12 +92,16 @@ class Drawing(ipywidgets.Widget):
 
     @property
     def is_drawn(self) -> bool:
-        """Whether a browser has drawn the current figure."""
+        """True if a browser has drawn the current figure."""
         return bool(self.drawn >= self.figure["number"])
 
 
 class ChartWidget(anywidget.AnyWidget):
-    """Shows a drawing; closes it with itself."""
+    """The widget that renders a ``Drawing`` with plotly.js.
+
+    Args:
+        drawing: The model with the figure. It is closed together with this widget.
+    """
 
     _esm = _DRAW
     library = traitlets.Unicode(get_plotlyjs()).tag(sync=True)
@@ -97,5 +112,6 @@ class ChartWidget(anywidget.AnyWidget):
         self._drawing = drawing
 
     def close(self) -> None:
+        """Close the widget and its drawing."""
         self._drawing.close()
         super().close()

@@ -1,4 +1,4 @@
-"""Series whose memory is bounded: an hour of points becomes a few hundred that look the same.
+"""Downsamples time series in bounded memory: an hour of points becomes a few hundred that look the same.
 
 The invariant: the number of points never exceeds the limit, the extremes of each stretch of time survive, and
 adding a point always costs the same.
@@ -10,11 +10,14 @@ from collections.abc import Iterable
 
 
 class Thinned:
-    """Points (time, value) in order of time; a value of None is a hole in the line.
+    """A bounded series of (time, value) points in time order; a value of None is a hole in the line.
 
-    At the limit, points older than ``kept_seconds`` are removed, the remaining time is divided into bins, and each bin
-    keeps its lowest and its highest point (of a line) or one of its points and the highest where it stands out (of
-    ``dots``).
+    When the limit is exceeded, old points are removed and the rest is reduced by ``thin`` or ``scattered``.
+
+    Args:
+        limit: The maximum number of points.
+        dots: Whether the series is drawn as dots (``scattered``) and not as a line (``thin``).
+        kept_seconds: The age beyond which points are removed at the limit.
     """
 
     def __init__(self, limit: int, *, dots: bool = False, kept_seconds: float = float("inf")) -> None:
@@ -25,6 +28,12 @@ class Thinned:
         self._last_time = float("-inf")
 
     def add(self, at: float, value: float | None) -> None:
+        """Append a point, and downsample the series if it exceeds the limit.
+
+        Args:
+            at: The time in seconds. A time before the last point's is raised to it.
+            value: The value; None for a hole, which is ignored at the start and after another hole.
+        """
         if value is None and (not self._points or self._points[-1][1] is None):
             return
         at = max(at, self._last_time)
@@ -34,6 +43,14 @@ class Thinned:
             self._points = self._thin(self.points(at - self._kept_seconds), self.limit // 2)
 
     def points(self, since: float = float("-inf")) -> list[tuple[float, float | None]]:
+        """Return the recent points.
+
+        Args:
+            since: The earliest time to include, in seconds.
+
+        Returns:
+            The (time, value) points, in time order.
+        """
         return [point for point in self._points if point[0] >= since]
 
     def __len__(self) -> int:
@@ -41,35 +58,51 @@ class Thinned:
 
 
 def thin(points: list[tuple[float, float | None]], limit: int) -> list[tuple[float, float | None]]:
-    """At most ``limit`` points: the lowest and the highest of each bin of time, and its holes."""
+    """Downsample a line.
+
+    Args:
+        points: The (time, value) points in time order; a value of None is a hole.
+        limit: The maximum number of points to return.
+
+    Returns:
+        The lowest point, the highest point and the first hole of each time bin; all points if they are within the
+        limit.
+    """
     if len(points) <= limit:
         return list(points)
     bins = max(limit // 3, 1)
     first, last = points[0][0], points[-1][0]
     width = (last - first) / bins or 1.0
-    kept: list[tuple[float, float | None]] = []
+    result: list[tuple[float, float | None]] = []
     for group in _grouped(points, first, width, bins):
-        valued = [(at, value) for at, value in group if value is not None]
+        values = [(at, value) for at, value in group if value is not None]
         hole = next((point for point in group if point[1] is None), None)
-        if valued:
-            low, high = min(valued, key=lambda p: p[1]), max(valued, key=lambda p: p[1])
-            chosen: list[tuple[float, float | None]] = [low] if low == high else [low, high]
+        if values:
+            low, high = min(values, key=lambda p: p[1]), max(values, key=lambda p: p[1])
+            extremes: list[tuple[float, float | None]] = [low] if low == high else [low, high]
             if hole is not None:
-                chosen.append(hole)
-            kept.extend(sorted(chosen, key=lambda p: p[0]))
+                extremes.append(hole)
+            result.extend(sorted(extremes, key=lambda p: p[0]))
         elif hole is not None:
-            kept.append(hole)
-    return kept
+            result.append(hole)
+    return result
 
 
 def scattered(points: list[tuple[float, float | None]], limit: int) -> list[tuple[float, float | None]]:
-    """At most ``limit`` points for a cloud of dots: evenly taken, and every bin's highest where it stands
-    out.
+    """Downsample a scatter plot.
+
+    Args:
+        points: The (time, value) points in time order.
+        limit: The maximum number of points to return.
+
+    Returns:
+        The middle point of each time bin, and its highest one if that is more than twice as high; all points if they
+        are within the limit.
     """
     if len(points) <= limit:
         return list(points)
     bins = max(limit // 2, 1)
-    kept: list[tuple[float, float | None]] = []
+    result: list[tuple[float, float | None]] = []
     first, last = points[0][0], points[-1][0]
     for group in _grouped(points, first, (last - first) / bins or 1.0, bins):
         if not group:
@@ -77,8 +110,8 @@ def scattered(points: list[tuple[float, float | None]], limit: int) -> list[tupl
         middle = group[len(group) // 2]
         highest = max(group, key=lambda point: point[1] or 0.0)
         stands_out = (highest[1] or 0.0) > 2 * (middle[1] or 0.0)
-        kept.extend(sorted({middle, highest} if stands_out else {middle}))
-    return kept
+        result.extend(sorted({middle, highest} if stands_out else {middle}))
+    return result
 
 
 def _grouped(

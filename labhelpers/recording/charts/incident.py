@@ -1,4 +1,4 @@
-"""The figure of an incident: the members' roles, the replicas' lag and the client's commits over one time axis."""
+"""Draws an incident: the members' roles, the replicas' lag and the clients' commits over one time axis."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ LINE_PIXELS = 19.0
 MILLISECOND_TICKS = (1, 10, 100, 1000, 10_000, 100_000)
 FROZEN_POINTS = 700
 TWO_LEADERS_SECONDS = 1.0
-"""Anything shorter may come from two samples that were not taken at the same time."""
+"""A shorter overlap of two leaders may come from two samples that were not taken at the same time."""
 
 
 def incident_figure(
@@ -40,51 +40,75 @@ def incident_figure(
     begin: float | None = None,
     end: float | None = None,
 ) -> Figure:
-    """The figure of a recording. Its title is the finding in words, unless ``title`` is given.
+    """Draw a recording in three bands: roles, replication lag and commits.
 
-    ``begin`` and ``end`` (seconds since the recording began) show a part of it.
+    Args:
+        recording: The recording to draw.
+        outage: The measured outage, for the title and the time of the promotion.
+        accounts: The commit audits, whose lost commits are highlighted.
+        title: The title; by default a summary of what happened.
+        begin: The start of the period shown, in seconds since the recording began.
+        end: The end of the period shown, in the same unit; by default the end of the recording.
+
+    Returns:
+        A Plotly figure.
     """
     from plotly.graph_objects import Figure
 
-    digest = chart_data_of(recording.records, points=4 * FROZEN_POINTS)
-    window = Window(begin or 0.0, end if end is not None else max(digest.end - recording.begin, 1.0))
-    arrays = trace_arrays(digest, window, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
-    found = title if title is not None else headline(recording, outage, accounts, digest)
-    moving = {**moving_layout(digest, window, outage), **title_layout(found)}
-    figure = assembled(digest.members, HEIGHT, arrays, moving)
+    chart_data = chart_data_of(recording.records, points=4 * FROZEN_POINTS)
+    window = Window(begin or 0.0, end if end is not None else max(chart_data.end - recording.begin, 1.0))
+    arrays = trace_arrays(chart_data, window, limit=FROZEN_POINTS, lost=_lost_points(recording, accounts))
+    title_text = title if title is not None else headline(recording, outage, accounts, chart_data)
+    moving = {**moving_layout(chart_data, window, outage), **title_layout(title_text)}
+    figure = assembled(chart_data.members, HEIGHT, arrays, moving)
     return Figure(data=figure["data"], layout={"template": "none", **figure["layout"]}, skip_invalid=False)
 
 
 def assembled(
-    members: Sequence[str],
-    height: int,
-    arrays: Sequence[Arrays] | None = None,
-    moving: Arrays | None = None,
+    members: Sequence[str], height: int, arrays: Sequence[Arrays] | None = None, moving: Arrays | None = None
 ) -> dict[str, Any]:
-    """``data`` and ``layout`` as JSON has them: what never changes, combined with the arrays of every trace and the
-    changing part of the layout. Without those, only the axes and the lanes.
+    """Assemble a figure from its fixed and its changing parts.
+
+    Args:
+        members: The PostgreSQL nodes, one for each lane.
+        height: The figure's height, in pixels.
+        arrays: The result of ``trace_arrays``; None for only the axes and the lanes.
+        moving: The changing part of the layout, by Plotly's dotted paths.
+
+    Returns:
+        A JSON-compatible dictionary with ``data`` and ``layout``.
     """
     traces = empty_traces(members)
     layout = base_layout(members, height)
     if arrays is not None:
-        for trace, its in zip(traces, arrays, strict=True):
-            put_all(trace, its)
+        for trace, values in zip(traces, arrays, strict=True):
+            put_all(trace, values)
     put_all(layout, moving or {})
     return {"data": traces, "layout": layout}
 
 
 def headline(
-    recording: Recording, outage: Outage | None, accounts: Sequence[Account], digest: ChartData | None = None
+    recording: Recording, outage: Outage | None, accounts: Sequence[Account], chart_data: ChartData | None = None
 ) -> str:
-    """The finding in words: the incident, the present leader, the clients' wait, and lost commits."""
+    """Summarise a recording for its title: the incident, the leader, the clients' wait and the lost commits.
+
+    Args:
+        recording: The recording to summarise.
+        outage: The measured outage, if any.
+        accounts: The commit audits; empty if the commits were not counted.
+        chart_data: The figure's data; without it, two simultaneous leaders are not mentioned.
+
+    Returns:
+        The translated title.
+    """
     fault = find_fault(recording)
-    begin = f"{mark_words(fault)}{tr(':')} " if fault else ""
-    said: list[str] = []
+    prefix = f"{mark_words(fault)}{tr(':')} " if fault else ""
+    clauses: list[str] = []
     begins_with_node = fault is not None
     if outage is not None and outage.wrote_before and not outage.undisturbed:
         if outage.failed_over and outage.old_leader:
             begins_with_node = True
-            said.append(
+            clauses.append(
                 tr(
                     "{new_leader} took over from {old_leader}",
                     new_leader=outage.new_leader,
@@ -92,26 +116,26 @@ def headline(
                 )
             )
         if outage.is_over:
-            said.append(tr("clients waited {waited}", waited=outage.waited_words))
+            clauses.append(tr("clients waited {waited}", waited=outage.waited_words))
         else:
-            said.append(tr("clients still wait"))
+            clauses.append(tr("clients still wait"))
     elif outage is not None and not recording.attempts and recording.keys:
         leader = recording.keys[-1].holder
         begins_with_node |= leader is not None
-        said.append(tr("{leader} holds the leader key", leader=leader or tr("nobody")))
+        clauses.append(tr("{leader} holds the leader key", leader=leader or tr("nobody")))
     elif outage is not None and recording.attempts:
-        said.append(
+        clauses.append(
             tr("clients noticed nothing")
             if outage.undisturbed
             else tr("no client had written before the fault, so the outage was not measured")
         )
-    two = two_leaders_seconds(digest) if digest is not None else 0.0
-    if two >= TWO_LEADERS_SECONDS:
-        said.append(tr("two nodes accepted writes for {duration}", duration=seconds(two)))
+    split_brain_seconds = two_leaders_seconds(chart_data) if chart_data is not None else 0.0
+    if split_brain_seconds >= TWO_LEADERS_SECONDS:
+        clauses.append(tr("two nodes accepted writes for {duration}", duration=seconds(split_brain_seconds)))
     lost = lost_commits(accounts)
     if lost is not None:
         total = sum(account.acknowledged for account in accounts)
-        said.append(
+        clauses.append(
             plural(
                 "{count} of {total} acknowledged commits lost",
                 "{count} of {total} acknowledged commits lost",
@@ -119,14 +143,23 @@ def headline(
                 total=number(total),
             )
         )
-    if not said:
-        said.append(tr("nothing was disturbed"))
-    whole = begin + tr("; ").join(said)
-    return whole if begins_with_node else whole[0].upper() + whole[1:]
+    if not clauses:
+        clauses.append(tr("nothing was disturbed"))
+    text = prefix + tr("; ").join(clauses)
+    return text if begins_with_node else text[0].upper() + text[1:]
 
 
 def title_layout(text: str, characters: int = TITLE_CHARACTERS, height: int = HEIGHT) -> Arrays:
-    """The title, wrapped at so many characters; Plotly puts further lines above the first."""
+    """Wrap and position a title. Plotly puts further lines above the first.
+
+    Args:
+        text: The title, of which at most three lines are kept.
+        characters: The maximum length of a line.
+        height: The figure's height, in pixels.
+
+    Returns:
+        Layout values, by Plotly's dotted paths.
+    """
     lines = textwrap.wrap(text, characters)[:3]
     return {
         "title.text": "<br>".join(lines),
@@ -134,10 +167,17 @@ def title_layout(text: str, characters: int = TITLE_CHARACTERS, height: int = HE
     }
 
 
-def two_leaders_seconds(digest: ChartData) -> float:
-    """For how long two members accepted writes at once, as the lanes show it."""
+def two_leaders_seconds(chart_data: ChartData) -> float:
+    """Measure the time in which at least two members accepted writes, according to their lanes.
+
+    Args:
+        chart_data: The figure's data.
+
+    Returns:
+        The total, in seconds.
+    """
     edges: list[tuple[float, int]] = []
-    for lane in digest.lanes.values():
+    for lane in chart_data.lanes.values():
         for stretch in lane.stretches:
             if stretch.what in ("leader", "writable"):
                 edges += [(stretch.begin, 1), (stretch.end, -1)]
@@ -152,14 +192,22 @@ def two_leaders_seconds(digest: ChartData) -> float:
 def _lost_points(recording: Recording, accounts: Sequence[Account]) -> list[tuple[float, float]]:
     lost = {(account.client, sequence) for account in accounts for sequence in account.lost}
     return [
-        (a.finished, a.seconds * 1000)
-        for a in recording.attempts
-        if a.outcome == "acknowledged" and (a.client, a.sequence) in lost
+        (attempt.finished, attempt.seconds * 1000)
+        for attempt in recording.attempts
+        if attempt.outcome == "acknowledged" and (attempt.client, attempt.sequence) in lost
     ]
 
 
 def base_layout(members: Sequence[str], height: int) -> dict[str, Any]:
-    """The part of the layout that never changes."""
+    """Build the part of the layout that never changes.
+
+    Args:
+        members: The PostgreSQL nodes, one for each lane.
+        height: The figure's height, in pixels.
+
+    Returns:
+        A Plotly layout, as nested dictionaries.
+    """
     axis = {"gridcolor": GRID, "zeroline": False, "linecolor": GRID, "tickfont": {"size": 12}}
     lanes = [_coloured(member, member_colour(member, members)) for member in members] + ["etcd"]
     return {
@@ -183,23 +231,41 @@ def base_layout(members: Sequence[str], height: int) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def moving_layout(digest: ChartData, window: Window, outage: Outage | None = None) -> Arrays:
-    """The part of the layout that follows the data, by Plotly's dotted paths."""
-    since = (digest.begin or 0.0) + window.begin
-    highest = max((value or 0.0 for series in digest.lag.values() for _, value in series.points(since)), default=0.0)
+def moving_layout(chart_data: ChartData, window: Window, outage: Outage | None = None) -> Arrays:
+    """Build the part of the layout that depends on the data: ranges, ticks, shapes and annotations.
+
+    Args:
+        chart_data: The figure's data.
+        window: The period shown.
+        outage: The measured outage, which provides the time of the promotion.
+
+    Returns:
+        Layout values, by Plotly's dotted paths.
+    """
+    since = (chart_data.begin or 0.0) + window.begin
+    highest = max(
+        (value or 0.0 for series in chart_data.lag.values() for _, value in series.points(since)), default=0.0
+    )
     ticks = byte_ticks(highest)
-    series = [*digest.acknowledged.values(), digest.pinned_acknowledged, digest.refused, digest.unknown]
-    values = [value for each in series for _, value in digest.commits(each, since) if value is not None]
+    all_series = [
+        *chart_data.acknowledged.values(),
+        chart_data.pinned_acknowledged,
+        chart_data.refused,
+        chart_data.unknown,
+    ]
+    values = [value for series in all_series for _, value in chart_data.commits(series, since) if value is not None]
     low, high = decades(min(values, default=1.0), max(values, default=1000.0))
     return {
         "xaxis.range": [round(window.begin, 2), round(window.end, 2)],
-        "xaxis.title.text": tr("seconds since") + f" {digest.header.began_at}" if digest.header else tr("seconds"),
+        "xaxis.title.text": tr("seconds since") + f" {chart_data.header.began_at}"
+        if chart_data.header
+        else tr("seconds"),
         "yaxis2.range": [-ticks[-1] * 0.04, ticks[-1] * 1.06],
         "yaxis2.tickvals": ticks,
         "yaxis2.ticktext": [bytes_text(tick) for tick in ticks],
         "yaxis3.range": [round(low, 2), round(high, 2)],
-        "shapes": shapes(digest, window),
-        "annotations": place(labels(digest, outage), window) + band_annotations(digest, window),
+        "shapes": shapes(chart_data, window),
+        "annotations": place(labels(chart_data, outage), window) + band_annotations(chart_data, window),
     }
 
 
@@ -212,10 +278,15 @@ def _milliseconds(value: int) -> str:
 
 
 def put_all(target: dict[str, Any], values: Arrays) -> None:
-    """Set the values at paths such as ``a.b.c`` in nested dictionaries."""
+    """Set values in nested dictionaries, creating missing levels.
+
+    Args:
+        target: The dictionary to modify.
+        values: The values, by dotted paths such as ``a.b.c``.
+    """
     for path, value in values.items():
         *parents, last = path.split(".")
-        place = target
+        parent = target
         for key in parents:
-            place = place.setdefault(key, {})
-        place[last] = value
+            parent = parent.setdefault(key, {})
+        parent[last] = value

@@ -1,7 +1,6 @@
-"""The lanes of a figure: each member's role and state over time, as stretches during which nothing changed.
+"""Builds the lanes of a figure: each member's role and state over time, as stretches without a change.
 
-Equal samples lengthen the last stretch, so a lane's size depends on what happened, not on how
-long it took.
+Equal samples extend the last stretch, so a lane's size depends on the number of changes, not on the duration.
 """
 
 from __future__ import annotations
@@ -18,14 +17,12 @@ from labhelpers.recording.stalls import HOLE_SECONDS
 Phase: TypeAlias = Literal[
     "leader", "writable", "replica", "promoting", "starting", "down", "frozen", "stopped", "unreachable"
 ]
-"""``writable``: PostgreSQL accepts writes and no Patroni answers for it. ``down``: Patroni answers,
-PostgreSQL is not up.
-"""
+"""A lane's state. ``writable``: PostgreSQL accepts writes without Patroni. ``down``: only Patroni answers."""
 
 SILENT_SAMPLES = 2
 """A member counts as unreachable after so many failed samples; a single one may come from a busy machine."""
 JOIN_SECONDS = 1.0
-"""A change after a longer time without a sample leaves a gap too, because nobody knows when it happened."""
+"""A change after a longer time without a sample leaves a gap in the lane, because its time is unknown."""
 LIMIT = 400
 
 _STARTING = ("starting", "restarting", "creating replica", "initializing", "bootstrap", "rewind")
@@ -33,7 +30,15 @@ _STARTING = ("starting", "restarting", "creating replica", "initializing", "boot
 
 @dataclass(slots=True)
 class Stretch:
-    """From ``begin`` to ``end`` (monotonic seconds) nothing changed."""
+    """A period in which a lane did not change.
+
+    Attributes:
+        begin: The start, in monotonic seconds.
+        end: The end, in monotonic seconds.
+        what: A member's ``Phase``, or the state of the leader key.
+        timeline: The member's timeline, if known.
+        note: The member's notes from ``note_of``, or the holder of the leader key.
+    """
 
     begin: float
     end: float
@@ -43,44 +48,69 @@ class Stretch:
 
     @property
     def seconds(self) -> float:
+        """The duration of the stretch."""
         return self.end - self.begin
 
 
 class Stretches:
-    """A lane with at most ``limit`` stretches. Beyond that, the shortest is merged into the one before it."""
+    """The stretches of one lane, in time order.
+
+    Args:
+        limit: The maximum number of stretches. Beyond it, the shortest is merged into its predecessor.
+    """
 
     def __init__(self, limit: int = LIMIT) -> None:
         self._limit = limit
         self._all: list[Stretch] = []
 
-    def note(self, at: float, what: str, timeline: int | None = None, note: str = "") -> None:
-        """Note the state from ``at`` on."""
+    def note(self, at: float, state: str, timeline: int | None = None, note: str = "") -> None:
+        """Record the lane's state, by extending the last stretch or starting a new one.
+
+        Args:
+            at: The time from which the state holds, in monotonic seconds.
+            state: A member's ``Phase``, or the state of the leader key.
+            timeline: The member's timeline, if known.
+            note: The member's notes, or the holder of the leader key.
+        """
         last = self._all[-1] if self._all else None
         if last is not None and at < last.end:
             at = last.end
         if last is not None:
-            same = (last.what, last.timeline, last.note) == (what, timeline, note)
-            if at - last.end <= (HOLE_SECONDS if same else JOIN_SECONDS):
+            is_same = (last.what, last.timeline, last.note) == (state, timeline, note)
+            if at - last.end <= (HOLE_SECONDS if is_same else JOIN_SECONDS):
                 last.end = at
-                if same:
+                if is_same:
                     return
-        self._all.append(Stretch(at, at, what, timeline, note))
+        self._all.append(Stretch(at, at, state, timeline, note))
         if len(self._all) > self._limit:
             shortest = min(range(1, len(self._all) - 1), key=lambda i: self._all[i].seconds)
-            swallowed = self._all.pop(shortest)
-            self._all[shortest - 1].end = swallowed.end
+            removed = self._all.pop(shortest)
+            self._all[shortest - 1].end = removed.end
 
     def until(self, at: float) -> None:
-        """Extend the last state to ``at``."""
+        """Extend the last stretch, if there is one.
+
+        Args:
+            at: The new end, in monotonic seconds. An earlier time is ignored.
+        """
         if self._all:
             self._all[-1].end = max(self._all[-1].end, at)
 
     @property
     def last(self) -> Stretch | None:
+        """The latest stretch; None if the lane is empty."""
         return self._all[-1] if self._all else None
 
     def between(self, begin: float, end: float) -> Iterator[Stretch]:
-        """The stretches that touch the interval, cut to it."""
+        """Clip the lane to an interval.
+
+        Args:
+            begin: The start of the interval, in monotonic seconds.
+            end: The end of the interval, in monotonic seconds.
+
+        Yields:
+            A clipped copy of each stretch that touches the interval.
+        """
         for stretch in self._all:
             if stretch.end >= begin and stretch.begin <= end:
                 yield replace(stretch, begin=max(stretch.begin, begin), end=min(stretch.end, end))
@@ -93,7 +123,15 @@ class Stretches:
 
 
 def phase_of(sample: MemberSample, key_holder: str | None) -> Phase:
-    """The member's role or state in one sample. ``key_holder`` distinguishes a replica that is being promoted."""
+    """Classify a sample for its member's lane.
+
+    Args:
+        sample: The member's sample.
+        key_holder: The holder of the leader key. A replica that holds the key is being promoted.
+
+    Returns:
+        The member's role or state.
+    """
     if sample.node_state == "frozen":
         return "frozen"
     if sample.node_state in ("stopped", "absent"):
@@ -108,7 +146,15 @@ def phase_of(sample: MemberSample, key_holder: str | None) -> Phase:
 
 
 def note_of(sample: MemberSample) -> str:
-    """Notes beside the role: paused replay, paused cluster, a state that is not the usual one."""
+    """List the notes to show beside a member's role.
+
+    Args:
+        sample: The member's sample.
+
+    Returns:
+        The comma-separated, untranslated notes: paused replay, paused cluster, synchronous standby, and Patroni's state
+        for a member without a role.
+    """
     notes = []
     if sample.replay_paused:
         notes.append("replay paused")
@@ -122,13 +168,20 @@ def note_of(sample: MemberSample) -> str:
 
 
 def words(stretch: Stretch) -> tuple[str, ...]:
-    """The lane's label, in parts: the state, the timeline where it is known, and notes."""
+    """Build the label of a stretch in a member's lane.
+
+    Args:
+        stretch: The stretch to label.
+
+    Returns:
+        The translated parts: the state, the timeline if it is known, and the notes.
+    """
     return _words(stretch.what, stretch.timeline, stretch.note, language())
 
 
 @lru_cache(maxsize=256)
-def _words(what: str, timeline: int | None, note: str, _language: str) -> tuple[str, ...]:
-    named = {
+def _words(state: str, timeline: int | None, note: str, _language: str) -> tuple[str, ...]:
+    state_label = {
         "leader": "leader",
         "writable": tr("writable, no Patroni"),
         "replica": tr("replica"),
@@ -138,19 +191,19 @@ def _words(what: str, timeline: int | None, note: str, _language: str) -> tuple[
         "frozen": tr("frozen"),
         "stopped": tr("stopped"),
         "unreachable": tr("unreachable"),
-    }.get(what, what)
-    translated = {
-        "replay paused": tr("replay paused"),
-        "paused": tr("Patroni paused"),
-        "sync": "sync",
-    }
-    notes = [translated.get(each, each) for each in note.split(", ") if each]
-    numbered = [f"TL {timeline}"] if timeline is not None else []
-    return (named, *numbered, *notes)
+    }.get(state, state)
+    translations = {"replay paused": tr("replay paused"), "paused": tr("Patroni paused"), "sync": "sync"}
+    notes = [translations.get(part, part) for part in note.split(", ") if part]
+    timeline_label = [f"TL {timeline}"] if timeline is not None else []
+    return (state_label, *timeline_label, *notes)
 
 
 class MemberLane:
-    """A member's lane, fed by samples and by LXC's changes (which have the exact time)."""
+    """A member's lane, built from its samples and from its LXC state changes, whose times are exact.
+
+    Args:
+        member: The member's name.
+    """
 
     def __init__(self, member: str) -> None:
         self.member = member
@@ -161,6 +214,12 @@ class MemberLane:
         self._has_led = False  # since it has held the key
 
     def node_changed(self, at: float, state: NodeState) -> None:
+        """Record a change of the member's LXC state.
+
+        Args:
+            at: The time of the change, in monotonic seconds.
+            state: The new state.
+        """
         self._node_state = state
         if state == "frozen":
             self.stretches.note(at, "frozen")
@@ -170,6 +229,12 @@ class MemberLane:
             self.stretches.until(at)
 
     def sampled(self, sample: MemberSample, key_holder: str | None) -> None:
+        """Record a sample of the member.
+
+        Args:
+            sample: The sample. A single one without an answer is ignored.
+            key_holder: The last known holder of the leader key.
+        """
         if sample.answered and self._node_state in ("frozen", "stopped", "absent"):
             return  # an answer sent just before the node stopped
         phase = phase_of(sample, key_holder)
@@ -194,7 +259,7 @@ class MemberLane:
 
 
 class KeyLane:
-    """Who holds the leader key: ``held`` (the note is the holder), ``absent`` or ``unknown``."""
+    """The lane of the leader key: ``held`` (with the holder as its note), ``absent`` or ``unknown``."""
 
     def __init__(self) -> None:
         self.stretches = Stretches()
@@ -202,6 +267,11 @@ class KeyLane:
         self.changes: list[tuple[float, str]] = []  # when another member got the key
 
     def changed(self, event: KeyEvent) -> None:
+        """Record a change of the leader key.
+
+        Args:
+            event: The change. If another member takes the key, that is also added to ``changes``.
+        """
         self.stretches.until(event.at)
         self.stretches.note(event.at, event.state, note=event.holder or "")
         if event.state == "held" and event.holder is not None:

@@ -1,4 +1,4 @@
-"""The live figure of an incident: up to four updates a second, for as long as the lab is watched.
+"""Shows the live figure of a running recording, with up to four updates a second.
 
 It follows the recording's file. Its data is bounded (stretches and thinned points), so after an hour an update costs
 what the first one did. Nothing is sent unless something has changed.
@@ -40,18 +40,29 @@ FIRST_SECONDS = 60.0
 POINTS = 400
 PIXELS = 620.0
 TITLE_CHARACTERS = 72
-DRAWN_WITHIN_SECONDS = 2.0
-"""A change waits at most so long until the one before is drawn: a busy kernel may not receive the browser's reply."""
+DRAW_TIMEOUT_SECONDS = 2.0
+"""Seconds that an update waits for the previous one to be drawn; a busy kernel may miss the browser's reply."""
 PANEL_HEIGHT = 360
-"""Low enough that the panel's buttons stay in view above it."""
+"""The figure's height in the panel, in pixels: low enough that the buttons above it stay in view."""
 
 
 class LiveFigure:
-    """A figure that follows a recording's file, each ``every`` seconds.
+    """A figure that follows a recording's file.
 
-    ``widget`` can stand in a cell, a sidecar or another widget.
+        live = LiveFigure(rec.path, rec.header.members)
+        display(live.widget)
+        live.start()
 
-    >>> live = LiveFigure(rec.path, rec.header.members); display(live.widget); live.start()
+    Args:
+        path: The recording's file; None to show only what is added to ``chart_data``.
+        members: The PostgreSQL nodes, one for each lane.
+        height: The figure's height, in pixels.
+        every: Seconds between two updates.
+        draw_timeout: Seconds that an update waits for a browser to draw the previous one.
+
+    Attributes:
+        widget: The widget, to display in a cell, a sidecar or another widget.
+        chart_data: The data read so far.
     """
 
     def __init__(
@@ -61,7 +72,7 @@ class LiveFigure:
         *,
         height: int = HEIGHT,
         every: float = UPDATE_SECONDS,
-        drawn_within: float = DRAWN_WITHIN_SECONDS,
+        draw_timeout: float = DRAW_TIMEOUT_SECONDS,
     ) -> None:
         from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 
@@ -70,7 +81,7 @@ class LiveFigure:
         self._members = tuple(members)
         self._height = height
         self._every = every
-        self._drawn_within = drawn_within
+        self._draw_timeout = draw_timeout
         self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
         self._lock = threading.Lock()
@@ -80,13 +91,13 @@ class LiveFigure:
         self.drawing.observe(lambda _: self._awake.set(), "drawn")
 
     def start(self) -> None:
-        """Follow the file, on a thread, until ``stop``."""
+        """Start a thread that updates the figure until ``stop`` is called."""
         if self._thread is None:
             self._thread = threading.Thread(target=self._run, name="workshop-live-figure", daemon=True)
             self._thread.start()
 
     def stop(self) -> None:
-        """End the thread; may be called twice."""
+        """Stop the updating thread. May be called twice."""
         self._stopping.set()
         self._awake.set()
         if self._thread is not None and self._thread is not threading.current_thread():
@@ -98,31 +109,35 @@ class LiveFigure:
             if self._stopping.is_set():  # after clear(): otherwise a concurrent stop() could be lost
                 return
             if not self.drawing.is_drawn:
-                self._awake.wait(self._drawn_within)
+                self._awake.wait(self._draw_timeout)
             begin = time.monotonic()
             try:
                 self.update()
             except Exception as error:  # a failed drawing must not end the recording
                 with suppress_and_log(Exception):  # nor must the report of it
-                    self._tell(error)
+                    self._show_error(error)
             self._stopping.wait(max(self._every - (time.monotonic() - begin), 0.02))
 
     def update(self) -> bool:
-        """Read new records and show what has changed; whether anything has."""
+        """Read new records and update the figure.
+
+        Returns:
+            Whether the figure changed.
+        """
         with self._lock:
             if self._follower is not None:
                 self.chart_data.feed(self._follower.records())
             return self.drawing.show(self._figure())
 
-    def _tell(self, error: Exception) -> None:
-        """Say in the title that the chart has stopped; it keeps its last state until the next drawing."""
-        said = tr("This chart has stopped: {error!r}", error=error)
-        title = title_layout(escape(said, quote=False), TITLE_CHARACTERS, self._height)
+    def _show_error(self, error: Exception) -> None:
+        """Show the error in the title; the chart keeps its last state until the next update."""
+        message = tr("This chart has stopped: {error!r}", error=error)
+        title = title_layout(escape(message, quote=False), TITLE_CHARACTERS, self._height)
         with self._lock:
-            drawn = copy.deepcopy(self.drawing.figure)
-            del drawn["number"]
-            put_all(drawn["layout"], title)
-            self.drawing.show(drawn)
+            figure = copy.deepcopy(self.drawing.figure)
+            del figure["number"]
+            put_all(figure["layout"], title)
+            self.drawing.show(figure)
 
     def _window(self) -> Window:
         end = max(self.chart_data.end - (self.chart_data.begin or 0.0), 0.0)
@@ -131,7 +146,7 @@ class LiveFigure:
         return Window(max(0.0, end - SHOWN_SECONDS), end, PIXELS)
 
     def _figure(self) -> dict[str, Any]:
-        """The figure as it is now; without anything to show, its axes and lanes."""
+        """Return the current figure; without any data, only its axes and lanes."""
         arrays, moving = None, None
         if self.chart_data.begin is not None and self.chart_data.members:
             window = self._window()
@@ -141,42 +156,52 @@ class LiveFigure:
         return {**assembled(self._members, self._height, arrays, moving), "config": CONFIG}
 
 
-def status(digest: ChartData) -> str:
-    """The present state in words: the live figure's title."""
-    key = digest.key.stretches.last
+def status(chart_data: ChartData) -> str:
+    """Describe the cluster's current state, for the title of the live figure.
+
+    Args:
+        chart_data: The figure's data.
+
+    Returns:
+        A translated text that names the holder of the leader key, any simultaneous leaders, and whether clients write.
+    """
+    key = chart_data.key.stretches.last
     if key is None:
-        said = tr("Waiting for etcd")
+        text = tr("Waiting for etcd")
     elif key.what == "held":
-        lane = digest.lanes.get(key.note)
+        lane = chart_data.lanes.get(key.note)
         last = lane.stretches.last if lane else None
         timeline = f" (TL {last.timeline})" if last is not None and last.timeline is not None else ""
-        said = tr("{note} holds the leader key{timeline}", note=key.note, timeline=timeline)
+        text = tr("{note} holds the leader key{timeline}", note=key.note, timeline=timeline)
     elif key.what == "absent":
-        said = tr("Nobody holds the leader key")
+        text = tr("Nobody holds the leader key")
     else:
-        said = tr("etcd has no majority")
+        text = tr("etcd has no majority")
     leaders = [
         name
-        for name, lane in digest.lanes.items()
+        for name, lane in chart_data.lanes.items()
         if lane.stretches.last is not None and lane.stretches.last.what in ("leader", "writable")
     ]
     if len(leaders) > 1:
-        both = tr(" and ").join(leaders)
-        said += tr("; {both} both accept writes", both=both)
-    if digest.waiting_since is not None:
-        waited = seconds(digest.end - digest.waiting_since)
-        said += tr("; clients have been waiting for {waited}", waited=waited)
-    elif digest.last_acknowledged is not None:
-        said += tr("; clients write")
-    return said
+        names = tr(" and ").join(leaders)
+        text += tr("; {both} both accept writes", both=names)
+    if chart_data.waiting_since is not None:
+        waited = seconds(chart_data.end - chart_data.waiting_since)
+        text += tr("; clients have been waiting for {waited}", waited=waited)
+    elif chart_data.last_acknowledged is not None:
+        text += tr("; clients write")
+    return text
 
 
 class LiveDisplay:
-    """A recording's live figure in a notebook's output, and a static one in the cell that ends the recording. So a
-    later reader of the notebook sees the question before the answer.
+    """A recording's live figure in a notebook, replaced by a static one in the cell that ends the recording.
 
-    If a panel is open, the live figure is there, and the cell says so. A batch gets only a sentence, because nobody
-    watches and four drawings a second cost more than everything else.
+    A later reader of the notebook thus sees the question before the answer. If a panel is open, the live figure is
+    there, and the cell says so. A batch run gets only a sentence, because nobody watches and four drawings a second
+    cost more than everything else.
+
+    Args:
+        session: The running recording.
     """
 
     def __init__(self, session: Session) -> None:
@@ -188,19 +213,20 @@ class LiveDisplay:
         self.frozen = False
 
     def show(self) -> None:
+        """Display the live figure in the panel or in the current cell. Do nothing outside IPython."""
         from IPython.core.getipython import get_ipython
         from IPython.display import display
 
         if get_ipython() is None:
             return
-        self._cell = _cell_now()
+        self._cell = _current_cell()
         if self.figure is None:
-            word = _where_it_ends()
-            handle = display({"text/plain": word}, raw=True, display_id=True)
+            message = _chart_location_hint()
+            handle = display({"text/plain": message}, raw=True, display_id=True)
         elif self._panel is not None:
-            word = tr("Recording: the chart is in the side panel.")
-            word += " " + _where_it_ends()
-            handle = display({"text/plain": word}, raw=True, display_id=True)
+            message = tr("Recording: the chart is in the side panel.")
+            message += " " + _chart_location_hint()
+            handle = display({"text/plain": message}, raw=True, display_id=True)
             self._panel(self.figure.widget)
             self.figure.start()
         else:
@@ -209,11 +235,15 @@ class LiveDisplay:
         self._display_id = handle.display_id if handle is not None else None
 
     def freeze(self, session: Session) -> None:
-        """Stop following and show the static figure; call it again to update that."""
+        """Stop the live figure and show the static one. A later call updates the static figure.
+
+        Args:
+            session: The stopped recording.
+        """
         if self.figure is not None:
             self.figure.stop()
         if self._display_id is not None:
-            if not self.frozen and _cell_now() not in (None, self._cell):
+            if not self.frozen and _current_cell() not in (None, self._cell):
                 self._display_id = self._move_here(self._display_id)
             _freeze(session, self._display_id)
         if not self.frozen:
@@ -228,12 +258,19 @@ class LiveDisplay:
         from IPython.display import display, update_display
 
         if self.figure is not None and self._panel is None:
-            update_display({"text/plain": _where_it_ends()}, raw=True, display_id=display_id)
+            update_display({"text/plain": _chart_location_hint()}, raw=True, display_id=display_id)
         return str(display({"text/plain": ""}, raw=True, display_id=True).display_id)
 
 
 def show(session: Session) -> None:
-    """Show a recording's figure: live while it runs, in the open panel or else here; static and here after its end."""
+    """Show a recording's figure.
+
+    While the recording runs, the figure is live, in the open panel or else in the current cell. After its end, the
+    figure is static and in the current cell.
+
+    Args:
+        session: A running or stopped recording.
+    """
     if session.stopped:
         _freeze(session)
     elif not session.viewers:
@@ -247,12 +284,12 @@ def _freeze(session: Session, display_id: str | None = None) -> None:
     show_frozen(figure, session.summary(), display_id, report=session.finding())
 
 
-def _where_it_ends() -> str:
+def _chart_location_hint() -> str:
     return tr("The recording's chart appears below the cell that ends the recording.")
 
 
-def _cell_now() -> int | None:
-    """The number of the cell that runs; None on another thread, which belongs to none."""
+def _current_cell() -> int | None:
+    """Return the execution count of the running cell; None outside IPython or the main thread."""
     from IPython.core.getipython import get_ipython
 
     shell = get_ipython()

@@ -1,4 +1,4 @@
-"""The figure of an outage by layer: where its seconds went, beside the prediction."""
+"""Draws the phases of an outage as one bar, beside the predicted interval."""
 
 from __future__ import annotations
 
@@ -38,9 +38,15 @@ LABEL_GAP_PIXELS = 14
 
 
 def layers_figure(outage: Outage) -> Figure:
-    """One bar from the fault to the first commit, cut by layer; above it the predicted interval.
+    """Draw one bar from the fault to the first commit, divided by phase, with the predicted interval above it.
 
-    A layer too short for its name has it below, at the end of a line.
+    A phase that is too short for its name is labelled below the bar.
+
+    Args:
+        outage: The measured outage.
+
+    Returns:
+        A Plotly figure.
     """
     from plotly.graph_objects import Figure
 
@@ -51,26 +57,26 @@ def layers_figure(outage: Outage) -> Figure:
     highest = max(total, prediction.high_seconds if prediction and shows_band else 0.0, 0.5) * 1.18
     shapes: list[dict[str, Any]] = []
     annotations: list[dict[str, Any]] = []
-    outside: list[Layer] = []
+    labelled_below: list[Layer] = []
     for layer in layers:
         colour = COLOURS[layer.name]
         shapes.append(_box(layer.begin_seconds, layer.begin_seconds + layer.seconds, BAR, colour))
         text = f"{layer.explained_title} {in_seconds(layer.seconds)}"
         if fits(text, layer.seconds, highest, PIXELS):
             at = layer.begin_seconds + layer.seconds / 2
-            annotations.append(_words(at, sum(BAR) / 2, text, "#FFFFFF"))
+            annotations.append(_annotation(at, sum(BAR) / 2, text, "#FFFFFF"))
         else:
-            outside.append(layer)
-    annotations += _below(outside, highest)
+            labelled_below.append(layer)
+    annotations += _below(labelled_below, highest)
     if prediction is not None and shows_band:
         shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, PALE_SAND, opacity=1))
         text = predicted_words(prediction.interval, prediction.leaders)
         text += "<br>" + tr("(a stroke for each simulated run; the dot was measured)")
         shapes += run_ticks(prediction.simulated, PREDICTION, "y")
         if outage.measured_seconds is not None:
-            annotations.append(_words(outage.measured_seconds, sum(PREDICTION) / 2, DOT, RED))
+            annotations.append(_annotation(outage.measured_seconds, sum(PREDICTION) / 2, DOT, RED))
         middle = (prediction.low_seconds + prediction.high_seconds) / 2
-        annotations.append(_words(middle, PREDICTION[1] + 0.18, text, SAND_TEXT))
+        annotations.append(_annotation(middle, PREDICTION[1] + 0.18, text, SAND_TEXT))
     return Figure(
         data=[_hover(layers)],
         layout={
@@ -100,20 +106,36 @@ def _title(outage: Outage, total: float) -> str:
 
 def _box(begin: float, end: float, height: tuple[float, float], colour: str, opacity: float = 0.95) -> dict[str, Any]:
     return {
-        "type": "rect", "xref": "x", "yref": "y", "x0": round(begin, 3), "x1": round(end, 3), "y0": height[0],
-        "y1": height[1], "fillcolor": colour, "opacity": opacity, "line": {"width": 0}, "layer": "above",
-    }  # fmt: skip
+        "type": "rect",
+        "xref": "x",
+        "yref": "y",
+        "x0": round(begin, 3),
+        "x1": round(end, 3),
+        "y0": height[0],
+        "y1": height[1],
+        "fillcolor": colour,
+        "opacity": opacity,
+        "line": {"width": 0},
+        "layer": "above",
+    }
 
 
-def _words(at: float, height: float, text: str, colour: str) -> dict[str, Any]:
+def _annotation(at: float, height: float, text: str, colour: str) -> dict[str, Any]:
     return {
-        "x": round(at, 3), "y": height, "xref": "x", "yref": "y", "text": text, "showarrow": False,
-        "font": {"size": 12, "color": colour}, "xanchor": "center", "yanchor": "middle",
-    }  # fmt: skip
+        "x": round(at, 3),
+        "y": height,
+        "xref": "x",
+        "yref": "y",
+        "text": text,
+        "showarrow": False,
+        "font": {"size": 12, "color": colour},
+        "xanchor": "center",
+        "yanchor": "middle",
+    }
 
 
 def _below(layers: list[Layer], highest: float) -> list[dict[str, Any]]:
-    """Names below the bar, each with a line to its layer, moved apart so that they do not touch."""
+    """Return labels below the bar, each with a line to its phase, moved apart so that they do not touch."""
 
     def width(layer: Layer) -> float:
         longest = max(len(layer.name) + 2, len(layer.explained_title), 6)
@@ -121,11 +143,11 @@ def _below(layers: list[Layer], highest: float) -> list[dict[str, Any]]:
 
     centres: list[float] = []
     for layer in layers:
-        wanted = layer.begin_seconds + layer.seconds / 2
+        position = layer.begin_seconds + layer.seconds / 2
         if centres:
             previous = layers[len(centres) - 1]
-            wanted = max(wanted, centres[-1] + (width(previous) + width(layer)) / 2)
-        centres.append(wanted)
+            position = max(position, centres[-1] + (width(previous) + width(layer)) / 2)
+        centres.append(position)
     if layers:
         overhang = max(centres[-1] + width(layers[-1]) / 2 - highest, 0.0)
         first = layers[0].begin_seconds + layers[0].seconds / 2
@@ -136,21 +158,34 @@ def _below(layers: list[Layer], highest: float) -> list[dict[str, Any]]:
     for layer, centre in zip(layers, centres, strict=True):
         annotations.append(
             {
-                "x": round(layer.begin_seconds + layer.seconds / 2, 3), "y": BAR[0], "xref": "x", "yref": "y",
-                "ax": round(centre, 3), "ay": BELOW + 0.14, "axref": "x", "ayref": "y", "showarrow": True,
-                "arrowhead": 0, "arrowwidth": 1.2, "arrowcolor": COLOURS[layer.name], "text": "",
+                "x": round(layer.begin_seconds + layer.seconds / 2, 3),
+                "y": BAR[0],
+                "xref": "x",
+                "yref": "y",
+                "ax": round(centre, 3),
+                "ay": BELOW + 0.14,
+                "axref": "x",
+                "ayref": "y",
+                "showarrow": True,
+                "arrowhead": 0,
+                "arrowwidth": 1.2,
+                "arrowcolor": COLOURS[layer.name],
+                "text": "",
             }
-        )  # fmt: skip
-        label = _words(centre, BELOW, f"{layer.title}<br>{seconds(layer.seconds)}", COLOURS[layer.name])
+        )
+        label = _annotation(centre, BELOW, f"{layer.title}<br>{seconds(layer.seconds)}", COLOURS[layer.name])
         annotations.append(label)
     return annotations
 
 
 def _hover(layers: list[Layer]) -> dict[str, Any]:
-    """Invisible points that carry what the mouse shows: each layer's seconds and their source."""
+    """Return a trace of invisible points whose hover texts give each phase's duration and source."""
     return {
-        "type": "scatter", "mode": "markers", "marker": {"size": 26, "opacity": 0}, "hoverinfo": "text",
+        "type": "scatter",
+        "mode": "markers",
+        "marker": {"size": 26, "opacity": 0},
+        "hoverinfo": "text",
         "x": [round(layer.begin_seconds + layer.seconds / 2, 3) for layer in layers],
         "y": [sum(BAR) / 2 for _ in layers],
         "hovertext": [f"{layer.explained_title}<br>{seconds(layer.seconds)} ({layer.source})" for layer in layers],
-    }  # fmt: skip
+    }

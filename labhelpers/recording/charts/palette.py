@@ -1,8 +1,8 @@
-"""The colours of the course. A member always keeps its colour, and words repeat everything that a colour says.
+"""Defines the colours of the charts. A member always keeps its colour, and no information is in colour alone.
 
-Okabe and Ito's set, safe for colour-blind readers (https://jfly.uni-koeln.de/color/). Figures are
-transparent, so that they sit on a light page and on a dark one: greys between the two, fills with an alpha,
-and a member's own colour for its lines. A page that knows its background uses ``ON_BACKGROUND``.
+The colours are Okabe and Ito's, which are safe for colour-blind readers (https://jfly.uni-koeln.de/color/). Figures are
+transparent and must suit both a light and a dark page, so they use medium greys, translucent fills, and a member's own
+colour for its lines. A page that knows its background uses ``ON_BACKGROUND``.
 """
 
 from __future__ import annotations
@@ -14,20 +14,36 @@ ORANGE, SKY, PURPLE = "#E69F00", "#56B4E9", "#CC79A7"
 MEMBER_COLOURS = (BLUE, VERMILION, GREEN, PURPLE, SKY, ORANGE)
 """By the member's place in the inventory: pg-1, pg-2, pg-3, …"""
 
-RED = "#D0341A"  # nobody holds the key; refused
-SAND = "#E2A82E"  # what was predicted
+RED = "#D0341A"  # no leader key; refused commits
+SAND = "#E2A82E"  # predictions
 GREY = "#7B828C"
 
 
 def member_colour(member: str, members: Sequence[str]) -> str:
-    """The colour of a member, grey for one that does not belong to the cluster."""
+    """Return the colour of a member.
+
+    Args:
+        member: The member's name.
+        members: All members, in the inventory's order.
+
+    Returns:
+        A colour such as ``#0072B2``; grey for a name that is not in ``members``.
+    """
     if member not in members:
         return GREY
     return MEMBER_COLOURS[list(members).index(member) % len(MEMBER_COLOURS)]
 
 
 def rgba(colour: str, alpha: float) -> str:
-    """``#0072B2`` at an alpha, as CSS and Plotly read it."""
+    """Make a colour translucent.
+
+    Args:
+        colour: A colour such as ``#0072B2``.
+        alpha: The opacity, from 0 to 1.
+
+    Returns:
+        The colour in the ``rgba(…)`` notation of CSS and Plotly.
+    """
     red, green, blue = (int(colour[i : i + 2], 16) for i in (1, 3, 5))
     return f"rgba({red},{green},{blue},{alpha:g})"
 

@@ -1,4 +1,7 @@
-"""The results as one file: every run's outage, and one typical run of each fault. A browser needs no network for it."""
+"""Writes the results of ``workshop simulate`` as one HTML page that needs no network.
+
+The page shows the outage of every run, and a chart of one typical run of each scenario.
+"""
 
 from __future__ import annotations
 
@@ -20,18 +23,25 @@ from labhelpers.simulation.trace import State
 
 BEGIN = "<!doctype html>"
 STRIP_WIDTH = 180
-"""Of the outages' axis, in pixels."""
+"""The width of the axis of outages, in pixels."""
 HEIGHT = 400
 
 BEFORE_SECONDS, AFTER_SECONDS = 5.0, 12.0
-"""What is shown before the first fault, and after the last thing that happened."""
+"""The time shown before the first fault and after the last event."""
 SAMPLE_SECONDS = 0.5
 COMMIT_SECONDS = 0.005
-"""The simulation does not know how long a commit takes, and the chart's axis has no numbers."""
+"""An arbitrary duration: the simulator does not model how long a commit takes, so that axis has no numbers."""
 
 
 def require_place(path: Path) -> None:
-    """Before anything is simulated. Raises :class:`UsageError` where there is something other than a page."""
+    """Verify that the page can be written without overwriting another kind of file. Call it before simulating.
+
+    Args:
+        path: The page's file.
+
+    Raises:
+        UsageError: The directory does not exist, or the file exists and is not an HTML page.
+    """
     if not path.parent.is_dir():
         raise UsageError(tr("There is no directory {directory}.", directory=path.parent))
     if path.exists():
@@ -40,69 +50,102 @@ def require_place(path: Path) -> None:
                 raise UsageError(tr("{path} is not a page, and stays as it is. Take another name.", path=path))
 
 
-def write_page(path: Path, described: ClusterSpec, known: EffectiveSettings, results: Sequence[ScenarioResult]) -> None:
-    longest = max((one.outage_seconds or 0.0 for result in results for one in result.outcomes), default=0.0)
+def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, results: Sequence[ScenarioResult]) -> None:
+    """Write the page with the results of all scenarios.
+
+    Args:
+        path: The page's file, which is overwritten.
+        spec: The simulated cluster.
+        settings: The settings that Patroni effectively applies.
+        results: The result of each scenario.
+    """
+    longest = max((outcome.outage_seconds or 0.0 for result in results for outcome in result.outcomes), default=0.0)
     template = environment(language(), "labhelpers.recording.charts").get_template("simulation.html.j2")
     page = template.render(
-        described=described, known=known, results=results, words=formatting, strip_width=STRIP_WIDTH,
-        surprises=list(surprises(results, known.synchronous)), scale=STRIP_WIDTH / max(longest, 1.0), longest=longest,
-        pictures={result.scenario.name: _picture(described, result.scenario, result.typical)
-                  for result in results if result.typical},
-    )  # fmt: skip
+        described=spec,
+        known=settings,
+        results=results,
+        words=formatting,
+        strip_width=STRIP_WIDTH,
+        surprises=list(surprises(results, settings.synchronous)),
+        scale=STRIP_WIDTH / max(longest, 1.0),
+        longest=longest,
+        pictures={
+            result.scenario.name: _picture(spec, result.scenario, result.typical)
+            for result in results
+            if result.typical
+        },
+    )
     path.write_text(page, encoding="utf-8")
 
 
-def _picture(described: ClusterSpec, trouble: Scenario, story: Trace) -> str:
-    """The typical run, as SVG."""
+def _picture(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> str:
+    """Render a simulated run as SVG."""
     from labhelpers.recording.charts.bands import Window, trace_arrays
     from labhelpers.recording.charts.chart_data import chart_data_of
     from labhelpers.recording.charts.incident import assembled, moving_layout, title_layout
     from labhelpers.recording.charts.svg import picture
 
-    digest = chart_data_of(recording_of(described, trouble, story))
-    window = Window(0.0, digest.end - (digest.begin or 0.0))
-    own: dict[str, Any] = {
+    chart_data = chart_data_of(recording_of(spec, scenario, trace))
+    window = Window(0.0, chart_data.end - (chart_data.begin or 0.0))
+    overrides: dict[str, Any] = {
         "margin.t": 44,
         "yaxis3.tickvals": [],
         "yaxis3.ticktext": [],
         "xaxis.title.text": tr("seconds"),
     }
-    moving = {**moving_layout(digest, window), **title_layout(""), **own}
-    figure = assembled(digest.members, HEIGHT, trace_arrays(digest, window), moving)
-    return picture(figure, trouble.name)
+    moving = {**moving_layout(chart_data, window), **title_layout(""), **overrides}
+    figure = assembled(chart_data.members, HEIGHT, trace_arrays(chart_data, window), moving)
+    return picture(figure, scenario.name)
 
 
-def recording_of(described: ClusterSpec, trouble: Scenario, story: Trace) -> list[Record]:
-    """Its records, in seconds since the last fault."""
-    begin = min(0.0, *(fault.at for fault in trouble.faults)) - BEFORE_SECONDS
-    happened = [*(key.at for key in story.keys), story.outcome.seconds or 0.0]
-    known = [*(at for times in story.acknowledged.values() for at in times), *(line.at for line in story.lines), 0.0]
-    end = min(max(happened) + AFTER_SECONDS, max(known))
-    cluster = described.cluster
-    records: list[Record] = [Header(begin, 0.0, trouble.name, "", "", tuple(cluster.members), cluster.etcd)]
-    records += [KeyEvent(max(key.at, begin) if key.at else begin, "held" if key.holder else "absent", key.holder)
-                for key in story.keys]  # fmt: skip
-    records += [sample for member in cluster.members for sample in _samples(story, trouble, member, begin, end)]
-    for member, times in story.acknowledged.items():
+def recording_of(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> list[Record]:
+    """Convert a simulated run into the records of a recording.
+
+    Args:
+        spec: The simulated cluster.
+        scenario: The faults of the run.
+        trace: The trace of the run.
+
+    Returns:
+        The records, with times in seconds since the last fault.
+    """
+    begin = min(0.0, *(fault.at for fault in scenario.faults)) - BEFORE_SECONDS
+    event_times = [*(key.at for key in trace.keys), trace.outcome.seconds or 0.0]
+    activity_times = [
+        *(at for times in trace.acknowledged.values() for at in times),
+        *(line.at for line in trace.lines),
+        0.0,
+    ]
+    end = min(max(event_times) + AFTER_SECONDS, max(activity_times))
+    cluster = spec.cluster
+    records: list[Record] = [Header(begin, 0.0, scenario.name, "", "", tuple(cluster.members), cluster.etcd)]
+    records += [
+        KeyEvent(max(key.at, begin) if key.at else begin, "held" if key.holder else "absent", key.holder)
+        for key in trace.keys
+    ]
+    records += [sample for member in cluster.members for sample in _samples(trace, scenario, member, begin, end)]
+    for member, times in trace.acknowledged.items():
         records += [
             Attempt(at - COMMIT_SECONDS, at, "client", number, 1, "acknowledged", member)
-            for number, at in enumerate(times) if begin <= at <= end
-        ]  # fmt: skip
-    for number, fault in enumerate(trouble.faults):
-        title = trouble.title.rstrip(".") if fault is trouble.faults[-1] else ", ".join(fault.struck)
-        records.append(Mark(fault.at, str(number), trouble.name, fault.nodes, title, title))
+            for number, at in enumerate(times)
+            if begin <= at <= end
+        ]
+    for number, fault in enumerate(scenario.faults):
+        title = scenario.title.rstrip(".") if fault is scenario.faults[-1] else ", ".join(fault.struck)
+        records.append(Mark(fault.at, str(number), scenario.name, fault.nodes, title, title))
     return records
 
 
-def _samples(story: Trace, trouble: Scenario, member: str, begin: float, end: float) -> Iterator[MemberSample]:
-    """The member's state, as somebody would have seen it at regular times."""
-    states = [state for state in story.states if state.member == member]
-    struck = [fault for fault in trouble.faults if fault.kind in _SILENT and member in fault.nodes]
+def _samples(trace: Trace, scenario: Scenario, member: str, begin: float, end: float) -> Iterator[MemberSample]:
+    """Yield samples of the member's state at regular intervals."""
+    states = [state for state in trace.states if state.member == member]
+    faults = [fault for fault in scenario.faults if fault.kind in _SILENT and member in fault.nodes]
     at, number = begin, 0
     while at <= end:
         while number + 1 < len(states) and states[number + 1].at <= at:
             number += 1
-        node_state = next((_SILENT[fault.kind] for fault in struck if fault.at <= at), None)
+        node_state = next((_SILENT[fault.kind] for fault in faults if fault.at <= at), None)
         yield MemberSample(at, member, node_state) if node_state else _sample(states[number], at)
         at += SAMPLE_SECONDS
 
@@ -113,10 +156,16 @@ _SILENT: dict[str, NodeState] = {"freeze": "frozen", "power-cut": "stopped"}
 def _sample(state: State, at: float) -> MemberSample:
     role = _ROLES[state.role]
     return MemberSample(
-        at, state.member, "running", answered=True, source="patroni", role=role,
-        state="running" if role else "stopped", timeline=state.timeline if role else None,
+        at,
+        state.member,
+        "running",
+        answered=True,
+        source="patroni",
+        role=role,
+        state="running" if role else "stopped",
+        timeline=state.timeline if role else None,
         lag_bytes=state.lag_bytes if role == "replica" else None,
-    )  # fmt: skip
+    )
 
 
 _ROLES: dict[str | None, Role | None] = {"primary": "leader", "replica": "replica", None: None}

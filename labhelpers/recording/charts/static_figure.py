@@ -40,12 +40,20 @@ _DRAW = """
 
 
 def bundle(figure: Figure, summary: str) -> dict[str, Any]:
-    """The output's forms by MIME type, together smaller than ``LARGEST_BYTES`` for a figure of ours."""
+    """Build the MIME bundle of a static figure, which is smaller than ``LARGEST_BYTES`` for our figures.
+
+    Args:
+        figure: The Plotly figure.
+        summary: The text for the caption and for the plain-text form.
+
+    Returns:
+        Plotly's data, HTML and plain text, by MIME type.
+    """
     document = {**json.loads(figure.to_json()), "config": CONFIG}
     document["layout"].pop("template", None)
-    written = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
-    identity = "workshop-" + hashlib.sha256(written.encode()).hexdigest()[:12]
-    embedded = written.replace("<", "\\u003c")  # so that the data can't close the script element or open another
+    serialized = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
+    identity = "workshop-" + hashlib.sha256(serialized.encode()).hexdigest()[:12]
+    embedded = serialized.replace("<", "\\u003c")  # so that the data can't close the script element or open another
     html = (
         f'<figure id="{identity}" style="margin:0">'
         f'<div class="drawn"></div><div class="still">{picture(document, identity)}</div>'
@@ -59,9 +67,14 @@ def bundle(figure: Figure, summary: str) -> dict[str, Any]:
 def show_frozen(
     figure: Figure, summary: str, display_id: str | None = None, *, report: Mapping[str, Any] | None = None
 ) -> None:
-    """Show the figure, or put it in the place of the output that has this ``display_id``. Outside a notebook, print the
-    summary. ``report`` is what a batch's report should know of it (see
-    :func:`labhelpers.course.execution.execute.findings`).
+    """Display a static figure or, outside a notebook, print its summary.
+
+    Args:
+        figure: The Plotly figure.
+        summary: The text for the caption and for the plain-text form.
+        display_id: The id of an existing output to replace; None for a new output.
+        report: Data for the report of a batch run, which is stored in the output's metadata (see
+            ``labhelpers.course.execution.execute.findings``).
     """
     from IPython.core.getipython import get_ipython
     from IPython.display import display, update_display

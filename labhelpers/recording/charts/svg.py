@@ -24,7 +24,7 @@ PATTERNS = {
 
 @dataclass(frozen=True, slots=True)
 class _Axis:
-    """Converts data to pixels. ``start`` and ``end`` are the pixels of the range's two ends."""
+    """A mapping from data to pixels. ``start`` and ``end`` are the pixels of the range's two ends."""
 
     low: float
     high: float
@@ -101,17 +101,17 @@ class _Picture:
 
     def _grid(self) -> Iterator[str]:
         for name, axis in self.y.items():
-            drawn = self.layout["yaxis" + name[1:]]
-            if drawn.get("visible") is False:
+            axis_layout = self.layout["yaxis" + name[1:]]
+            if axis_layout.get("visible") is False:
                 continue
-            words = drawn.get("ticktext") or [f"{tick:g}" for tick in drawn.get("tickvals", ())]
-            for tick, word in zip(drawn.get("tickvals", ()), words, strict=False):
+            labels = axis_layout.get("ticktext") or [f"{tick:g}" for tick in axis_layout.get("tickvals", ())]
+            for tick, label in zip(axis_layout.get("tickvals", ()), labels, strict=False):
                 at = axis(tick)
                 if not min(axis.start, axis.end) - 2 <= at <= max(axis.start, axis.end) + 2:
                     continue
-                if drawn.get("showgrid") is not False:
-                    yield self._stroke(self.left, at, self.right, at, drawn["gridcolor"], 1)
-                yield self._text(self.left - 6, at + 4, str(word), "currentColor", "end")
+                if axis_layout.get("showgrid") is not False:
+                    yield self._stroke(self.left, at, self.right, at, axis_layout["gridcolor"], 1)
+                yield self._text(self.left - 6, at + 4, str(label), "currentColor", "end")
         from labhelpers.recording.charts.axes import second_ticks
 
         for tick in second_ticks(self.x.low, self.x.high):
@@ -127,18 +127,26 @@ class _Picture:
         marker = trace["marker"]
         pattern = marker["pattern"]
         rows = zip(
-            trace["y"], trace["base"], trace["x"], trace["text"], trace["insidetextfont"]["color"],
-            marker["color"], marker["line"]["color"], pattern["shape"], pattern["fgcolor"], strict=True,
-        )  # fmt: skip
-        for row, base, length, text, ink, fill, line, shape, over in rows:
+            trace["y"],
+            trace["base"],
+            trace["x"],
+            trace["text"],
+            trace["insidetextfont"]["color"],
+            marker["color"],
+            marker["line"]["color"],
+            pattern["shape"],
+            pattern["fgcolor"],
+            strict=True,
+        )
+        for row, base, length, text, text_colour, fill, line, shape, pattern_colour in rows:
             left, width = self.x(base), max(self.x(base + length) - self.x(base), 0.8)
             top = axis(row) - thickness / 2
             box = f'x="{left}" y="{top:.1f}" width="{width:.1f}" height="{thickness:.1f}"'
             yield f'<rect {box} fill="{fill}" stroke="{line}"/>'
             if shape:
-                yield f'<rect {box} fill="url(#{self._pattern(shape, over)})"/>'
+                yield f'<rect {box} fill="url(#{self._pattern(shape, pattern_colour)})"/>'
             if text:
-                yield self._text(left + 4, axis(row) + 4, text, self.colour(ink), "start")
+                yield self._text(left + 4, axis(row) + 4, text, self.colour(text_colour), "start")
 
     def _pattern(self, shape: str, colour: str) -> str:
         return self.patterns.setdefault((shape, colour), f"{self.identity}-p{len(self.patterns)}")
@@ -201,12 +209,7 @@ class _Picture:
             height = vertical(note["y"]) - float(note.get("yshift", 0))
             if note.get("showarrow"):
                 yield self._stroke(
-                    self.x(note["ax"]),
-                    vertical(note["ay"]),
-                    at,
-                    height,
-                    note["arrowcolor"],
-                    note["arrowwidth"],
+                    self.x(note["ax"]), vertical(note["ay"]), at, height, note["arrowcolor"], note["arrowwidth"]
                 )
                 continue
             anchor = {"left": "start", "right": "end"}.get(note.get("xanchor", "center"), "middle")
@@ -226,8 +229,8 @@ class _Picture:
             colour = match[1]
         weight = ' font-weight="bold"' if "<b>" in text else ""
         plain = escape(re.sub(r"<[^>]+>", "", text))
-        bigger = f' font-size="{size}"' if size != 12 else ""
-        return f'<text x="{x:.1f}" y="{y:.1f}" fill="{colour}" text-anchor="{anchor}"{weight}{bigger}>{plain}</text>'
+        font_size = f' font-size="{size}"' if size != 12 else ""
+        return f'<text x="{x:.1f}" y="{y:.1f}" fill="{colour}" text-anchor="{anchor}"{weight}{font_size}>{plain}</text>'
 
     def _stroke(self, x0: float, y0: float, x1: float, y1: float, colour: str, width: float, dash: str = "") -> str:
         dashed = f' stroke-dasharray="{dash}"' if dash else ""
@@ -235,7 +238,7 @@ class _Picture:
 
 
 def _symbol(name: str, radius: float) -> Callable[[float, float], str]:
-    """The path of a dot around its centre."""
+    """Return a function that gives the SVG path of a marker around a centre."""
     r = round(radius, 1)
     if name.startswith("x"):
         return lambda x, y: f"M{x - r:g},{y - r:g}L{x + r:g},{y + r:g}M{x - r:g},{y + r:g}L{x + r:g},{y - r:g}"
@@ -245,7 +248,13 @@ def _symbol(name: str, radius: float) -> Callable[[float, float], str]:
 
 
 def picture(figure: Mapping[str, Any], identity: str) -> str:
-    """The SVG of a figure's dictionary (``data`` and ``layout``). ``identity`` keeps its patterns' names
-    apart.
+    """Render a figure as SVG.
+
+    Args:
+        figure: A Plotly figure as a dictionary with ``data`` and ``layout``.
+        identity: A prefix for the SVG's ids, unique on the page.
+
+    Returns:
+        The ``<svg>`` element.
     """
     return _Picture(figure, identity).svg()

@@ -1,7 +1,7 @@
-"""An etcd of several nodes, as Patroni's own client speaks with it: the JSON gateway, leases and watches.
+"""A simulated etcd cluster, as Patroni's client sees it: the JSON gateway, leases and watches.
 
-One history for all. A node outside the majority keeps the state that it had, answers serializable reads from it, and
-lets everything else wait, as etcd does.
+All nodes share one history. As in etcd, a node outside the majority keeps its last state, serves serializable reads
+from it, and blocks all other requests.
 """
 
 from __future__ import annotations
@@ -21,13 +21,16 @@ from labhelpers.simulation.engine.network import Network
 from labhelpers.simulation.engine.scheduler import Event, Process, Scheduler
 
 ELECTION_SECONDS = (1.0, 2.2)
-"""etcd's election timeout is 1 s; a candidate waits up to twice as long
-(https://etcd.io/docs/v3.5/tuning/#time-parameters)."""
+"""The range of the time for an election.
+
+etcd's election timeout is 1 s; a candidate waits up to twice as long
+(https://etcd.io/docs/v3.5/tuning/#time-parameters).
+"""
 LEASES_EVERY_SECONDS = 0.5
-"""How often etcd's leader looks for leases that have ended (server/lease/lessor.go)."""
+"""The interval at which etcd's leader looks for expired leases (server/lease/lessor.go)."""
 FIRST_TERM = 2
 WATCH_SECONDS = 0.002
-"""From a change to the one who watches."""
+"""The delay from a change until a watcher receives it."""
 
 
 def _bytes(text: str) -> bytes:
@@ -35,7 +38,11 @@ def _bytes(text: str) -> bytes:
 
 
 def decoded(text: str) -> str:
-    """A key or a value, as it was before it became part of JSON."""
+    """Return a key or a value as plain text.
+
+    Args:
+        text: Its base64 form, as in etcd's JSON.
+    """
     return _bytes(text).decode()
 
 
@@ -48,11 +55,23 @@ class _State:
     revision: int = 1
     keys: dict[bytes, dict[str, Any]] = field(default_factory=dict)
     leases: dict[str, tuple[int, float]] = field(default_factory=dict)
-    """By id: the ttl in seconds, and the time at which it ends."""
+    """The TTL in seconds and the expiry time of each lease, by its ID."""
 
 
 class SimulatedEtcd:
-    """The cluster. ``processes``: by node. ``name``: how a node calls itself."""
+    """An etcd cluster.
+
+    Args:
+        kernel: The scheduler of the run.
+        network: The network that decides which nodes form the majority.
+        nodes: The names of the etcd nodes.
+        leader: The first leader of etcd.
+        name: A function that returns the host name that a node advertises.
+
+    Attributes:
+        processes: The etcd process of each node.
+        majority: The nodes that have quorum; empty if none do.
+    """
 
     def __init__(
         self, kernel: Scheduler, network: Network, nodes: Sequence[str], leader: str, name: Callable[[str], str]
@@ -62,11 +81,11 @@ class SimulatedEtcd:
         self.leader, self._name = leader, name
         self.majority = frozenset(nodes)
         self.reserved: tuple[str, str] | None = None
-        """A key, and the only value with which it may be created. This decides a race that is already over."""
+        """A key, and the only value with which it may be created. This fixes the winner of a past leader race."""
         self.events: list[tuple[float, dict[str, Any]]] = []
-        """Each change of a key, and when it was."""
+        """The virtual time and the watch event of each change of a key."""
         self._forgotten = 0
-        """So many of them are from before etcd lost its data."""
+        """The number of events from before etcd lost its data."""
         self._state = _State()
         self._term = FIRST_TERM + 5  # it has seen some elections
         self._stale: dict[str, _State] = {}
@@ -77,11 +96,15 @@ class SimulatedEtcd:
     # The cluster
 
     def boot(self, node: str) -> None:
-        """Its machine has its power again."""
+        """Start a new etcd process on a node.
+
+        Args:
+            node: The node whose machine has been powered on.
+        """
         self.processes[node] = Process(self.kernel, node)
 
-    def found_again(self) -> None:
-        """All nodes start again without their data. The cluster's id stays, because it comes from their addresses."""
+    def recreate(self) -> None:
+        """Restart all nodes without their data. The cluster ID stays, because it is derived from their addresses."""
         for stream in list(self._streams):
             stream.shutdown()
         for key in list(self._state.keys):
@@ -90,7 +113,7 @@ class SimulatedEtcd:
         self._elect()
 
     def changed(self) -> None:
-        """To be called after each fault: who is still in the majority, and who is its leader?"""
+        """Recompute the majority, and elect a leader if necessary. Call this after each fault."""
         alive = [node for node in self.nodes if self.processes[node].runs and node not in self.network.off]
         groups = [frozenset(b for b in alive if self.network.hears(a, b)) for a in alive]
         majority = max((group for group in groups if 2 * len(group) > len(self.nodes)), key=len, default=frozenset())
@@ -120,8 +143,8 @@ class SimulatedEtcd:
 
     def _end_leases(self) -> None:
         if self._serves:
-            for name, (_, ends) in list(self._state.leases.items()):
-                if ends <= self.kernel.now:
+            for name, (_, expires_at) in list(self._state.leases.items()):
+                if expires_at <= self.kernel.now:
                     del self._state.leases[name]
                     for key in [key for key, kv in self._state.keys.items() if kv.get("lease") == name]:
                         self._delete(key)
@@ -130,36 +153,58 @@ class SimulatedEtcd:
     # Keys, for the simulation itself
 
     def get(self, key: str) -> str | None:
-        """The value that the majority has."""
+        """Return a key's value as the majority has it, or None if the key does not exist.
+
+        Args:
+            key: The full path of the key.
+        """
         kv = self._state.keys.get(key.encode())
         return decoded(kv["value"]) if kv else None
 
     def put(self, key: str, value: str) -> None:
+        """Write a key without a lease, bypassing the network.
+
+        Args:
+            key: The full path of the key.
+            value: The value as plain text.
+        """
         self._kv_put({"key": _text(key.encode()), "value": _text(value.encode())})
 
     # Requests
 
     def answer(self, node: str, path: str, body: dict[str, Any]) -> dict[str, Any]:
-        """What the node answers; it waits where etcd does. Raises :class:`EtcdRequestError`."""
+        """Handle a request to the JSON gateway, blocking where etcd would.
+
+        Args:
+            node: The etcd node that receives the request.
+            path: The URL's path, such as ``/v3/kv/range``.
+            body: The request's body, as parsed JSON.
+
+        Returns:
+            The body of the response.
+
+        Raises:
+            EtcdRequestError: etcd rejects the request.
+        """
         call = path.split("/", 2)[-1]
         if path == "/version":
             return {"etcdserver": "3.5.16", "etcdcluster": "3.5.0"}
         if call == "cluster/member/list":
-            return self._reply(members=[{"clientURLs": [f"http://{self._name(each)}:2379"]} for each in self.nodes])
+            return self._reply(members=[{"clientURLs": [f"http://{self._name(member)}:2379"]} for member in self.nodes])
         if call == "kv/range" and body.get("serializable") and node not in self.majority:
             return self._range(self._stale.get(node, self._state), body)
         while not (node in self.majority and self._serves):
             self.kernel.sleep(0.1)
         return getattr(self, "_" + call.replace("/", "_"))(body)
 
-    def _reply(self, **more: Any) -> dict[str, Any]:
+    def _reply(self, **fields: Any) -> dict[str, Any]:
         header = {"cluster_id": "1", "revision": str(self._state.revision), "raft_term": str(self._term)}
-        return {"header": header, **more}
+        return {"header": header, **fields}
 
     def _range(self, state: _State, body: dict[str, Any]) -> dict[str, Any]:
         first, last = _bytes(body["key"]), _bytes(body.get("range_end", ""))
-        found = [kv for key, kv in sorted(state.keys.items()) if (first <= key < last if last else key == first)]
-        reply = self._reply(kvs=[dict(kv) for kv in found])
+        matches = [kv for key, kv in sorted(state.keys.items()) if (first <= key < last if last else key == first)]
+        reply = self._reply(kvs=[dict(kv) for kv in matches])
         reply["header"]["revision"] = str(state.revision)
         return reply
 
@@ -174,9 +219,11 @@ class SimulatedEtcd:
         self._state.revision += 1
         revision, old = str(self._state.revision), self._state.keys.get(key)
         kv = {
-            "key": body["key"], "value": body["value"], "mod_revision": revision,
+            "key": body["key"],
+            "value": body["value"],
+            "mod_revision": revision,
             "create_revision": old["create_revision"] if old else revision,
-        }  # fmt: skip
+        }
         if lease:
             kv["lease"] = lease
         self._state.keys[key] = kv
@@ -184,10 +231,10 @@ class SimulatedEtcd:
         return self._reply()
 
     def _kv_deleterange(self, body: dict[str, Any]) -> dict[str, Any]:
-        found = [_bytes(kv["key"]) for kv in self._range(self._state, body)["kvs"]]
-        for key in found:
+        keys = [_bytes(kv["key"]) for kv in self._range(self._state, body)["kvs"]]
+        for key in keys:
             self._delete(key)
-        return self._reply(deleted=str(len(found)))
+        return self._reply(deleted=str(len(keys)))
 
     def _delete(self, key: bytes) -> None:
         del self._state.keys[key]
@@ -195,12 +242,14 @@ class SimulatedEtcd:
         self._publish({"type": "DELETE", "kv": {"key": _text(key), "mod_revision": str(self._state.revision)}})
 
     def _kv_txn(self, body: dict[str, Any]) -> dict[str, Any]:
-        good = all(self._holds(compare) for compare in body["compare"]) and not self._is_reserved(body)
-        answers = [self._operation(each) for each in body.get("success" if good else "failure", ())]
-        return self._reply(succeeded=good, responses=answers) if good else self._reply(responses=answers)
+        is_success = all(self._holds(compare) for compare in body["compare"]) and not self._is_reserved(body)
+        responses = [self._operation(operation) for operation in body.get("success" if is_success else "failure", ())]
+        return (
+            self._reply(succeeded=is_success, responses=responses) if is_success else self._reply(responses=responses)
+        )
 
     def _is_reserved(self, body: dict[str, Any]) -> bool:
-        """For somebody else than the one who makes this request."""
+        """Return whether a transaction would create the reserved key with another value than the reserved one."""
         if self.reserved is None or body["compare"][0]["target"] != "CREATE":
             return False
         put = body["success"][0].get("request_put", {"key": "", "value": ""})
@@ -223,8 +272,8 @@ class SimulatedEtcd:
         return self._reply(ID=name, TTL=str(body["TTL"]))
 
     def _lease_keepalive(self, body: dict[str, Any]) -> dict[str, Any]:
-        ttl, ends = self._state.leases.get(body["ID"], (0, 0.0))
-        if ends <= self.kernel.now:  # also if it has ended and is still listed
+        ttl, expires_at = self._state.leases.get(body["ID"], (0, 0.0))
+        if expires_at <= self.kernel.now:  # also if it has expired and is still listed
             return {"result": {"ID": body["ID"]}}
         self._state.leases[body["ID"]] = ttl, self.kernel.now + ttl
         return {"result": {"ID": body["ID"], "TTL": str(ttl)}}
@@ -237,7 +286,16 @@ class SimulatedEtcd:
             stream.send(event)
 
     def watch(self, client: str, node: str, since: int) -> WatchStream:
-        """All changes from that revision on."""
+        """Open a watch on all keys.
+
+        Args:
+            client: The node that watches.
+            node: The etcd node that serves the watch.
+            since: The first revision to deliver.
+
+        Returns:
+            The stream of past and future changes from that revision on.
+        """
         stream = WatchStream(self, client, node)
         self._streams.append(stream)
         for _, event in self.events[self._forgotten :]:
@@ -246,12 +304,22 @@ class SimulatedEtcd:
         return stream
 
     def forget(self, stream: WatchStream) -> None:
+        """Stop sending changes to a watch.
+
+        Args:
+            stream: The watch, which may already be closed.
+        """
         if stream in self._streams:
             self._streams.remove(stream)
 
 
 class EtcdRequestError(Exception):
-    """etcd says no: the HTTP status and the answer."""
+    """etcd has rejected a request.
+
+    Attributes:
+        status: The HTTP status.
+        body: The body of the response.
+    """
 
     def __init__(self, status: int, body: dict[str, Any]) -> None:
         super().__init__(body)
@@ -260,7 +328,13 @@ class EtcdRequestError(Exception):
 
 @dataclass
 class Reply:
-    """An HTTP answer, as far as Patroni reads it."""
+    """An HTTP response, with the attributes that Patroni reads.
+
+    Attributes:
+        data: The body.
+        status: The HTTP status.
+        headers: The headers by name.
+    """
 
     data: bytes
     status: int = 200
@@ -268,7 +342,13 @@ class Reply:
 
 
 class WatchStream(urllib3.response.HTTPResponse):
-    """The answer to a watch: chunks without end."""
+    """The response to a watch: an endless stream of chunks.
+
+    Args:
+        etcd: The cluster that is watched.
+        client: The node that watches.
+        node: The etcd node that serves the watch.
+    """
 
     def __init__(self, etcd: SimulatedEtcd, client: str, node: str) -> None:
         self._etcd, self._client, self._node = etcd, client, node
@@ -278,17 +358,23 @@ class WatchStream(urllib3.response.HTTPResponse):
         self._broken = False
 
     def send(self, event: dict[str, Any]) -> None:
+        """Queue an event, and deliver it if possible.
+
+        Args:
+            event: The change of one key, in etcd's JSON format.
+        """
         self._sent.append(json.dumps({"result": self._etcd._reply(events=[event])}).encode())
         self.deliver()
 
     def deliver(self) -> None:
-        """TCP holds back what does not arrive, and the node what it does not know yet."""
+        """Deliver the queued events, unless the etcd node is outside the majority or cannot reach the client."""
         if self._sent and self._node in self._etcd.majority and self._etcd.network.arrives(self._node, self._client):
             self._chunks += self._sent
             self._sent.clear()
             self._etcd.kernel.later(WATCH_SECONDS, self._news.set)
 
     def read_chunked(self, *_: Any, **__: Any) -> Generator[bytes, None, None]:
+        """Stand in for ``HTTPResponse.read_chunked``."""
         while True:
             while self._chunks:
                 yield self._chunks.popleft()
@@ -303,18 +389,24 @@ class WatchStream(urllib3.response.HTTPResponse):
     sock = property(lambda self: self)
 
     def shutdown(self, *_: Any) -> None:
+        """Stand in for ``socket.shutdown``."""
         self._broken = True
         self._etcd.forget(self)
         self._news.set()
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Stand in for ``HTTPResponse.close``; there is nothing to close."""
 
     release_conn = close
 
 
 class Http:
-    """``urllib3.PoolManager``, as Patroni's etcd client uses it from that node."""
+    """A stub for ``urllib3.PoolManager``, as Patroni's etcd client uses it.
+
+    Args:
+        etcd: The cluster that receives the requests.
+        node: The node on which the client runs.
+    """
 
     def __init__(self, etcd: SimulatedEtcd, node: str) -> None:
         self.etcd, self.node = etcd, node
@@ -322,20 +414,21 @@ class Http:
         self._connected: set[str] = set()
 
     def clear(self) -> None:
+        """Stand in for ``PoolManager.clear``."""
         self._connected.clear()
 
     def urlopen(self, method: str, url: str, body: str = "{}", timeout: Any = None, retries: int = 0, **_: Any) -> Any:
-        """Raises ``urllib3.exceptions.HTTPError`` after all retries."""
+        """Stand in for ``PoolManager.urlopen``; raise ``urllib3.exceptions.HTTPError`` after the last retry."""
         address = urlparse(url)
         node, path = self.etcd.network.names[address.hostname or ""], address.path
         connect, total = _seconds(timeout)
         if path.endswith("/watch"):
             total = connect
-        for left in reversed(range(retries + 1)):
+        for retries_left in reversed(range(retries + 1)):
             try:
                 return self._once(node, path, json.loads(body or "{}"), connect, total)
             except OSError as error:
-                if not left:
+                if not retries_left:
                     raise urllib3.exceptions.HTTPError(str(error)) from error
         raise AssertionError(retries)
 
@@ -360,7 +453,7 @@ class Http:
 
 
 def _seconds(timeout: Any) -> tuple[float, float]:
-    """For the connection, and for everything."""
+    """Return the connect timeout and the total timeout, in seconds."""
     if not isinstance(timeout, urllib3.Timeout):
         return float(timeout), float(timeout)
     connect: Any = timeout._connect  # for a watch, Patroni puts a time-out into a time-out

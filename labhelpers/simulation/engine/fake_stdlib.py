@@ -1,9 +1,9 @@
-"""What Patroni's modules get where they import the outside world: clock, threads, dice, files, processes, drivers.
+"""Stubs for the modules through which Patroni reaches the outside world: time, threads, files, processes, drivers.
 
-**Invariants.** Nothing here decides anything for Patroni. And nothing of Patroni's gets out: a person's configuration
-may name scripts, a data directory or a watchdog device, and none of them is touched.
+**Invariants.** Nothing here makes a decision for Patroni. Nothing that Patroni does has a real effect: a user's
+configuration may name scripts, a data directory or a watchdog device, and none of them is touched.
 
-Each stand-in asks the fiber that calls it for its process, so that simulations do not share a state.
+Each stub gets its process from the calling fiber, so that simulations share no state.
 """
 
 from __future__ import annotations
@@ -25,29 +25,38 @@ from typing import Any
 import urllib3
 from greenlet import GreenletExit, getcurrent
 
-from labhelpers.simulation.engine.postgres import DATA, ConnectionLostError, Said
-from labhelpers.simulation.engine.scheduler import OURS, START, Condition, Event, Fiber, Lock, Process
+from labhelpers.simulation.engine.postgres import DATA, CommandResult, ConnectionLostError
+from labhelpers.simulation.engine.scheduler import INTERNAL_ERRORS, START, Condition, Event, Fiber, Lock, Process
 
 
 def here() -> Process:
-    """The process whose fiber runs."""
+    """Return the simulated process of the running fiber.
+
+    Raises:
+        RuntimeError: The caller is not a fiber.
+    """
     process = getattr(getcurrent(), "process", None)
     if process is None:
         raise RuntimeError("Patroni's code runs in fibers only")
     return process
 
 
-def changed(module: types.ModuleType, **names: Any) -> types.ModuleType:
-    """A module of its own with the same contents, but for these names."""
+def patched_module(module: types.ModuleType, **names: Any) -> types.ModuleType:
+    """Return a copy of a module in which some names are replaced.
+
+    Args:
+        module: The real module, which stays unchanged.
+        **names: The replacements.
+    """
     copy = types.ModuleType(module.__name__)
     vars(copy).update(vars(module) | names)
     return copy
 
 
-# Time, threads, dice
+# Time, threads, random numbers
 
 
-def _kernels(kind: Any, **options: Any) -> Callable[[], Any]:
+def _scheduler_factory(kind: Any, **options: Any) -> Callable[[], Any]:
     return lambda: kind(here().kernel, **options)
 
 
@@ -67,7 +76,7 @@ class _Thread:
 
 
 class _Future:
-    """What a thread of a pool will return."""
+    """A stub for ``concurrent.futures.Future``."""
 
     def __init__(self, call: Callable[..., Any], arguments: Iterable[Any]) -> None:
         self._result: Any = None
@@ -95,12 +104,12 @@ class _Pool:
         return _Future(call, arguments)
 
     def close(self, **_: Any) -> None:
-        """It has nothing to end."""
+        """Do nothing: the pool has no threads to stop."""
 
     join = shutdown = close
 
 
-class _Dice:
+class _Random:
     """The module ``random``, with the run's own seed."""
 
     def __getattr__(self, name: str) -> Any:
@@ -113,42 +122,42 @@ class _Dice:
 
 
 class _Log:
-    """One of Patroni's loggers. Its lines are kept by the kernel, each with its place in Patroni's source.
+    """A stub for ``logging.Logger`` that stores each line in the scheduler, with its place in Patroni's source.
 
-    Patroni survives any exception of its own and logs it. In a simulation it means that a stand-in is wrong: an error,
-    and never an outcome.
+    Patroni logs and survives any unexpected exception. In a simulation, such an exception means that a stub is wrong,
+    so it is reported as an error and never as an outcome.
     """
 
     def __init__(self, name: str = "") -> None:
         self.name = name
 
-    def _say(self, text: Any, *arguments: Any, depth: int = 1, **_: Any) -> None:
+    def _record(self, text: Any, *arguments: Any, depth: int = 1, **_: Any) -> None:
         frame, process = sys._getframe(depth), getattr(getcurrent(), "process", None)
         if process is not None:
-            said = str(text) % arguments if arguments else str(text)
+            message = str(text) % arguments if arguments else str(text)
             file = frame.f_code.co_filename.rpartition(f"{os.sep}patroni{os.sep}")[2].replace(os.sep, "/")
-            process.kernel.said.append((process.kernel.now, process.name, said, f"{file}:{frame.f_lineno}"))
+            process.kernel.log_lines.append((process.kernel.now, process.name, message, f"{file}:{frame.f_lineno}"))
 
-    info = warning = error = critical = fatal = _say
+    info = warning = error = critical = fatal = _record
 
     def debug(self, *_: Any, **__: Any) -> None:
-        """Nobody reads it."""
+        """Discard the message."""
 
     def log(self, level: int, text: Any, *arguments: Any, **_: Any) -> None:
         if level >= logging.INFO:
-            self._say(text, *arguments, depth=2)
+            self._record(text, *arguments, depth=2)
 
     def exception(self, text: Any, *arguments: Any, **_: Any) -> None:
         error = sys.exc_info()[1]
-        self._say(f"{text} (%r)", *arguments, error, depth=2)
-        if error is not None and (isinstance(error, OURS) or "nexpected exception" in str(text)):
+        self._record(f"{text} (%r)", *arguments, error, depth=2)
+        if error is not None and (isinstance(error, INTERNAL_ERRORS) or "nexpected exception" in str(text)):
             here().kernel.note(error)
 
 
 # Files and processes
 
 
-class _Absent:
+class _NoFiles:
     """A module whose functions find no file."""
 
     def __getattr__(self, name: str) -> Any:
@@ -167,24 +176,29 @@ def _is_file(path: str) -> bool:
 
 
 def nothing(*_: Any, **__: Any) -> None:
-    """Done, and without effect."""
+    """Accept any arguments and do nothing."""
 
 
 def _is_directory(path: str) -> bool:
     return path == DATA and _is_file(f"{DATA}/PG_VERSION")
 
 
-class _Os(_Absent):
-    """The module ``os``: a node has the few files that its PostgreSQL shows, and what is written is gone."""
+class _Os(_NoFiles):
+    """A stub for ``os``: a node has only the few files of its simulated PostgreSQL, and writes are discarded."""
 
     name, sep, devnull = "posix", "/", "/dev/null"
     chmod = close = makedirs = remove = rename = unlink = staticmethod(nothing)
     fdopen = staticmethod(lambda *_: io.StringIO())
-    path = changed(
+    path = patched_module(
         posixpath,
-        isfile=_is_file, isdir=_is_directory, exists=lambda path: _is_file(path) or _is_directory(path),
-        islink=lambda _: False, realpath=posixpath.normpath, abspath=posixpath.normpath, expanduser=posixpath.normpath,
-    )  # fmt: skip
+        isfile=_is_file,
+        isdir=_is_directory,
+        exists=lambda path: _is_file(path) or _is_directory(path),
+        islink=lambda _: False,
+        realpath=posixpath.normpath,
+        abspath=posixpath.normpath,
+        expanduser=posixpath.normpath,
+    )
 
     @property
     def environ(self) -> dict[str, str]:
@@ -207,34 +221,34 @@ class _Os(_Absent):
 
 
 def open_file(path: str, mode: str = "r", **_: Any) -> io.StringIO:
-    """``open``; what is written is gone."""
+    """Stand in for ``open``; whatever is written is discarded."""
     text = "" if "r" not in mode else here().context["postgres"].file(path)
     if text is None:
         raise FileNotFoundError(path)
     return io.StringIO(text)
 
 
-def _run(command: Sequence[str]) -> Said:
+def _run(command: Sequence[str]) -> CommandResult:
     return here().context["postgres"].command(command)
 
 
 class _Command:
-    """``subprocess.Popen`` and ``psutil.Popen``"""
+    """A stub for ``subprocess.Popen`` and ``psutil.Popen``."""
 
     def __init__(self, command: Sequence[str], **_: Any) -> None:
-        self._said: Said = (-15, "", "")
+        self._result: CommandResult = (-15, "", "")
         self._fiber: Fiber = here().spawn(self._work, command)
 
     def _work(self, command: Sequence[str]) -> None:
-        self._said = _run(command)
+        self._result = _run(command)
 
     def communicate(self, _: Any = None) -> tuple[bytes, bytes]:
         self.wait()
-        return self._said[1].encode(), self._said[2].encode()
+        return self._result[1].encode(), self._result[2].encode()
 
     def wait(self, _: Any = None) -> int:
         self._fiber.done.wait()
-        return self._said[0]
+        return self._result[0]
 
     def is_running(self) -> bool:
         return not self._fiber.done.is_set()
@@ -245,32 +259,32 @@ class _Command:
     kill = terminate
 
     def suspend(self) -> None:
-        """It is killed next."""
+        """Do nothing: Patroni kills the process next."""
 
     def children(self, **_: Any) -> list[Any]:
         return []
 
 
 class _ProcessError(Exception):
-    """``psutil.Error``"""
+    """A stub for ``psutil.Error``."""
 
 
 class _TimeoutExpiredError(_ProcessError):
-    """``psutil.TimeoutExpired``"""
+    """A stub for ``psutil.TimeoutExpired``."""
 
 
-def _quoted(name: str) -> Any:
-    """``psycopg.sql.Identifier``"""
+def _identifier(name: str) -> Any:
+    """Stand in for ``psycopg.sql.Identifier``."""
     return types.SimpleNamespace(as_string=lambda _: '"' + name.replace('"', '""') + '"')
 
 
-_FUTURES = changed(concurrent.futures, ThreadPoolExecutor=_Pool, as_completed=list)
+_FUTURES = patched_module(concurrent.futures, ThreadPoolExecutor=_Pool, as_completed=list)
 MODULES: dict[str, Any] = {
     "concurrent": types.SimpleNamespace(futures=_FUTURES),
     "concurrent.futures": _FUTURES,
     "importlib.resources": types.SimpleNamespace(files=lambda _: types.SimpleNamespace(iterdir=tuple)),
-    "logging": changed(logging, getLogger=_Log),
-    "multiprocessing": _Absent(),
+    "logging": patched_module(logging, getLogger=_Log),
+    "multiprocessing": _NoFiles(),
     "multiprocessing.connection": types.SimpleNamespace(Connection=object),
     "multiprocessing.pool": types.SimpleNamespace(ThreadPool=_Pool),
     "os": _Os(),
@@ -284,31 +298,32 @@ MODULES: dict[str, Any] = {
     ),
     "psycopg": types.SimpleNamespace(
         Error=ConnectionLostError, DatabaseError=ConnectionLostError, OperationalError=ConnectionLostError,
-        ProgrammingError=ConnectionLostError, connect=lambda _, **where: here().context["postgres"].connect(**where),
-        sql=types.SimpleNamespace(Identifier=_quoted),
+        ProgrammingError=ConnectionLostError, connect=lambda _, **params: here().context["postgres"].connect(**params),
+        sql=types.SimpleNamespace(Identifier=_identifier),
     ),
     "psycopg.conninfo": types.SimpleNamespace(conninfo_to_dict=None),
     "psycopg2": None,
-    "random": _Dice(),
+    "random": _Random(),
     "shutil": types.SimpleNamespace(move=nothing, rmtree=lambda _: here().context["postgres"].wipe()),
     "signal": types.SimpleNamespace(SIGHUP=1, SIGTERM=15, signal=nothing),
-    "socket": changed(socket, getaddrinfo=_Absent._refuse),
+    "socket": patched_module(socket, getaddrinfo=_NoFiles._refuse),
     "subprocess": types.SimpleNamespace(
         PIPE=None, STDOUT=None, Popen=_Command, call=lambda command, **_: _run(command)[0],
         check_output=lambda command, **_: _run(command)[1].encode(),
     ),
     "tempfile": types.SimpleNamespace(mkstemp=lambda **_: (0, "")),
-    "threading": changed(
+    "threading": patched_module(
         threading,
-        Thread=_Thread, Event=_kernels(Event), Lock=_kernels(Lock), RLock=_kernels(Lock, again=True),
-        Condition=_kernels(Condition), stack_size=nothing,
+        Thread=_Thread, Event=_scheduler_factory(Event), Lock=_scheduler_factory(Lock),
+        RLock=_scheduler_factory(Lock, reentrant=True), Condition=_scheduler_factory(Condition), stack_size=nothing,
         current_thread=lambda: types.SimpleNamespace(ident=id(getcurrent())),
     ),
-    "time": changed(time, time=lambda: here().kernel.now, sleep=lambda seconds: here().kernel.sleep(seconds)),
-    "urllib3": changed(urllib3, util=types.SimpleNamespace(connection=types.SimpleNamespace())),
+    "time": patched_module(time, time=lambda: here().kernel.now, sleep=lambda seconds: here().kernel.sleep(seconds)),
+    "urllib3": patched_module(urllib3, util=types.SimpleNamespace(connection=types.SimpleNamespace())),
 }  # fmt: skip
-"""By the name that Patroni imports; None: it is not installed.
+"""The stub for each module name that Patroni imports. None makes the module appear not to be installed.
 
-``importlib.resources`` has the rules for PostgreSQL's own parameters, which nobody checks here. ``urllib3`` is the real
-one, with its own place for the function that Patroni replaces there for the whole process.
+``importlib.resources`` would supply the validation rules for PostgreSQL's parameters, which are not checked here.
+``urllib3`` is the real module, except for a private namespace for the function that Patroni would otherwise replace for
+the whole process.
 """

@@ -1,4 +1,4 @@
-"""A database node: PostgreSQL and the real Patroni, from its first line to its last."""
+"""A simulated PostgreSQL node, on which the real Patroni daemon runs from start-up to exit."""
 
 from __future__ import annotations
 
@@ -18,21 +18,28 @@ from labhelpers.simulation.engine import patroni_stubs
 from labhelpers.simulation.engine.etcd import Http, Reply, SimulatedEtcd
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.postgres import DATA, Server
-from labhelpers.simulation.engine.scheduler import OURS, Fiber, Process, Scheduler
+from labhelpers.simulation.engine.scheduler import INTERNAL_ERRORS, Fiber, Process, Scheduler
 
 SCOPE = "simulated"
 RESET_SECONDS = (30.0, 90.0)
-"""Until a machine that its watchdog has reset runs its services again."""
+"""The range of the time from a watchdog reset until the machine's services start again."""
 LOAD_SECONDS = (0.5, 1.5)
-"""Until Python has loaded Patroni."""
+"""The range of the time that Python takes to load Patroni."""
 
-patroni_stubs.put_in()
+patroni_stubs.install()
 
 
 class SimulatedNode:
-    """``own``: what stands in the member's own configuration. ``device``: whether the machine has a watchdog."""
+    """One member's machine, with its Patroni and its PostgreSQL.
 
-    def __init__(self, etcd: SimulatedEtcd, name: str, own: Mapping[str, Any], device: bool = False) -> None:
+    Args:
+        etcd: The cluster's DCS, whose scheduler and network the node shares.
+        name: The member's name.
+        local_config: The member's local configuration.
+        device: Whether the machine has a watchdog device.
+    """
+
+    def __init__(self, etcd: SimulatedEtcd, name: str, local_config: Mapping[str, Any], device: bool = False) -> None:
         self.kernel: Scheduler = etcd.kernel
         self.network: Network = etcd.network
         self.name, self.device = name, device
@@ -44,33 +51,35 @@ class SimulatedNode:
         self._former_api: Any = None
         self._power_cuts = 0
         self._http = Http(etcd, name)
-        self._config = _configuration(etcd, name, own)
+        self._config = _configuration(etcd, name, local_config)
         self._main: Fiber
 
     def start(self) -> None:
-        """``systemctl start patroni``"""
+        """Start Patroni, like ``systemctl start patroni``."""
         self._former_api = self.api
         self.patroni = Process(self.kernel, self.name)
         self.patroni.context = {
-            "node": self, "postgres": self.server, "http": self._http,
+            "node": self,
+            "postgres": self.server,
+            "http": self._http,
             "environ": {"PATRONI_CONFIGURATION": json.dumps(self._config)},
-        }  # fmt: skip
+        }
         self._main = self.patroni.spawn(self._run)
 
     def _run(self) -> None:
         try:
             with suppress(SystemExit, PatroniFatalException):
                 abstract_main(Patroni, "")
-        except EtcdConnectionFailed as error:  # it ends a real Patroni too, at its start: docs/surprises.md
-            self.kernel.said.append((self.kernel.now, self.name, repr(error), "dcs/etcd.py"))
+        except EtcdConnectionFailed as error:  # a real Patroni also exits on this at start-up: docs/surprises.md
+            self.kernel.log_lines.append((self.kernel.now, self.name, repr(error), "dcs/etcd.py"))
         self.patroni.kill()
 
     def stop(self) -> None:
-        """``systemctl stop patroni``, which stops PostgreSQL too."""
+        """Stop Patroni and its PostgreSQL, like ``systemctl stop patroni``."""
         self.kernel.signal(self._main, SystemExit())
 
     def restart(self) -> None:
-        """``systemctl restart patroni``"""
+        """Restart Patroni, like ``systemctl restart patroni``."""
 
         def start_once_stopped() -> None:
             if self.patroni.dead:
@@ -82,18 +91,23 @@ class SimulatedNode:
         start_once_stopped()
 
     def power_off(self) -> None:
-        """Everything on the machine ends at once, its watchdog too."""
+        """Kill all processes on the machine at once, and cancel its watchdog."""
         self._power_cuts += 1
         self.patroni.kill()
         self.postgres.kill()
 
     def later(self, seconds: float, call: Callable[[], object]) -> None:
-        """Have it called then, unless the machine has lost its power meanwhile."""
-        before = self._power_cuts
-        self.kernel.later(seconds, lambda: self._power_cuts == before and call())
+        """Schedule a call, which is cancelled if the machine loses power first.
+
+        Args:
+            seconds: The delay in virtual time.
+            call: The function to call.
+        """
+        power_cuts = self._power_cuts
+        self.kernel.later(seconds, lambda: self._power_cuts == power_cuts and call())
 
     def reset(self) -> None:
-        """The machine starts again, without a warning."""
+        """Reset the machine without warning, as a watchdog does."""
         self.power_off()
         self.network.off.add(self.name)
         self.later(self.kernel.random.uniform(*RESET_SECONDS), self._boot_after_reset)
@@ -103,7 +117,7 @@ class SimulatedNode:
         self.boot()
 
     def boot(self) -> None:
-        """The machine has its power again; Patroni starts, and then its PostgreSQL."""
+        """Boot the machine: Patroni starts, and then starts PostgreSQL."""
         self.server.crash()
         self.postgres = self.server.process = Process(self.kernel, self.name)
         self.start()
@@ -111,57 +125,103 @@ class SimulatedNode:
     # The REST API, as far as Patroni's members ask each other
 
     def ask(
-        self, member: str, method: str = "GET", endpoint: str | None = None, data: Any = None, timeout: float = 10,
-        retries: int = 0, **_: Any,
-    ) -> Reply:  # fmt: skip
-        """One member's request to another. urllib3 tries a POST again only if it could not connect."""
+        self,
+        member: str,
+        method: str = "GET",
+        endpoint: str | None = None,
+        data: Any = None,
+        timeout: float = 10,
+        retries: int = 0,
+        **_: Any,
+    ) -> Reply:
+        """Send a request to another member's REST API.
+
+        As in urllib3, a POST is retried only if the connection could not be made.
+
+        Args:
+            member: The name of the member to ask.
+            method: The HTTP method.
+            endpoint: The path; ``patroni`` by default.
+            data: The request's body, as parsed JSON.
+            timeout: The time limit for each attempt, in seconds.
+            retries: The number of attempts after the first.
+
+        Returns:
+            The member's response.
+
+        Raises:
+            OSError: The last attempt was refused or timed out.
+        """
         peer = self.nodes[member]
         name = f"do_{method.upper()}_{(endpoint or 'patroni').strip('/')}"
-        for left in reversed(range(retries + 1)):
+        for retries_left in reversed(range(retries + 1)):
             try:
                 return self.network.request(
                     self.name, peer.patroni, peer.name, lambda: peer.answer(name, data), timeout, timeout
                 )
             except OSError as error:
-                if not left or (method.upper() == "POST" and str(error) == "no answer"):
+                if not retries_left or (method.upper() == "POST" and str(error) == "no answer"):
                     raise
         raise AssertionError(retries)
 
     def answer(self, name: str, data: Any) -> Reply:
-        """What Patroni's own method of that name answers."""
+        """Handle a request to this member's REST API with Patroni's own handler.
+
+        Args:
+            name: The name of the handler's method, such as ``do_GET_patroni``.
+            data: The request's body, as parsed JSON.
+
+        Returns:
+            The handler's response.
+
+        Raises:
+            ConnectionRefusedError: Patroni is not listening yet.
+        """
         if self.api is self._former_api:  # this Patroni does not listen yet
             raise ConnectionRefusedError(f"{self.name} refused")
         request = patroni_stubs.ApiRequest(self.api, data)
         try:
             getattr(request, name)()
-        except OURS as error:  # whoever asks takes it for a member that does not answer
+        except INTERNAL_ERRORS as error:  # the caller would mistake it for an unreachable member
             self.kernel.note(error)
             raise
         return request.reply
 
 
-_DECISIONS = (
-    "use_pg_rewind", "remove_data_directory_on_rewind_failure", "remove_data_directory_on_diverged_timelines",
-)  # fmt: skip
-"""What decides something in the section ``postgresql``."""
+_POSTGRESQL_SETTINGS = (
+    "use_pg_rewind",
+    "remove_data_directory_on_rewind_failure",
+    "remove_data_directory_on_diverged_timelines",
+)
+"""The settings in the ``postgresql`` section that affect Patroni's decisions."""
 
 
 def member_data(name: str, leads: bool) -> dict[str, Any]:
-    """What a running member has told the DCS of itself."""
+    """Return the value of a running member's key in the DCS.
+
+    Args:
+        name: The member's name.
+        leads: Whether the member is the primary.
+    """
     return {
         "conn_url": f"postgres://{host(name)}:5432/postgres", "api_url": f"http://{host(name)}:8008/patroni",
         "state": "running", "role": "primary" if leads else "replica", "version": __version__,
     }  # fmt: skip
 
 
-def _configuration(etcd: SimulatedEtcd, name: str, own: Mapping[str, Any]) -> dict[str, Any]:
-    """The member's own settings, with this simulation's places. Passwords, scripts and paths are left out."""
-    kept = {key: deepcopy(value) for key, value in own.items() if key in ("tags", "watchdog")}
+def _configuration(etcd: SimulatedEtcd, name: str, local_config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a member's configuration with simulated addresses, and without the user's passwords, scripts and paths."""
+    sections = {key: deepcopy(value) for key, value in local_config.items() if key in ("tags", "watchdog")}
     address = {"listen": f"{host(name)}:5432", "connect_address": f"{host(name)}:5432"}
     rest = {"listen": f"{host(name)}:8008", "connect_address": f"{host(name)}:8008"}
-    postgresql = {key: value for key, value in (own.get("postgresql") or {}).items() if key in _DECISIONS}
+    postgresql = {
+        key: value for key, value in (local_config.get("postgresql") or {}).items() if key in _POSTGRESQL_SETTINGS
+    }
     return {
-        **kept, "name": name, "scope": SCOPE, "restapi": rest,
-        "etcd3": {"hosts": [f"{host(each)}:2379" for each in etcd.nodes]},
+        **sections,
+        "name": name,
+        "scope": SCOPE,
+        "restapi": rest,
+        "etcd3": {"hosts": [f"{host(node)}:2379" for node in etcd.nodes]},
         "postgresql": {**postgresql, **address, "data_dir": DATA, "authentication": {"superuser": {}}},
-    }  # fmt: skip
+    }

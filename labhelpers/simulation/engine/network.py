@@ -1,4 +1,4 @@
-"""Which node reaches which other, and how a request fails if it does not arrive."""
+"""The simulated network: which nodes reach each other, and how a request fails if its packets are dropped."""
 
 from __future__ import annotations
 
@@ -9,23 +9,38 @@ from urllib.parse import quote
 from labhelpers.simulation.engine.scheduler import Event, Process, Scheduler
 
 DELAY_SECONDS = (0.001, 0.008)
-"""A request and its answer, on an ordinary network."""
+"""The range of the time for a request and its response on an ordinary network."""
 
 
 def host(node: str) -> str:
-    """The node's name as it stands in an address: whatever a person calls it, Patroni can read it there."""
+    """Return a node's host name, quoted so that Patroni can parse it in a URL.
+
+    Args:
+        node: The node's name, which may contain any character.
+    """
     return quote(node, safe="").lower()
 
 
 def address(node: str) -> str:
-    """Another way to name it."""
+    """Return a second host name for a node, which stands for its IP address.
+
+    Args:
+        node: The node's name.
+    """
     return f"{host(node)}.address"
 
 
 class Network:
-    """``cuts``: pairs (from, to) between which no packet arrives. ``off``: nodes without power.
+    """The links between the simulated machines.
 
-    ``names``: the node behind each host and each address.
+    Args:
+        kernel: The scheduler of the run.
+        nodes: The names of all machines.
+
+    Attributes:
+        names: The node behind each host name and each address.
+        cuts: The (source, destination) pairs between which packets are dropped.
+        off: The nodes without power.
     """
 
     def __init__(self, kernel: Scheduler, nodes: Iterable[str]) -> None:
@@ -34,31 +49,64 @@ class Network:
         self.cuts: set[tuple[str, str]] = set()
         self.off: set[str] = set()
 
-    def arrives(self, one: str, other: str) -> bool:
-        """Whether packets go from one to the other."""
-        return one == other or not ({one, other} & self.off or (one, other) in self.cuts)
+    def arrives(self, source: str, destination: str) -> bool:
+        """Return whether packets get through in one direction.
 
-    def only_arrives(self, one: str, other: str) -> bool:
-        """Whether they go that way, and none come back."""
-        return self.arrives(one, other) and not self.arrives(other, one)
+        Args:
+            source: The sending node.
+            destination: The receiving node.
+        """
+        return source == destination or not ({source, destination} & self.off or (source, destination) in self.cuts)
 
-    def hears(self, one: str, other: str) -> bool:
-        """Whether they go both ways."""
-        return self.arrives(one, other) and self.arrives(other, one)
+    def only_arrives(self, source: str, destination: str) -> bool:
+        """Return whether packets get through in one direction, but not back.
+
+        Args:
+            source: The sending node.
+            destination: The receiving node.
+        """
+        return self.arrives(source, destination) and not self.arrives(destination, source)
+
+    def hears(self, node: str, peer: str) -> bool:
+        """Return whether packets get through in both directions.
+
+        Args:
+            node: One end of the link.
+            peer: The other end.
+        """
+        return self.arrives(node, peer) and self.arrives(peer, node)
 
     def request(
-        self, source: str, server: Process, node: str, answer: Callable[[], Any], connect: float, total: float,
+        self,
+        source: str,
+        server: Process,
+        node: str,
+        answer: Callable[[], Any],
+        connect: float,
+        total: float,
         connected: bool = False,
-    ) -> Any:  # fmt: skip
-        """Have ``answer`` called by a fiber of the server, and wait for its result.
+    ) -> Any:
+        """Send a request to a server, and wait for the response.
+
+        Args:
+            source: The client's node.
+            server: The process that handles the request in a new fiber.
+            node: The server's node.
+            answer: The handler. An exception that it raises is raised in the client.
+            connect: The timeout for a new connection, in seconds.
+            total: The timeout for the whole request, in seconds.
+            connected: Whether a connection is already open.
+
+        Returns:
+            The result of ``answer``.
 
         Raises:
-            ConnectionRefusedError: nothing listens there.
-            TimeoutError: no answer in time: ``connect`` seconds for a new connection, ``total`` for all.
+            ConnectionRefusedError: The server's process is dead.
+            TimeoutError: There is no response in time.
         """
-        begun = self.kernel.now
+        started_at = self.kernel.now
         if not self.hears(source, node):
-            if connected and self.arrives(source, node):  # it is done, but the answer does not come back
+            if connected and self.arrives(source, node):  # it is executed, but the response is lost
                 server.spawn(answer)
             self.kernel.sleep(total if connected else min(connect, total))
             raise TimeoutError("no answer" if connected else "no route")
@@ -66,7 +114,7 @@ class Network:
         if server.dead:
             raise ConnectionRefusedError(f"{node} refused")
         result: list[tuple[bool, Any]] = []
-        arrived = Event(self.kernel)
+        response_event = Event(self.kernel)
 
         def serve() -> None:
             try:
@@ -74,12 +122,12 @@ class Network:
             except Exception as error:
                 result.append((False, error))
             if self.hears(source, node):
-                arrived.set()
+                response_event.set()
 
         server.spawn(serve)
-        if not arrived.wait(total - (self.kernel.now - begun)):
+        if not response_event.wait(total - (self.kernel.now - started_at)):
             raise TimeoutError("no answer")
-        good, value = result[0]
-        if not good:
+        is_success, value = result[0]
+        if not is_success:
             raise value
         return value

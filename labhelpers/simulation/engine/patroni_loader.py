@@ -1,13 +1,13 @@
-"""Imports Patroni a second time, as ``simulated_patroni``: the same files, with stand-ins for the outside world.
+"""Imports a second copy of Patroni as ``simulated_patroni``, whose access to the outside world is replaced by stubs.
 
-Why a second time: a simulation needs other clocks, threads and files in Patroni's modules, and the process may use the
-first copy for real (its settings, its validation). That one stays as it is, and each import of ours that names
-``simulated_patroni`` says which one is meant.
+A simulation needs other clocks, threads and files in Patroni's modules, while the process may also use the real Patroni
+(for its settings and its validation). The real one stays unchanged, and the name in each import says which copy is
+meant.
 
 Python's documented way to give a module other built-in functions is its global name ``__builtins__``
-(https://docs.python.org/3/library/functions.html#exec). So its ``import`` statements find the stand-ins of
-:mod:`labhelpers.simulation.engine.fake_stdlib`, and its ``open`` no real file. This needs no list of Patroni's modules,
-and therefore also holds for its next version.
+(https://docs.python.org/3/library/functions.html#exec). With it, the copy's ``import`` statements find the stubs of
+``fake_stdlib``, and its ``open`` finds no real file. This needs no list of Patroni's modules, and therefore also works
+for its next version.
 """
 
 from __future__ import annotations
@@ -24,23 +24,24 @@ from typing import Any
 NAME = "simulated_patroni"
 
 
-def _import(name: str, globals_: Any = None, locals_: Any = None, wanted: Sequence[str] = (), level: int = 0) -> Any:
-    """``__import__``, as the copy's modules see it. ``wanted``: the names in ``from … import …``."""
+def _import(name: str, globals_: Any = None, locals_: Any = None, fromlist: Sequence[str] = (), level: int = 0) -> Any:
+    """Stand in for ``__import__`` in the copy's modules."""
     from labhelpers.simulation.engine.fake_stdlib import MODULES
 
     if level == 0:
         top = name.partition(".")[0]
         if top == "patroni":
             name = NAME + name.removeprefix("patroni")
-        elif (found := name if wanted else top) in MODULES:
-            if MODULES[found] is None:
+        elif (module_name := name if fromlist else top) in MODULES:
+            if MODULES[module_name] is None:
                 raise ImportError(f"no {name} in a simulation", name=name)
-            return MODULES[found]
-    return builtins.__import__(name, globals_, locals_, wanted, level)
+            return MODULES[module_name]
+    return builtins.__import__(name, globals_, locals_, fromlist, level)
 
 
 class _Loader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
+        """Execute the module with the replaced ``__import__`` and ``open``."""
         from labhelpers.simulation.engine.fake_stdlib import open_file
 
         vars(module)["__builtins__"] = {**vars(builtins), "__import__": _import, "open": open_file}
@@ -49,18 +50,21 @@ class _Loader(SourceFileLoader):
 
 class _Finder(MetaPathFinder):
     def find_spec(self, name: str, path: Sequence[str] | None, _: ModuleType | None = None) -> ModuleSpec | None:
+        """Find a module of the copy in the files of the real Patroni."""
         if name.partition(".")[0] != NAME:
             return None
         real = PathFinder.find_spec("patroni" + name.removeprefix(NAME), path)
         if real is None or real.origin is None:
             return None
         return spec_from_file_location(
-            name, real.origin, loader=_Loader(name, real.origin),
+            name,
+            real.origin,
+            loader=_Loader(name, real.origin),
             submodule_search_locations=real.submodule_search_locations,
-        )  # fmt: skip
+        )
 
 
 def make_importable() -> None:
     """Let ``import simulated_patroni`` find the copy. Nothing is imported yet."""
     if not any(isinstance(finder, _Finder) for finder in sys.meta_path):
-        sys.meta_path.insert(0, _Finder())  # before the one that finds the files without our loader
+        sys.meta_path.insert(0, _Finder())  # before the standard finder, which would not use our loader

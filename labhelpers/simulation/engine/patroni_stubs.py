@@ -1,7 +1,7 @@
-"""Every part of Patroni that a simulation replaces, beside the modules of the outside world (:mod:`.fake_stdlib`).
+"""Stubs for the classes and functions of Patroni that a simulation replaces. ``fake_stdlib`` replaces its imports.
 
-**The rule.** Replace what is outside Patroni, never a decision. Each line of :data:`REPLACED` is one more thing that a
-new version can break: :func:`put_in` then names it, and so does ``tests/simulation``.
+**The rule.** Replace what is outside Patroni, never a decision. A new version of Patroni can break any entry of
+``REPLACED``; ``install`` then names the entry, and so does ``tests/simulation``.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from labhelpers.simulation.engine.postgres import VERSION, Server
 
 
 class StubBrokenError(Exception):
-    """The installed Patroni no longer has what a stand-in replaces."""
+    """The installed Patroni lacks something that a stub replaces."""
 
 
 class _Quiet:
-    """Something of which most ``parts`` have nothing to do here."""
+    """A base for stubs whose methods named in ``parts`` do nothing."""
 
     parts: frozenset[str] = frozenset()
 
@@ -56,7 +56,7 @@ class _Slots(_Quiet):
 
 
 class _Settings(_Quiet):
-    """``ConfigHandler``, which writes PostgreSQL's files: what matters is whom it follows, and for whom it waits."""
+    """A stub for ``ConfigHandler``, which writes PostgreSQL's files; it sets only upstream and synchronous standbys."""
 
     parts = frozenset({
         "check_directories", "load_current_server_parameters", "reload_config", "replace_pg_hba", "replace_pg_ident",
@@ -70,7 +70,7 @@ class _Settings(_Quiet):
     def __init__(self, postgresql: Any, config: dict[str, Any]) -> None:
         self._config = config
         self._server: Server = here().context["postgres"]
-        self._written: str | None = None
+        self._written_upstream: str | None = None
         postgresql.connection_string = f"postgres://{config['connect_address']}/postgres"
         postgresql.proxy_url = None
         postgresql.connection_pool.conn_kwargs = {"port": "5432"}
@@ -83,14 +83,14 @@ class _Settings(_Quiet):
 
     @property
     def synchronous_standby_names(self) -> str | None:
-        """What a person has configured, without Patroni's synchronous mode."""
+        """The value that the user has configured, regardless of Patroni's synchronous mode."""
         return (self.get("parameters") or {}).get("synchronous_standby_names")
 
     def write_pgpass(self, _: Any) -> dict[str, str]:
         return {}
 
-    def format_dsn(self, where: dict[str, Any]) -> str:
-        return f"host={where['host']}"
+    def format_dsn(self, params: dict[str, Any]) -> str:
+        return f"host={params['host']}"
 
     def recovery_conf_exists(self) -> bool:
         return self._server.standby
@@ -102,14 +102,17 @@ class _Settings(_Quiet):
         return member.name if member else ""
 
     def write_recovery_conf(self, name: str) -> None:
-        self._server.standby, self._server.follows, self._written = True, name, name
+        self._server.standby, self._server.follows, self._written_upstream = True, name, name
 
     def check_recovery_conf(self, member: Any) -> tuple[bool, bool]:
-        """Whether it must change, and whether this needs a restart. At first it must, as after a change of leader: then
-        Patroni checks in each round whether it has diverged, until it can log in at the leader."""
+        """Return whether the recovery configuration must change, and whether that needs a restart.
+
+        At first it must change, as after a change of leader. Patroni then checks in each HA loop cycle whether the
+        member has diverged, until it can log in to the leader.
+        """
         if not self._server.standby:
             return True, True
-        return self.build_recovery_params(member) != self._written, False
+        return self.build_recovery_params(member) != self._written_upstream, False
 
     def set_synchronous_standby_names(self, value: str | None) -> bool | None:
         if (value or "") == self._server.standby_names:
@@ -119,7 +122,7 @@ class _Settings(_Quiet):
 
 
 class _Postmaster(PostmasterProcess):
-    """The node's simulated server, as long as it is not started again."""
+    """A stub for ``PostmasterProcess``, valid until the node's simulated server is started again."""
 
     def __init__(self, server: Server) -> None:
         self._server, self._start = server, server.starts
@@ -139,7 +142,7 @@ class _Postmaster(PostmasterProcess):
         return self._server.runs and self._server.starts == self._start
 
     def signal_stop(self, mode: str, *_: Any) -> bool | None:
-        """None: it is not over yet."""
+        """Begin to stop the server; return True if it has already stopped, otherwise None."""
         if not self.is_running():
             return True
         self._server.stop(mode)
@@ -151,9 +154,9 @@ class _Postmaster(PostmasterProcess):
 
     def wait(self, timeout: float | None = None) -> None:
         kernel = self._server.kernel
-        until = None if timeout is None else kernel.now + timeout
+        deadline = None if timeout is None else kernel.now + timeout
         while self.is_running():
-            if until is not None and kernel.now >= until:
+            if deadline is not None and kernel.now >= deadline:
                 raise MODULES["psutil"].TimeoutExpired(timeout)
             kernel.sleep(0.05)
 
@@ -168,7 +171,7 @@ vars(global_config).pop("_GlobalConfig__config", None)
 
 
 class _GlobalConfig(_RealGlobalConfig):
-    """``global_config`` is one object for a whole process: here each member has its own."""
+    """A ``global_config`` with separate state for each member; Patroni has one object for the whole process."""
 
     _GlobalConfig__config = property(
         lambda _: here().context.setdefault("global_config", {}),
@@ -185,12 +188,12 @@ class _Api(RestApiServer):
         here().context["node"].api = self
 
     def start(self) -> None:
-        """It is reachable as soon as it is there."""
+        """Do nothing: the API is reachable as soon as it exists."""
 
     shutdown = start
 
     def reload_config(self, _: Any) -> None:
-        """Neither its address nor its certificate changes."""
+        """Do nothing: neither the address nor the certificate changes."""
 
     def reload_local_certificate(self) -> bool:
         return False
@@ -200,7 +203,15 @@ class _Api(RestApiServer):
 
 
 class ApiRequest(RestApiHandler):
-    """One request to the REST API, answered by Patroni's own methods ``do_GET_patroni`` and so on."""
+    """One request to the REST API, handled by Patroni's own methods such as ``do_GET_patroni``.
+
+    Args:
+        server: The API of the member that is asked.
+        body: The request's body, as parsed JSON.
+
+    Attributes:
+        reply: The response; status 500 until the handler has written one.
+    """
 
     def __init__(self, server: RestApiServer, body: Any = None) -> None:
         self.server, self._body = server, body
@@ -210,9 +221,11 @@ class ApiRequest(RestApiHandler):
         return self._body
 
     def write_response(self, status_code: int, body: str, *_: Any, headers: Any = None, **__: Any) -> None:
+        """Stand in for ``RestApiHandler.write_response``."""
         self.reply = Reply(body.encode(), status_code, headers or {})
 
     def send_error(self, code: int, *_: Any, **__: Any) -> None:
+        """Stand in for ``BaseHTTPRequestHandler.send_error``."""
         self.reply = Reply(b"", code)
 
 
@@ -223,21 +236,21 @@ class _Request:
         self._node = here().context["node"]
 
     def reload_config(self, _: Any) -> None:
-        """The certificate does not change."""
+        """Do nothing: the certificate does not change."""
 
-    def __call__(self, member: Any, *arguments: Any, **more: Any) -> Reply:
-        return self._node.ask(member.name, *arguments, **more)
+    def __call__(self, member: Any, *arguments: Any, **options: Any) -> Reply:
+        return self._node.ask(member.name, *arguments, **options)
 
 
 class _Watchdog(WatchdogBase):
-    """The device of a machine that has one: without a keepalive in time, the machine resets."""
+    """A watchdog device, which resets the machine unless it gets a keepalive in time."""
 
     is_running = False
     is_healthy = True
 
     def __init__(self) -> None:
         self._node = here().context["node"]
-        self._timeout, self._kept = 60, 0
+        self._timeout, self._generation = 60, 0
 
     def open(self) -> None:
         self.is_running = True
@@ -245,12 +258,12 @@ class _Watchdog(WatchdogBase):
 
     def close(self) -> None:
         self.is_running = False
-        self._kept += 1
+        self._generation += 1
 
     def keepalive(self) -> None:
-        self._kept += 1
-        kept = self._kept
-        self._node.later(self._timeout, lambda: self._kept == kept and self._node.reset())
+        self._generation += 1
+        generation = self._generation
+        self._node.later(self._timeout, lambda: self._generation == generation and self._node.reset())
 
     def has_set_timeout(self) -> bool:
         return True
@@ -272,7 +285,7 @@ class _NoWatchdog(NullWatchdog):
 
 
 class _Set(set[Any]):
-    """``set`` where Patroni takes its order for chance: it tries the etcd nodes in that order."""
+    """A ``set`` whose order depends on the seed. Patroni tries the etcd nodes in a set's arbitrary order."""
 
     def __iter__(self) -> Any:
         return iter(getcurrent().process.kernel.random.sample(sorted(super().__iter__()), len(self)))
@@ -293,18 +306,22 @@ REPLACED: dict[str, Any] = {
     "dcs.etcd3.PatroniEtcd3Client.http": property(lambda _: here().context["http"], nothing),
     "dcs.etcd3.PatroniEtcd3Client.__del__": nothing,
 }
-"""By the name in Patroni."""
+"""The stubs, by the dotted name of what they replace in Patroni."""
 SINCE_4_1 = {
     "thread_pool.configure_global_pool": nothing,
     "thread_pool.get_executor": MODULES["multiprocessing.pool"].ThreadPool,
 }
 PARTS_SINCE_4_1 = {"pg_replication_slots_query"}
 _ADDED = {"set", "http"}
-"""These names hide others: built-in ones, and those of an instance."""
+"""The names that Patroni does not define: they shadow a built-in and an instance attribute."""
 
 
-def put_in() -> None:
-    """Replace all of them. Raises :class:`StubBrokenError`."""
+def install() -> None:
+    """Replace the parts of ``simulated_patroni`` by their stubs.
+
+    Raises:
+        StubBrokenError: The installed Patroni lacks one of these parts.
+    """
     for path, stand_in in REPLACED.items():
         _replace(path, stand_in)
     if importlib.util.find_spec(f"{NAME}.thread_pool"):

@@ -1,7 +1,7 @@
-"""PostgreSQL as Patroni sees it: a postmaster, a few commands, a few statements, three files.
+"""A simulated PostgreSQL server, as Patroni sees it: a postmaster, a few commands and statements, and three files.
 
-**Invariant.** It answers only what Patroni asks. A command or a statement that it does not know is an error of the
-simulation, also where Patroni would survive it. There are no rows and no pages: its WAL is a position on a timeline.
+**Invariant.** It implements only what Patroni uses. An unknown command or statement is an error of the simulation, even
+where Patroni would survive it. There are no rows and no pages: the WAL is a position on a timeline.
 """
 
 from __future__ import annotations
@@ -21,71 +21,87 @@ DATA = "/data"
 """The data directory, on each node."""
 SYSTEM = "7000000000000000001"
 RECORD_BYTES = 200
-"""What a commit, or a checkpoint, adds to the WAL."""
+"""The amount of WAL that a commit or a checkpoint writes."""
 START_LSN = 1 << 40
 WAL_SENDER_TIMEOUT_SECONDS = 60.0
 """https://www.postgresql.org/docs/17/runtime-config-replication.html"""
 STATUS_SECONDS = 10.0
-"""``wal_receiver_status_interval``, on the same page: a standby that receives nothing reports so often."""
+"""``wal_receiver_status_interval``, on the same page: the interval between an idle standby's reports."""
 START_SECONDS = (0.2, 0.8)
 RECOVERY_SECONDS = (1.0, 3.5)
-"""After a crash. Measured on the lab: it is the machine's, not Patroni's."""
+"""The range of the time for crash recovery, measured on the lab. It depends on the machine, not on Patroni."""
 STOP_SECONDS = (0.1, 0.4)
 CHECKPOINT_SECONDS = 0.1
 PROMOTE_SECONDS = (0.1, 0.5)
 REWIND_SECONDS = 2.0
 COPY_SECONDS = 5.0
-ANSWER_SECONDS = 3.0
-"""How long Patroni, and pg_isready, wait for a PostgreSQL that hangs."""
+RESPONSE_TIMEOUT_SECONDS = 3.0
+"""The time for which Patroni and pg_isready wait for a PostgreSQL that hangs."""
 
-Said = tuple[int, str, str]
-"""What a command returns: its status, its output, its errors."""
+CommandResult = tuple[int, str, str]
+"""A command's exit status, standard output and standard error."""
 Line = tuple[int, int, str]
-"""One line of a timeline's history: the timeline before, where it ended, and why."""
+"""One line of a timeline history file: the parent timeline, the LSN at which it ended, and the reason."""
 
 
 class ConnectionLostError(Exception):
-    """``psycopg.OperationalError``"""
+    """A stub for ``psycopg.OperationalError``."""
 
     diag = SimpleNamespace(sqlstate="08006")
 
 
 class Server:
-    """One data directory and its postmaster, if it runs. ``lsn``: the end of its WAL, in bytes."""
+    """One data directory and its postmaster, if it runs.
+
+    Args:
+        kernel: The scheduler of the run.
+        network: The network that carries replication and remote connections.
+        name: The member's name.
+        process: The simulated process in which the server runs.
+
+    Attributes:
+        lsn: The end of the server's WAL, in bytes.
+    """
 
     def __init__(self, kernel: Scheduler, network: Network, name: str, process: Process) -> None:
         self.kernel, self.network, self.name, self.process = kernel, network, name, process
         self.servers: Mapping[str, Server] = {}
-        """All of the cluster, by their member's name."""
+        """All servers of the cluster, by member name."""
         self.runs = self.accepts = self.stops = self.empty = False
         self.state = "shut down"
-        """As ``pg_controldata`` names it."""
+        """The cluster state, as ``pg_controldata`` prints it."""
         self.standby = True
         self.follows = ""
         self.timeline, self.lsn = 1, START_LSN
         self.history: tuple[Line, ...] = ()
         self.standby_names = ""
         self.senders: dict[str, tuple[int, float]] = {}
-        """By standby: the position that it confirmed, and when."""
+        """The last LSN that each standby confirmed, and the time of that confirmation."""
         self.starts = 0
         self._checkpoint_timeline = 1
-        # What is wrong with it
+        # The effects of faults
         self.bytes_per_second: int | None = None
-        """How much WAL arrives from the server that it follows, if the link is slow."""
+        """The rate at which WAL arrives from the upstream server, if the link is slow."""
         self.bytes_behind = 0
-        """How far it stays behind that server."""
+        """The constant lag behind the upstream server."""
         self.writes_per_second = 0
-        """How many bytes of WAL it writes beside its clients' commits, while it is a primary."""
+        """The bytes of WAL per second that a primary writes in addition to its clients' commits."""
         self.replays = True
         self.copy_may_end = True
         self.logs_in = True
-        """Whether the other members let it in, as Patroni needs before it rewinds it."""
+        """True if this member can log in to the others, which Patroni needs for a rewind."""
         self._received_at = 0.0
 
     def become(self, timeline: int, of: int, bytes_behind: int = 0) -> None:
-        """Put it on a timeline of a cluster that is on the timeline ``of``. On an older one, it has diverged."""
-        forks = [START_LSN - RECORD_BYTES * (of - each) for each in range(of)]
-        self.history = tuple((each, forks[each], "no recovery target specified") for each in range(1, timeline))
+        """Set the server's initial timeline, history and position.
+
+        Args:
+            timeline: The server's timeline. If it is older than the cluster's, the server has diverged.
+            of: The cluster's timeline.
+            bytes_behind: The constant lag behind the upstream server.
+        """
+        forks = [START_LSN - RECORD_BYTES * (of - number) for number in range(of)]
+        self.history = tuple((number, forks[number], "no recovery target specified") for number in range(1, timeline))
         self.timeline = self._checkpoint_timeline = timeline
         self.lsn, self.bytes_behind = START_LSN - bytes_behind, bytes_behind
 
@@ -93,15 +109,16 @@ class Server:
 
     @property
     def up(self) -> bool:
-        """Whether it answers now."""
+        """True if the server responds now."""
         return self.runs and self.accepts and self.process.runs and self.name not in self.network.off
 
     @property
     def writable(self) -> bool:
+        """True if the server is a primary that responds."""
         return self.up and not self.standby and self.state == "in production"
 
     def _later(self, seconds: float, call: Callable[[], None]) -> None:
-        """Unless it is stopped, or its machine is frozen or off."""
+        """Schedule a call, which is dropped if the server stops or restarts, and delayed while it is frozen."""
         start = self.starts
 
         def work() -> None:
@@ -112,6 +129,7 @@ class Server:
         self.process.spawn(work)
 
     def start(self) -> None:
+        """Start the postmaster, which accepts connections after a delay that includes any crash recovery."""
         seconds = self.kernel.random.uniform(*START_SECONDS)
         if self.state in ("in production", "in archive recovery"):
             seconds += self.kernel.random.uniform(*RECOVERY_SECONDS)
@@ -123,7 +141,11 @@ class Server:
         self.state = "in archive recovery" if self.standby else "in production"
 
     def stop(self, mode: str) -> None:
-        """As ``pg_ctl stop``. A primary first delivers its last WAL, and waits for standbys that do not answer."""
+        """Stop like ``pg_ctl stop``. A primary first sends its last WAL, and waits for unresponsive standbys.
+
+        Args:
+            mode: The shutdown mode. ``immediate`` acts like a crash; any other is a clean shutdown.
+        """
         self.accepts, self.stops = False, True
         if mode == "immediate":
             return self._later(0.05, self.crash)
@@ -141,11 +163,12 @@ class Server:
         return self.crash()
 
     def crash(self) -> None:
-        """Also ``kill -9``: pg_control keeps the state of a running server."""
+        """End the postmaster at once, like ``kill -9``: pg_control keeps its state."""
         self.runs = self.accepts = self.stops = False
         self.senders.clear()
 
     def promote(self) -> None:
+        """End recovery and switch to a new timeline, as soon as replay is not paused."""
         if not self.replays:  # the process that would end the recovery is stopped
             return self._later(0.5, self.promote)
         if self.standby:
@@ -158,7 +181,11 @@ class Server:
     # Files and commands
 
     def file(self, path: str) -> str | None:
-        """The text of a file in its data directory; None: there is none."""
+        """Return the text of a file in the data directory, or None if it does not exist.
+
+        Args:
+            path: The file's path, of which only the last component counts.
+        """
         name = path.rpartition("/")[2]
         if self.empty:
             return None
@@ -169,57 +196,72 @@ class Server:
         return "" if name == "pg_control" else None
 
     def _history(self) -> str:
-        return "\n".join(f"{timeline}\t{_written(lsn)}\t{why}" for timeline, lsn, why in self.history)
+        return "\n".join(f"{timeline}\t{_lsn_text(lsn)}\t{why}" for timeline, lsn, why in self.history)
 
-    def command(self, command: Sequence[str]) -> Said:
-        """Run one of PostgreSQL's commands. A person's own script succeeds at once, and does nothing."""
+    def command(self, command: Sequence[str]) -> CommandResult:
+        """Run one of PostgreSQL's programs. A user's own script succeeds at once and does nothing.
+
+        Args:
+            command: The program's path and its arguments.
+
+        Returns:
+            The exit status, standard output and standard error.
+        """
         name, *arguments = command[0].rpartition("/")[2], *command[1:]
-        known = {
+        handlers = {
             "pg_isready": self._is_ready, "pg_ctl": self._control, "pg_controldata": self._control_data,
             "pg_waldump": self._dump, "pg_rewind": self._rewind, "pg_basebackup": self._copy, "postgres": self._single,
         }  # fmt: skip
-        if name not in known and name.startswith("pg_"):
+        if name not in handlers and name.startswith("pg_"):
             self._unknown(" ".join(command))
-        return known.get(name, lambda _: (0, "", ""))(arguments)
+        return handlers.get(name, lambda _: (0, "", ""))(arguments)
 
-    def _unknown(self, asked: str) -> None:
-        self.kernel.problems.append(f"the simulated PostgreSQL does not know: {asked}")
+    def _unknown(self, request: str) -> None:
+        self.kernel.problems.append(f"the simulated PostgreSQL does not know: {request}")
 
-    def _is_ready(self, _: Sequence[str]) -> Said:
+    def _is_ready(self, _: Sequence[str]) -> CommandResult:
         if not self.process.runs:
-            self.kernel.sleep(ANSWER_SECONDS)
+            self.kernel.sleep(RESPONSE_TIMEOUT_SECONDS)
         return (0 if self.accepts else 1) if self.runs and self.process.runs else 2, "", ""
 
-    def _control(self, arguments: Sequence[str]) -> Said:
+    def _control(self, arguments: Sequence[str]) -> CommandResult:
         if arguments[0] == "promote":
             self._later(self.kernel.random.uniform(*PROMOTE_SECONDS), self.promote)
         return 0, "", ""
 
-    def _control_data(self, _: Sequence[str]) -> Said:
-        begins = self.lsn - RECORD_BYTES * (self.state == "shut down")  # the shutdown checkpoint is the last record
-        location = _written(begins)
-        return 0, "\n".join([
-            f"Database system identifier: {SYSTEM}",
-            f"Database cluster state: {self.state}",
-            f"Latest checkpoint location: {location}",
-            f"Latest checkpoint's TimeLineID: {self._checkpoint_timeline}",
-            f"Minimum recovery ending location: {location}",
-            f"Min recovery ending loc's timeline: {self.timeline}",
-            "wal_log_hints setting: on",
-        ]), ""  # fmt: skip
+    def _control_data(self, _: Sequence[str]) -> CommandResult:
+        checkpoint_lsn = self.lsn - RECORD_BYTES * (
+            self.state == "shut down"
+        )  # the shutdown checkpoint is the last record
+        location = _lsn_text(checkpoint_lsn)
+        return (
+            0,
+            "\n".join(
+                [
+                    f"Database system identifier: {SYSTEM}",
+                    f"Database cluster state: {self.state}",
+                    f"Latest checkpoint location: {location}",
+                    f"Latest checkpoint's TimeLineID: {self._checkpoint_timeline}",
+                    f"Minimum recovery ending location: {location}",
+                    f"Min recovery ending loc's timeline: {self.timeline}",
+                    "wal_log_hints setting: on",
+                ]
+            ),
+            "",
+        )
 
-    def _dump(self, arguments: Sequence[str]) -> Said:
-        """``pg_waldump`` from the shutdown checkpoint, which is the last record."""
+    def _dump(self, arguments: Sequence[str]) -> CommandResult:
+        """Imitate ``pg_waldump`` from the shutdown checkpoint, which is the last record."""
         start, count = (arguments[arguments.index(option) + 1] for option in ("-s", "-n"))
         high, low = start.split("/")
         end = f"{high}/{int(low, 16) + RECORD_BYTES:X}"
-        where = f"lsn: {high}/{low:0>8}, prev {high}/{low:0>8}"
-        record = f"rmgr: XLOG len (rec/tot): 114/ 114, tx: 0, {where}, desc: CHECKPOINT_SHUTDOWN"
+        position = f"lsn: {high}/{low:0>8}, prev {high}/{low:0>8}"
+        record = f"rmgr: XLOG len (rec/tot): 114/ 114, tx: 0, {position}, desc: CHECKPOINT_SHUTDOWN"
         error = f"error in WAL record at {start}: invalid record length at {end}: expected at least 24, got 0"
         return 0, record, "" if count == "1" else f"pg_waldump: error: {error}"
 
-    def _single(self, arguments: Sequence[str]) -> Said:
-        if "--single" in arguments:  # recovers and ends
+    def _single(self, arguments: Sequence[str]) -> CommandResult:
+        if "--single" in arguments:  # recovers and exits
             self.kernel.sleep(self.kernel.random.uniform(*RECOVERY_SECONDS))
             self.state, self._checkpoint_timeline = "shut down", self.timeline
         return 0, "", ""
@@ -228,29 +270,29 @@ class Server:
         [host] = re.findall(r"host=(\S+)", " ".join(arguments))
         return self.servers[self.network.names[host]]
 
-    def _rewind(self, arguments: Sequence[str]) -> Said:
+    def _rewind(self, arguments: Sequence[str]) -> CommandResult:
         if "--help" in arguments:
             return 0, "", ""
-        return self._take_over(self._source(arguments), REWIND_SECONDS)
+        return self._copy_data_from(self._source(arguments), REWIND_SECONDS)
 
-    def _copy(self, arguments: Sequence[str]) -> Said:
+    def _copy(self, arguments: Sequence[str]) -> CommandResult:
         source = self._source(arguments)
         while not self.copy_may_end and self._hears(source):
             self.kernel.sleep(1.0)
-        return self._take_over(source, COPY_SECONDS)
+        return self._copy_data_from(source, COPY_SECONDS)
 
     def _hears(self, source: Server) -> bool:
         return source.up and self.network.hears(self.name, source.name)
 
-    def _take_over(self, source: Server, seconds: float) -> Said:
-        """Get the source's data, which takes a while and fails if it is lost."""
-        ends = self.kernel.now + seconds
+    def _copy_data_from(self, source: Server, seconds: float) -> CommandResult:
+        """Copy the source's data, which takes ``seconds`` and fails if the connection is lost."""
+        finish_at = self.kernel.now + seconds
         while self._hears(source):
-            if self.kernel.now >= ends:
+            if self.kernel.now >= finish_at:
                 self.timeline, self.lsn, self.history = source.timeline, source.lsn, source.history
                 self.state, self.empty = "shut down in recovery", False
                 return 0, "", ""
-            self.kernel.sleep(min(1.0, ends - self.kernel.now))
+            self.kernel.sleep(min(1.0, finish_at - self.kernel.now))
         return 1, "", f"lost the connection to {source.name}"
 
     def wipe(self) -> None:
@@ -260,25 +302,32 @@ class Server:
     # Replication
 
     def _receive(self, source: Server, ends: bool = False) -> None:
-        """Get the WAL that is missing, if it may and can. ``ends``: the source sends its last WAL."""
+        """Receive the missing WAL from the source, if possible. ``ends``: the source is sending its last WAL."""
         sends = source.runs and (source.accepts or ends) and source.process.runs
         if not (
-            self.up and self.standby and self.follows == source.name and sends
+            self.up
+            and self.standby
+            and self.follows == source.name
+            and sends
             and self.network.hears(self.name, source.name)
-        ):  # fmt: skip
+        ):
             return
         if self.diverged(source):
             return
         elapsed, self._received_at = self.kernel.now - self._received_at, self.kernel.now
-        missing = max(source.lsn - self.bytes_behind - self.lsn, 0)
+        missing_bytes = max(source.lsn - self.bytes_behind - self.lsn, 0)
         if self.bytes_per_second is not None:
-            missing = min(missing, int(elapsed * self.bytes_per_second))
-        self.lsn += missing
+            missing_bytes = min(missing_bytes, int(elapsed * self.bytes_per_second))
+        self.lsn += missing_bytes
         self.timeline, self.history = source.timeline, source.history
         source.senders[self.name] = self.lsn, self.kernel.now
 
     def diverged(self, source: Server) -> bool:
-        """Whether it has WAL that the source does not have."""
+        """Return whether this server has WAL that another one does not have.
+
+        Args:
+            source: The server to follow.
+        """
         ends = {timeline: lsn for timeline, lsn, _ in source.history} | {source.timeline: source.lsn}
         return self.lsn > ends.get(self.timeline, 0)
 
@@ -288,30 +337,32 @@ class Server:
                 other._receive(self, ends=True)
 
     def replicate(self) -> None:
-        """Deliver to all standbys, and drop the connections that are gone."""
+        """Send WAL to all standbys, and drop the replication connections that are lost."""
         for other in self.servers.values():
             if other is not self:
                 other._receive(self)
         self._drop_lost()
 
     def _drop_lost(self) -> None:
-        for name, (_, heard) in list(self.senders.items()):
-            other = self.servers[name]
-            gone = not other.runs or other.follows != self.name
-            overdue = self.kernel.now - heard - WAL_SENDER_TIMEOUT_SECONDS
-            if overdue > 0 and other.up and self.network.only_arrives(name, self.name):
+        for name, (_, confirmed_at) in list(self.senders.items()):
+            standby = self.servers[name]
+            is_gone = not standby.runs or standby.follows != self.name
+            overdue = self.kernel.now - confirmed_at - WAL_SENDER_TIMEOUT_SECONDS
+            if overdue > 0 and standby.up and self.network.only_arrives(name, self.name):
                 overdue -= self._last_report_seconds
-            if (gone and self.network.hears(self.name, name)) or overdue > 0:
+            if (is_gone and self.network.hears(self.name, name)) or overdue > 0:
                 del self.senders[name]
 
     @cached_property
     def _last_report_seconds(self) -> float:
-        """How long after a cut in one direction it still hears a standby. One more report gets through, unless TCP is
-        already repeating the one before."""
+        """The time for which a standby is still heard after a one-way network partition.
+
+        One more status report gets through, unless TCP is already retransmitting the previous one.
+        """
         return self.kernel.random.choice((0.0, STATUS_SECONDS))
 
     def commit(self) -> int:
-        """The position of a commit that is acknowledged at once; 0: none is."""
+        """Return the LSN of a new commit, or 0 if the server does not acknowledge it at once."""
         if not self.writable:
             return 0
         self.lsn += RECORD_BYTES
@@ -319,21 +370,32 @@ class Server:
         return self.lsn if self._confirmed() else 0
 
     def _confirmed(self) -> bool:
-        """Whether enough synchronous standbys have everything."""
+        """Return whether enough synchronous standbys have confirmed all WAL."""
         if not self.standby_names:
             return True
-        wanted = _parsed(self.standby_names)
-        names = [name for name in self.senders if wanted.has_star or name in wanted.members]
-        return sum(self.senders[name][0] >= self.lsn for name in names) >= wanted.num
+        sync_config = _parse_standby_names(self.standby_names)
+        names = [name for name in self.senders if sync_config.has_star or name in sync_config.members]
+        return sum(self.senders[name][0] >= self.lsn for name in names) >= sync_config.num
 
     # Connections
 
     def connect(self, host: str | None = None, **_: Any) -> Connection:
-        """``psycopg.connect``, from this server's node. Raises :class:`ConnectionLostError`."""
+        """Stand in for ``psycopg.connect`` on this server's node; raise ``ConnectionLostError`` on failure."""
         return Connection(self, self.servers[self.network.names[host]] if host else self)
 
     def answer(self, sql: str, start: int) -> list[tuple[Any, ...]]:
-        """Rows, for a connection that was opened when the server had been started so often."""
+        """Execute a statement.
+
+        Args:
+            sql: One of the statements that Patroni sends.
+            start: The value of ``starts`` when the connection was opened.
+
+        Returns:
+            The rows of the result.
+
+        Raises:
+            ConnectionLostError: The server has stopped or restarted since then.
+        """
         if not self.accepts or self.starts != start:
             raise ConnectionLostError("server closed the connection unexpectedly")
         if "pg_is_in_recovery() THEN 0" in sql:
@@ -361,17 +423,21 @@ class Server:
         return tuple(values[column] for column in columns)
 
     def _values(self) -> dict[str, Any]:
-        """What Patroni's two large queries ask for, by the words of :data:`_COLUMNS`."""
+        """Return the values for Patroni's two large queries, keyed by the values of ``_COLUMNS``."""
         source = self.servers.get(self.follows)
         streams = self.standby and source is not None and self.name in source.senders
-        wanted = _parsed(self.standby_names)
+        sync_config = _parse_standby_names(self.standby_names)
         senders = [
             {
-                "pid": 1000 + number, "application_name": name, "write_lsn": lsn, "flush_lsn": lsn, "replay_lsn": lsn,
-                "sync_state": _sync_state(name, wanted),
+                "pid": 1000 + number,
+                "application_name": name,
+                "write_lsn": lsn,
+                "flush_lsn": lsn,
+                "replay_lsn": lsn,
+                "sync_state": _sync_state(name, sync_config),
             }
             for number, (name, (lsn, _)) in enumerate(sorted(self.senders.items()))
-        ]  # fmt: skip
+        ]
         return {
             "started": str(self.starts), "senders": senders, "timeline": 0 if self.standby else self.timeline,
             "written": 0 if self.standby else self.lsn, "received": self.lsn, "paused": not self.replays,
@@ -380,8 +446,8 @@ class Server:
         }  # fmt: skip
 
 
-def _written(lsn: int) -> str:
-    """``0/2FAF080``"""
+def _lsn_text(lsn: int) -> str:
+    """Return an LSN in PostgreSQL's notation, such as ``0/2FAF080``."""
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
@@ -393,12 +459,12 @@ _COLUMNS = {
     "''": "", "0": "0", "restore_command": "null", "timestamp": "null", "slot_name": "null", "conninfo": "null",
     "NULL": "null",
 }  # fmt: skip
-"""What a column of Patroni's queries is, by the first of these texts in it. The queries differ between versions."""
+"""The value for a column of Patroni's queries, chosen by the first key that it contains. Queries vary by version."""
 
 
 @cache
 def _columns(sql: str) -> tuple[str, ...]:
-    """What a query asks for. Raises :class:`LookupError` for a column that is not known."""
+    """Return the names of the values that a query selects; raise ``LookupError`` for an unknown column."""
     columns, depth = [""], 0
     for character in sql.removeprefix("SELECT "):
         depth += (character == "(") - (character == ")")
@@ -408,27 +474,35 @@ def _columns(sql: str) -> tuple[str, ...]:
             break
         else:
             columns[-1] += character
-    known = [next((name for text, name in _COLUMNS.items() if text in column), None) for column in columns]
-    if None in known:
-        raise LookupError(f"a new column: {columns[known.index(None)]}")
-    return tuple(name for name in known if name is not None)
+    names = [next((name for text, name in _COLUMNS.items() if text in column), None) for column in columns]
+    if None in names:
+        raise LookupError(f"a new column: {columns[names.index(None)]}")
+    return tuple(name for name in names if name is not None)
 
 
 @cache
-def _parsed(standby_names: str) -> Any:
+def _parse_standby_names(standby_names: str) -> Any:
     from simulated_patroni.postgresql.sync import parse_sync_standby_names
 
     return parse_sync_standby_names(standby_names)
 
 
-def _sync_state(name: str, wanted: Any) -> str:
-    if wanted.sync_type == "off" or not (wanted.has_star or name in wanted.members):
+def _sync_state(name: str, sync_config: Any) -> str:
+    if sync_config.sync_type == "off" or not (sync_config.has_star or name in sync_config.members):
         return "async"
-    return "quorum" if wanted.sync_type == "quorum" else "sync"
+    return "quorum" if sync_config.sync_type == "quorum" else "sync"
 
 
 class Connection:
-    """A connection to this node's PostgreSQL, or to another node's."""
+    """A stub for ``psycopg.Connection``, to the local PostgreSQL or to another node's.
+
+    Args:
+        source: The server on the client's node.
+        server: The server to connect to.
+
+    Raises:
+        ConnectionLostError: The connection is refused or times out, or the login fails.
+    """
 
     def __init__(self, source: Server, server: Server) -> None:
         self.closed = 0
@@ -438,8 +512,8 @@ class Connection:
         self._start = self._ask(self._accepted)
 
     def _accepted(self) -> int:
-        if self._server.stops:  # nobody takes the connection any more, and nobody refuses it yet
-            self._server.kernel.sleep(ANSWER_SECONDS)
+        if self._server.stops:  # during shutdown, the connection is neither accepted nor refused
+            self._server.kernel.sleep(RESPONSE_TIMEOUT_SECONDS)
             raise ConnectionLostError("timeout expired")
         if not self._server.accepts:
             raise ConnectionLostError("connection refused")
@@ -453,40 +527,47 @@ class Connection:
             return answer()
         try:
             return server.network.request(
-                source.name, server.process, server.name, answer, ANSWER_SECONDS, ANSWER_SECONDS
+                source.name, server.process, server.name, answer, RESPONSE_TIMEOUT_SECONDS, RESPONSE_TIMEOUT_SECONDS
             )
         except OSError as error:
             raise ConnectionLostError(str(error)) from error
 
     @contextmanager
     def cursor(self) -> Iterator[Cursor]:
+        """Stand in for ``psycopg.Connection.cursor``."""
         yield Cursor(self)
 
     def execute(self, sql: str) -> list[tuple[Any, ...]]:
-        while self._server is self._source and self._server.process.frozen:  # it hangs, and nobody gives up
+        """Stand in for ``psycopg.Connection.execute``, but return the rows."""
+        while self._server is self._source and self._server.process.frozen:  # a local query hangs without timeout
             self._server.kernel.sleep(0.1)
         return self._ask(lambda: self._server.answer(sql, self._start))
 
     def close(self) -> None:
+        """Stand in for ``psycopg.Connection.close``."""
         self.closed = 1
 
 
 class Cursor:
-    """The rows of one statement."""
+    """A stub for ``psycopg.Cursor``, which holds the rows of one statement."""
 
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
         self._rows: list[tuple[Any, ...]] = []
 
     def execute(self, sql: str | bytes, _: Any = None) -> None:
+        """Stand in for ``psycopg.Cursor.execute``."""
         self._rows = self.connection.execute(sql if isinstance(sql, str) else sql.decode())
 
     @property
     def rowcount(self) -> int:
+        """The stand-in for ``psycopg.Cursor.rowcount``."""
         return len(self._rows)
 
     def fetchall(self) -> list[tuple[Any, ...]]:
+        """Stand in for ``psycopg.Cursor.fetchall``."""
         return self._rows
 
     def fetchone(self) -> tuple[Any, ...] | None:
+        """Stand in for ``psycopg.Cursor.fetchone``."""
         return self._rows[0] if self._rows else None

@@ -1,7 +1,9 @@
-"""Virtual time and threads: one real thread, in which exactly one fiber runs at a time, chosen by time and order.
+"""A deterministic scheduler that runs simulated threads (fibers) on virtual time.
 
-**Invariants.** A fiber belongs to a :class:`Process`. A frozen process takes part in nothing until it is thawed, a
-killed one never again. The same seed gives the same order of events. Nothing here knows Patroni.
+There is one real thread, in which one fiber runs at a time, chosen by its due time and then by order of scheduling.
+
+**Invariants.** A fiber belongs to a ``Process``. A frozen process does not run until it is thawed, and a killed one
+never runs again. The same seed gives the same order of events. Nothing here depends on Patroni.
 """
 
 from __future__ import annotations
@@ -21,12 +23,20 @@ START = 1_800_000_000.0
 """The time at which each simulation begins, in seconds since 1970."""
 
 
-OURS = (AttributeError, TypeError, NameError, LookupError, AssertionError, NotImplementedError)
-"""Exceptions that an error of the simulation raises, and the outside world does not."""
+INTERNAL_ERRORS = (AttributeError, TypeError, NameError, LookupError, AssertionError, NotImplementedError)
+"""The exceptions that indicate a bug in the simulation, since the outside world does not raise them."""
 
 
 class Process:
-    """Some fibers that share a fate. ``context``: what its fibers see as their own globals."""
+    """A group of fibers that are frozen, thawed and killed together.
+
+    Args:
+        kernel: The scheduler that runs the fibers.
+        name: The name of the process's node.
+
+    Attributes:
+        context: The values that its fibers use as process-wide globals.
+    """
 
     def __init__(self, kernel: Scheduler, name: str) -> None:
         self.kernel, self.name = kernel, name
@@ -36,34 +46,61 @@ class Process:
 
     @property
     def runs(self) -> bool:
+        """True if the process is neither frozen nor dead."""
         return not (self.frozen or self.dead)
 
     def freeze(self) -> None:
+        """Suspend all fibers until ``thaw``."""
         self.frozen = True
 
     def thaw(self) -> None:
+        """Resume the fibers that became due while the process was frozen."""
         self.frozen = False
-        for fiber, ticket in self._parked:  # its threads go on in any order
+        for fiber, ticket in self._parked:  # its threads resume in random order
             self.kernel.push(self.kernel.now + self.kernel.random.uniform(0, 0.001), fiber, ticket)
         self._parked.clear()
 
     def kill(self) -> None:
+        """End the process: its fibers never run again."""
         self.dead = True
 
     def spawn(self, work: Callable[..., Any], *args: Any) -> Fiber:
-        """Run it as a thread of the process, from now on."""
+        """Start a new thread of the process at the current virtual time.
+
+        Args:
+            work: The thread's function.
+            *args: The function's arguments.
+
+        Returns:
+            The new fiber.
+        """
         fiber = Fiber(self, lambda: work(*args))
         self.kernel.fibers.append(fiber)
         self.kernel.push(self.kernel.now, fiber, fiber.ticket)
         return fiber
 
     def park(self, fiber: Fiber, ticket: int) -> None:
-        """Keep what was to run while the process is frozen."""
+        """Postpone a fiber that became due while the process is frozen.
+
+        Args:
+            fiber: The fiber to resume at ``thaw``.
+            ticket: The ticket with which it was scheduled.
+        """
         self._parked.append((fiber, ticket))
 
 
 class Fiber(greenlet):
-    """One thread of a process. It waits for something as long as its ``ticket`` stays the same."""
+    """One thread of a simulated process.
+
+    Args:
+        process: The process to which it belongs.
+        work: The thread's function.
+
+    Attributes:
+        ticket: A counter that identifies the current wait. A wake-up with another ticket is ignored.
+        interrupt: An exception to raise in the fiber when it resumes.
+        done: The event that is set when the function has ended.
+    """
 
     def __init__(self, process: Process, work: Callable[[], Any]) -> None:
         super().__init__(self._run, process.kernel.hub)
@@ -73,7 +110,7 @@ class Fiber(greenlet):
         self.done = Event(process.kernel)
 
     def _run(self) -> None:
-        """A thread's own exception ends it, and is an error of the simulation."""
+        """Run the function. An uncaught exception ends the thread and counts as an error of the simulation."""
         try:
             with suppress(GreenletExit, SystemExit):
                 self.work()
@@ -91,7 +128,11 @@ Message = tuple[float, str, str, str]
 
 
 class Scheduler:
-    """The clock, the dice, and the queue of what happens next."""
+    """The virtual clock, the random generator and the event queue of one run.
+
+    Args:
+        seed: The seed of the random generator.
+    """
 
     def __init__(self, seed: int) -> None:
         self.now = START
@@ -99,37 +140,57 @@ class Scheduler:
         self.hub = getcurrent()
         self.fibers: list[Fiber] = []
         self.problems: list[str] = []
-        """What went wrong inside, and must not be taken for an outcome."""
-        self.said: list[Message] = []
+        """The errors of the simulation itself, which must not be mistaken for an outcome."""
+        self.log_lines: list[Message] = []
         self.closed = False
         self._queue: list[tuple[float, int, Any, int]] = []
         self._order = itertools.count()
 
     def note(self, error: BaseException) -> None:
-        """An error of ours, which Patroni may survive."""
+        """Record an error of the simulation itself, which Patroni might otherwise hide.
+
+        Args:
+            error: The exception, whose traceback is added to ``problems``.
+        """
         self.problems.append("".join(traceback.format_exception(error)))
 
     # For events
 
-    def push(self, at: float, what: Any, ticket: int = 0) -> None:
-        """Have a fiber go on, or a function called, at that time."""
-        heapq.heappush(self._queue, (at, next(self._order), what, ticket))
+    def push(self, at: float, task: Any, ticket: int = 0) -> None:
+        """Schedule a fiber or a function.
+
+        Args:
+            at: The virtual time in seconds.
+            task: The fiber to resume or the function to call.
+            ticket: For a fiber, the wait that this event ends.
+        """
+        heapq.heappush(self._queue, (at, next(self._order), task, ticket))
 
     def later(self, seconds: float, call: Callable[[], Any]) -> None:
+        """Schedule a function after a delay.
+
+        Args:
+            seconds: The delay in virtual time.
+            call: The function to call.
+        """
         self.push(self.now + seconds, call)
 
     def run(self, until: float) -> None:
-        """Let everything happen up to that time."""
+        """Process the events that are due, and advance the clock.
+
+        Args:
+            until: The virtual time in seconds at which to stop.
+        """
         while self._queue and self._queue[0][0] <= until:
-            at, _, what, ticket = heapq.heappop(self._queue)
+            at, _, task, ticket = heapq.heappop(self._queue)
             self.now = max(self.now, at)
-            if not isinstance(what, Fiber):
-                what()
-            elif ticket == what.ticket and not what.process.dead and not what.dead:
-                if what.process.frozen:
-                    what.process.park(what, ticket)
+            if not isinstance(task, Fiber):
+                task()
+            elif ticket == task.ticket and not task.process.dead and not task.dead:
+                if task.process.frozen:
+                    task.process.park(task, ticket)
                 else:
-                    what.switch()
+                    task.switch()
         self.now = max(self.now, until)
 
     def close(self) -> None:
@@ -145,7 +206,14 @@ class Scheduler:
     # For fibers
 
     def block(self, until: float | None = None) -> None:
-        """Stop the current fiber until that time, or until :meth:`wake`."""
+        """Suspend the current fiber until it is woken.
+
+        Args:
+            until: The virtual time in seconds at which it resumes anyway, or None for no limit.
+
+        Raises:
+            GreenletExit: The scheduler is closed, or the caller is not a fiber.
+        """
         fiber = getcurrent()
         if self.closed or not isinstance(fiber, Fiber):
             raise GreenletExit
@@ -160,69 +228,86 @@ class Scheduler:
             raise error
 
     def waiter(self) -> Waiter:
-        """To be noted before :meth:`block`, for :meth:`wake`. It is void once the fiber waits for something else."""
+        """Return a handle with which ``wake`` ends the current fiber's next ``block``, and no later one."""
         fiber = getcurrent()
         return fiber, getattr(fiber, "ticket", 0) + 1
 
     def wake(self, waiter: Waiter) -> None:
+        """Resume a blocked fiber at the current virtual time.
+
+        Args:
+            waiter: The handle that the fiber got from ``waiter`` before it blocked.
+        """
         self.push(self.now, *waiter)
 
     def signal(self, fiber: Fiber, error: BaseException) -> None:
-        """Raise an exception where the fiber waits, as a signal handler would."""
+        """Raise an exception in a waiting fiber, as a signal handler would.
+
+        Args:
+            fiber: The fiber to interrupt.
+            error: The exception to raise.
+        """
         fiber.interrupt = error
         self.wake((fiber, fiber.ticket))
 
     def sleep(self, seconds: float) -> None:
+        """Stand in for ``time.sleep``."""
         self.block(self.now + max(seconds, 0.0))
 
 
 class Event:
-    """``threading.Event``."""
+    """A stub for ``threading.Event`` on virtual time."""
 
     def __init__(self, kernel: Scheduler) -> None:
         self._kernel, self._set = kernel, False
         self._waiting: deque[Waiter] = deque()
 
     def is_set(self) -> bool:
+        """Stand in for ``threading.Event.is_set``."""
         return self._set
 
     def set(self) -> None:
+        """Stand in for ``threading.Event.set``."""
         self._set = True
         while self._waiting:
             self._kernel.wake(self._waiting.popleft())
 
     def clear(self) -> None:
+        """Stand in for ``threading.Event.clear``."""
         self._set = False
 
     def wait(self, timeout: float | None = None) -> bool:
-        until = None if timeout is None else self._kernel.now + timeout
-        while not self._set and (until is None or self._kernel.now < until):
+        """Stand in for ``threading.Event.wait``."""
+        deadline = None if timeout is None else self._kernel.now + timeout
+        while not self._set and (deadline is None or self._kernel.now < deadline):
             self._waiting.append(self._kernel.waiter())
-            self._kernel.block(until)
+            self._kernel.block(deadline)
         return self._set
 
 
 class Lock:
-    """``threading.Lock``; with ``again``, ``threading.RLock``."""
+    """A stub for ``threading.Lock`` or, with ``reentrant``, for ``threading.RLock``."""
 
-    def __init__(self, kernel: Scheduler, again: bool = False) -> None:
-        self._kernel, self._again = kernel, again
+    def __init__(self, kernel: Scheduler, reentrant: bool = False) -> None:
+        self._kernel, self._reentrant = kernel, reentrant
         self._owner: Any = None
         self._depth = 0
         self._waiting: deque[Waiter] = deque()
 
     def acquire(self, blocking: bool = True) -> bool:
-        me = getcurrent()
-        while self._owner is not None and not (self._again and self._owner is me):
+        """Stand in for ``threading.Lock.acquire``."""
+        fiber = getcurrent()
+        while self._owner is not None and not (self._reentrant and self._owner is fiber):
             if not blocking:
                 return False
             self._waiting.append(self._kernel.waiter())
             self._kernel.block()
-        self._owner = me
+        self._owner = fiber
         self._depth += 1
         return True
 
     def release(self) -> None:
+        """Stand in for ``threading.Lock.release``."""
         self._depth -= 1
         if not self._depth:
             self._owner = None
@@ -237,10 +322,10 @@ class Lock:
 
 
 class Condition:
-    """``threading.Condition``."""
+    """A stub for ``threading.Condition`` on virtual time."""
 
     def __init__(self, kernel: Scheduler) -> None:
-        self._kernel, self._lock = kernel, Lock(kernel, again=True)
+        self._kernel, self._lock = kernel, Lock(kernel, reentrant=True)
         self._waiting: deque[Waiter] = deque()
 
     def __enter__(self) -> bool:
@@ -250,6 +335,7 @@ class Condition:
         self._lock.release()
 
     def wait(self, timeout: float | None = None) -> None:
+        """Stand in for ``threading.Condition.wait``."""
         self._waiting.append(self._kernel.waiter())
         self._lock.release()
         try:
@@ -259,6 +345,7 @@ class Condition:
                 self._lock.acquire()
 
     def notify(self, n: int = 1) -> None:
+        """Stand in for ``threading.Condition.notify``."""
         while n and self._waiting:
             self._kernel.wake(self._waiting.popleft())
             n -= 1

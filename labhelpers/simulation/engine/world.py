@@ -1,4 +1,4 @@
-"""The cluster as a whole: its machines and its clients."""
+"""The whole simulated cluster of one run: its members, etcd, network and clients."""
 
 from __future__ import annotations
 
@@ -23,40 +23,52 @@ from labhelpers.simulation.model import (
 )
 from labhelpers.simulation.trace import decision
 
-ROUNDS_TO_SETTLE = 2
-"""After so many rounds all members take part, and a synchronous standby is chosen."""
+CYCLES_TO_SETTLE = 2
+"""The number of HA loop cycles after which all members have joined and a synchronous standby is chosen."""
 GOLDEN = 0.618033988749895
-"""Its multiples, without their whole part, spread evenly however many there are."""
+"""The inverse golden ratio. The fractional parts of its multiples spread evenly, however many there are."""
 
 
 class SimulationError(Exception):
-    """A stand-in is wrong, and the run says nothing about Patroni."""
+    """A stub is wrong, so the run says nothing about Patroni."""
 
 
 class World:
-    """A healthy cluster, some rounds after its start. ``begun``: when the time counts from, in virtual seconds."""
+    """A simulated cluster, which starts healthy and has already run a few HA loop cycles.
 
-    def __init__(self, cluster: SimulatedCluster, situation: InitialState, seed: int) -> None:
-        self.cluster, self.initial_state = cluster, situation
+    Args:
+        cluster: The nodes and the settings.
+        initial_state: The leader, timelines and lags to set up.
+        seed: The seed for all random choices.
+
+    Attributes:
+        begun: The virtual time that counts as 0, in seconds.
+
+    Raises:
+        ImpossibleStateError: The first leader does not get the leader key with these settings.
+    """
+
+    def __init__(self, cluster: SimulatedCluster, initial_state: InitialState, seed: int) -> None:
+        self.cluster, self.initial_state = cluster, initial_state
         self.kernel = Scheduler(seed)
         self.network = Network(self.kernel, (*cluster.machines, CLIENT))
-        leader = situation.etcd_leader or cluster.etcd[seed % len(cluster.etcd)]
+        leader = initial_state.etcd_leader or cluster.etcd[seed % len(cluster.etcd)]
         name = address if cluster.etcd_has_two_names else host
         self.etcd = SimulatedEtcd(self.kernel, self.network, cluster.etcd, leader, name)
         self.nodes = {
-            name: SimulatedNode(self.etcd, name, own, name in cluster.watchdogs)
-            for name, own in cluster.members.items()
+            name: SimulatedNode(self.etcd, name, local_config, name in cluster.watchdogs)
+            for name, local_config in cluster.members.items()
         }
         self.servers = {name: node.server for name, node in self.nodes.items()}
         for node in self.nodes.values():
             node.nodes, node.server.servers = self.nodes, self.servers
         self.acknowledged: dict[str, list[float]] = {name: [] for name in self.nodes}
-        """When each member acknowledged a commit to its client."""
+        """The virtual times at which each member acknowledged a commit to its client."""
         self.watchers: list[Callable[[], None]] = []
-        """Called at each commit's time."""
+        """Functions that are called each time that the clients try to commit."""
         self.begun = START
         self._commits: list[tuple[int, int]] = []
-        """Acknowledged commits: the timeline, the position."""
+        """The timeline and LSN of each acknowledged commit."""
         try:
             self._begin(seed)
         except Exception:
@@ -64,45 +76,47 @@ class World:
             raise
 
     def _begin(self, seed: int) -> None:
-        first = self.initial_state.began_with or next(iter(self.nodes))
+        first_leader = self.initial_state.began_with or next(iter(self.nodes))
         timeline = max(1, self.initial_state.timeline - (self.initial_state.began_with != self.initial_state.leader))
         for key, value in (
-            ("initialize", SYSTEM), ("config", json.dumps(dict(self.cluster.settings))), ("history", "[]"),
-        ):  # fmt: skip
+            ("initialize", SYSTEM),
+            ("config", json.dumps(dict(self.cluster.settings))),
+            ("history", "[]"),
+        ):
             self.etcd.put(self._key(key), value)
         for name, server in self.servers.items():
             server.runs = server.accepts = True
-            server.standby, server.follows = name != first, "" if name == first else first
+            server.standby, server.follows = name != first_leader, "" if name == first_leader else first_leader
             server.state = "in archive recovery" if server.standby else "in production"
-            behind = self.initial_state.lag_bytes.get(name, 0)
-            server.become(self.initial_state.stuck.get(name, timeline), of=timeline, bytes_behind=behind)
+            lag_bytes = self.initial_state.lag_bytes.get(name, 0)
+            server.become(self.initial_state.stuck.get(name, timeline), of=timeline, bytes_behind=lag_bytes)
             server.logs_in = self.cluster.lets_members_in and name not in self.initial_state.stuck
-        self._choose(first)
+        self._set_synchronous_standbys(first_leader)
         for name in self.nodes:
-            self.etcd.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first)))
-            self.servers[first].replicate()
-        self.nodes[first].start()
+            self.etcd.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
+            self.servers[first_leader].replicate()
+        self.nodes[first_leader].start()
         self._write()
         self.run(1)
         for node in self.nodes.values():
-            if node.name != first:
+            if node.name != first_leader:
                 self.kernel.later(self.kernel.random.uniform(0, self.loop_wait), node.start)
-        phase = seed * GOLDEN % 1  # most of an outcome's time is where in a round the fault strikes
-        self.run((ROUNDS_TO_SETTLE + phase) * self.loop_wait)
-        if self.leader != first:
-            told = [text for _, name, text, _ in self.kernel.said if name == first]
-            why = decision("nobody", told) or told[-1]
+        phase = seed * GOLDEN % 1  # an outcome's time depends mostly on where in the HA loop cycle the fault falls
+        self.run((CYCLES_TO_SETTLE + phase) * self.loop_wait)
+        if self.leader != first_leader:
+            messages = [text for _, name, text, _ in self.kernel.log_lines if name == first_leader]
+            reason = decision("nobody", messages) or messages[-1]
             raise ImpossibleStateError(
-                tr("With these settings {name} does not become leader: {why}", name=first, why=why)
+                tr("With these settings {name} does not become leader: {why}", name=first_leader, why=reason)
             )
 
-    def _choose(self, leader: str) -> None:
-        """The synchronous standbys of the situation are so already, and Patroni keeps them."""
-        chosen = self.initial_state.synchronous
-        if chosen and str(self.cluster.settings.get("synchronous_mode")).lower() != "quorum":
-            self.etcd.put(self._key("sync"), json.dumps({"leader": leader, "sync_standby": ",".join(chosen)}))
-            names = ",".join(quote_standby_name(name) for name in chosen)
-            self.servers[leader].standby_names = names if len(chosen) == 1 else f"{len(chosen)} ({names})"
+    def _set_synchronous_standbys(self, leader: str) -> None:
+        """Set up the synchronous standbys of the initial state, which Patroni then keeps."""
+        standbys = self.initial_state.synchronous
+        if standbys and str(self.cluster.settings.get("synchronous_mode")).lower() != "quorum":
+            self.etcd.put(self._key("sync"), json.dumps({"leader": leader, "sync_standby": ",".join(standbys)}))
+            names = ",".join(quote_standby_name(name) for name in standbys)
+            self.servers[leader].standby_names = names if len(standbys) == 1 else f"{len(standbys)} ({names})"
 
     # State
 
@@ -116,7 +130,7 @@ class World:
 
     @property
     def loop_wait(self) -> float:
-        """In seconds, as Patroni has understood the settings."""
+        """The ``loop_wait`` that Patroni uses, in seconds."""
         return self._dcs.loop_wait
 
     @property
@@ -126,48 +140,64 @@ class World:
 
     @property
     def leader(self) -> str | None:
-        """Who holds the leader key."""
+        """The holder of the leader key, or None."""
         return self.etcd.get(self._key("leader"))
 
     @property
     def seconds(self) -> float:
-        """The time since :attr:`begun`."""
+        """The virtual seconds since ``begun``."""
         return self.kernel.now - self.begun
 
     def holders(self) -> Iterator[tuple[float, str | None]]:
-        """Who held the leader key from which virtual time on."""
+        """Yield the virtual time and the new holder (or None) for each write or deletion of the leader key."""
         for at, event in self.etcd.events:
             if decoded(event["kv"]["key"]) == self._key("leader"):
                 yield at, decoded(event["kv"]["value"]) if "value" in event["kv"] else None
 
     def reserve(self, leader: str) -> None:
-        """Let only this member take the leader key, until now."""
+        """Let only one member create the leader key, until ``begin_to_count`` is called.
+
+        Args:
+            leader: The member that must win the leader race.
+        """
         self.etcd.reserved = self._key("leader"), leader
 
     def ask_for_switchover(self, candidate: str) -> None:
-        """What the leader's REST API does: it writes the wish to the DCS, and begins a round."""
+        """Request a switchover as the leader's REST API does: write the failover key, and wake the HA loop.
+
+        Args:
+            candidate: The member to promote.
+        """
         if self.leader:
             self.etcd.put(self._key("failover"), json.dumps({"leader": self.leader, "member": candidate}))
             self.kernel.later(DELAY_SECONDS[1], self.nodes[self.leader].api.patroni.ha.wakeup)  # etcd has answered
 
     def begin_to_count(self) -> None:
-        """The present moment is 0 s."""
+        """Make the present moment time 0, and end the reservation of the leader key."""
         self.begun, self.etcd.reserved = self.kernel.now, None
 
     @property
     def certain_after_seconds(self) -> float:
-        """How long after a fault nobody can take over any more, and commits no longer begin to wait or to go on."""
+        """The time after a fault beyond which no member takes over, and commits neither block nor resume."""
         synchronous = self.etcd.get(self._key("sync")) is not None
-        waits = WAL_SENDER_TIMEOUT_SECONDS + STATUS_SECONDS + max(2 * self.loop_wait, 10) if synchronous else 0.0
-        return max(self.lease + self.loop_wait + 15, waits)
+        standby_wait = WAL_SENDER_TIMEOUT_SECONDS + STATUS_SECONDS + max(2 * self.loop_wait, 10) if synchronous else 0.0
+        return max(self.lease + self.loop_wait + 15, standby_wait)
 
     def run(self, seconds: float) -> None:
-        """Let so much time pass. Raises :class:`SimulationError`."""
+        """Advance virtual time.
+
+        Args:
+            seconds: The time to simulate.
+
+        Raises:
+            SimulationError: A stub has failed.
+        """
         self.kernel.run(self.kernel.now + seconds)
         if self.kernel.problems:
             raise SimulationError(self.kernel.problems[0])
 
     def close(self) -> None:
+        """End all fibers of the run."""
         self.kernel.close()
 
     # Clients
@@ -186,31 +216,42 @@ class World:
         self.kernel.later(COMMIT_EVERY_SECONDS, self._write)
 
     def commit_in_flight(self) -> None:
-        """Each primary acknowledges one more commit, whose WAL has not left it yet if nobody waits for it."""
+        """Let each asynchronous primary acknowledge one more commit, whose WAL has not been sent yet."""
         for server in self.servers.values():
             if server.writable and not server.standby_names:
                 server.lsn += RECORD_BYTES
                 self._commits.append((server.timeline, server.lsn))
 
     def lost(self, member: str) -> int:
-        """How many acknowledged commits this member does not have."""
+        """Return the number of acknowledged commits that a member does not have.
+
+        Args:
+            member: The member's name.
+        """
         server = self.servers[member]
         ends = {timeline: lsn for timeline, lsn, _ in server.history} | {server.timeline: server.lsn}
         return sum(lsn > ends.get(timeline, 0) for timeline, lsn in self._commits)
 
     def could_lead(self) -> tuple[str, ...]:
-        """The members that run, reach the majority of etcd, may be promoted, and have every acknowledged commit."""
+        """Return the members that run, reach etcd's majority, may be promoted and have every acknowledged commit."""
         return tuple(
             name
             for name, node in self.nodes.items()
-            if node.patroni.runs and node.server.up and not node.api.patroni.nofailover and not self.lost(name)
-            and any(self.network.hears(name, arbiter) for arbiter in self.etcd.majority)
-        )  # fmt: skip
+            if node.patroni.runs
+            and node.server.up
+            and not node.api.patroni.nofailover
+            and not self.lost(name)
+            and any(self.network.hears(name, etcd_member) for etcd_member in self.etcd.majority)
+        )
 
     # Machines
 
     def power_off(self, name: str) -> None:
-        """The machine of that name is off at once."""
+        """Power a machine off at once.
+
+        Args:
+            name: The name of a member, an etcd node or a machine that is both.
+        """
         self.network.off.add(name)
         if name in self.nodes:
             self.nodes[name].power_off()
@@ -219,7 +260,11 @@ class World:
         self.etcd.changed()
 
     def power_on(self, name: str) -> None:
-        """The machine starts again, whether it was off or on."""
+        """Boot a machine, powering it off first if it is on.
+
+        Args:
+            name: The name of a member, an etcd node or a machine that is both.
+        """
         self.power_off(name)
         self.network.off.discard(name)
         if name in self.nodes:

@@ -1,21 +1,15 @@
-"""What will one's own cluster do when …? Its configuration is simulated against every fault, without a lab.
+"""The report of ``workshop simulate``: a user's own configuration, simulated against every scenario without a lab.
 
->>> described = describe(["patroni.yml"], Wishes(members=3))
->>> with results([SimulationJob(described, trouble, runs=8) for trouble in troubles_of(described)]) as found:
-...     for result in found:
-...         print(result.scenario.name, result.effects[0].kind, result.effects[0].writers)
+Start with ``cluster_spec``, which reads the configuration. The steps are::
 
-**Invariant.** Of a person's configuration, only what :mod:`.selection` names goes any further: no password, no address
-and no path can reach the screen, a file or a simulation.
+    spec = describe(["patroni.yml"], Wishes(members=3))
+    jobs = [SimulationJob(spec, scenario, runs=8) for scenario in scenarios_for(spec)]
+    with results(jobs) as scenario_results:
+        for result in scenario_results:
+            print(result.scenario.name, result.effects[0].kind, result.effects[0].writers)
 
-sources      files, and the REST API of a living cluster
-description  the cluster that they describe: members, etcd nodes, sites
-corrections  the settings that Patroni silently changes
-faults       all that can happen to this cluster
-pool         runs them on all processors, and gives the results as they come
-effects      what becomes of the cluster, and what of it surprises people
-words        an effect in words, short enough for a table
-page         the results as a page
+**Invariant.** Only the settings that ``labhelpers.simulation.config_allowlist`` names are taken from a user's
+configuration: no password, address or path can reach the screen, a file or a simulation.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The settings that Patroni silently changes: what was given, beside what Patroni's own code makes of it."""
+"""Finds the settings that Patroni silently changes, by comparing the configured values with those that it uses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,13 @@ _NUMBERS = (
 
 @dataclass(frozen=True, slots=True)
 class Correction:
-    """``given`` and ``used`` as they would stand in a configuration."""
+    """A setting that Patroni does not use as configured.
+
+    Attributes:
+        name: The setting's name.
+        given: The configured value, as written in a configuration.
+        used: The value that Patroni uses, in the same notation.
+    """
 
     name: str
     given: str
@@ -29,57 +35,74 @@ class Correction:
 
 @dataclass(frozen=True, slots=True)
 class EffectiveSettings:
-    """``settings``: as Patroni uses them, each as it would stand in a configuration."""
+    """The settings that Patroni uses for a cluster.
+
+    Attributes:
+        settings: The values by name, as written in a configuration.
+        corrections: The settings whose value differs from the configured one.
+    """
 
     settings: Mapping[str, str]
     corrections: tuple[Correction, ...]
 
     @property
     def synchronous(self) -> bool:
+        """True unless ``synchronous_mode`` is off."""
         return self.settings["synchronous_mode"] != "off"
 
 
-def effective_settings(described: ClusterSpec) -> EffectiveSettings:
-    """Ask Patroni's own configuration code. Raises :class:`UsageError`."""
+def effective_settings(spec: ClusterSpec) -> EffectiveSettings:
+    """Return the settings that Patroni's own configuration code derives for a cluster.
+
+    Args:
+        spec: The cluster, with its dynamic configuration and local parameters.
+
+    Raises:
+        UsageError: Patroni would reject the dynamic configuration.
+    """
     from patroni import global_config
 
-    given = described.cluster.settings
-    config = dynamic_configuration(given)
+    configured = spec.cluster.settings
+    config = dynamic_configuration(configured)
     if config is None:
         raise UsageError(
             tr(
                 "Patroni can't read {settings}. It would take none of these settings, and only log “Exception when "
                 "setting dynamic_configuration”. Correct them, then try again.",
-                settings=", ".join(f"{name}: {value}" for name, value in unreadable_times(given).items()),
+                settings=", ".join(f"{name}: {value}" for name, value in unreadable_times(configured).items()),
             )
         )
-    shared = type(global_config)()
-    shared.update(None, dict(given))
-    used = {
+    global_settings = type(global_config)()
+    global_settings.update(None, dict(configured))
+    effective = {
         **{name: str(config[name]) for name in TIMES},
-        **{name: _written(shared.check_mode(name)) for name in _MODES},
-        **{name: str(getattr(shared, name)) for name in _NUMBERS},
+        **{name: _as_text(global_settings.check_mode(name)) for name in _MODES},
+        **{name: str(getattr(global_settings, name)) for name in _NUMBERS},
     }
-    if shared.is_quorum_commit_mode:
-        used["synchronous_mode"] = "quorum"
+    if global_settings.is_quorum_commit_mode:
+        effective["synchronous_mode"] = "quorum"
     parameters = config["postgresql"]["parameters"]
-    asked = (given.get("postgresql") or {}).get("parameters", {})
-    changed = [*_changed(given, used), *_changed(described.local_parameters, parameters), *_changed(asked, parameters)]
-    return EffectiveSettings(used, tuple(changed))
+    configured_parameters = (configured.get("postgresql") or {}).get("parameters", {})
+    corrections = [
+        *_corrections(configured, effective),
+        *_corrections(spec.local_parameters, parameters),
+        *_corrections(configured_parameters, parameters),
+    ]
+    return EffectiveSettings(effective, tuple(corrections))
 
 
-def _changed(given: Mapping[str, Any], used: Mapping[str, Any]) -> Iterator[Correction]:
+def _corrections(configured: Mapping[str, Any], effective: Mapping[str, Any]) -> Iterator[Correction]:
     from patroni.utils import parse_int
 
-    for name, value in given.items():
-        if name not in used or _written(value).lower() == _written(used[name]).lower():
+    for name, value in configured.items():
+        if name not in effective or _as_text(value).lower() == _as_text(effective[name]).lower():
             continue
-        if name != "member_slots_ttl" or str(parse_int(value, "s")) != used[name]:  # 10min is 600
-            yield Correction(name, _written(value), _written(used[name]))
+        if name != "member_slots_ttl" or str(parse_int(value, "s")) != effective[name]:  # 10min is 600
+            yield Correction(name, _as_text(value), _as_text(effective[name]))
 
 
-def _written(value: object) -> str:
-    """``on`` and ``off`` for all that Patroni takes for them."""
+def _as_text(value: object) -> str:
+    """Return a value as text, with ``on`` and ``off`` for Patroni's spellings of booleans other than numbers."""
     from patroni.utils import parse_bool
 
     truth = None if isinstance(value, int) and not isinstance(value, bool) else parse_bool(value)

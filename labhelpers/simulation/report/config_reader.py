@@ -1,4 +1,7 @@
-"""Reads configurations: files, and the REST API of a living cluster. Neither is believed, and neither is changed."""
+"""Reads Patroni configurations from files or from the REST API of a running cluster.
+
+Both sources are treated as untrusted, and neither is changed.
+"""
 
 from __future__ import annotations
 
@@ -16,18 +19,25 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import bytes_text, tr
 
 LARGEST_BYTES = 1_000_000
-ANSWER_SECONDS = 5.0
-"""For one request, from its beginning to its last byte."""
+RESPONSE_TIMEOUT_SECONDS = 5.0
+"""The time limit for one request, from its start to its last byte."""
 
 
 def read_file(path: Path) -> Mapping[Any, Any]:
-    """The mapping in a YAML file. Raises :class:`UsageError`, which quotes nothing of the file."""
+    """Return the mapping in a YAML file.
+
+    Args:
+        path: A Patroni configuration, or Debian's template for one.
+
+    Raises:
+        UsageError: The file is too large, is not YAML or holds no mapping. The message quotes nothing from the file.
+    """
     with path.open("rb") as file:
-        written = file.read(LARGEST_BYTES + 1)
-    if len(written) > LARGEST_BYTES:
+        content = file.read(LARGEST_BYTES + 1)
+    if len(content) > LARGEST_BYTES:
         raise _unusable(str(path), tr("it is larger than {size}", size=bytes_text(LARGEST_BYTES)))
     try:
-        document = yaml.safe_load(_filled_in(written))
+        document = yaml.safe_load(_fill_placeholders(content))
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         raise _unusable(str(path), _without_quotes(error), mark.line + 1 if mark else None) from None
@@ -38,19 +48,28 @@ def read_file(path: Path) -> Mapping[Any, Any]:
     return document
 
 
-def _filled_in(template: bytes) -> bytes:
-    """Debian's template (``/etc/patroni/config.yml.in``) with something that YAML takes in place of ``@HOSTNAME@``."""
+def _fill_placeholders(template: bytes) -> bytes:
+    """Make Debian's template (``/etc/patroni/config.yml.in``) valid YAML by replacing ``@HOSTNAME@`` and the like."""
     return re.sub(rb"@([A-Z_]+)@", rb"<\1>", re.sub(rb"^@[A-Z_]+@$", b"", template, flags=re.MULTILINE))
 
 
 def _without_quotes(error: yaml.MarkedYAMLError) -> str:
-    """YAML's sentence. What it quotes of the file may be a part of a password."""
-    said = " ".join(part for part in (error.context, error.problem) if part)
-    return re.sub(r"""(['"]).{2,}\1""", "…", said, flags=re.DOTALL)
+    """Return the YAML error's message without its quotations from the file, which may be part of a password."""
+    message = " ".join(part for part in (error.context, error.problem) if part)
+    return re.sub(r"""(['"]).{2,}\1""", "…", message, flags=re.DOTALL)
 
 
 class RestApi:
-    """The REST API of one member. Only ``GET``, which needs no password; one in the address is not sent."""
+    """A read-only client for one member's REST API.
+
+    It sends only ``GET``, which needs no password. A password in the URL is not sent.
+
+    Args:
+        url: The member's URL, such as ``http://db1:8008``. The port defaults to 8008.
+
+    Raises:
+        UsageError: The URL is invalid.
+    """
 
     def __init__(self, url: str) -> None:
         try:
@@ -64,26 +83,33 @@ class RestApi:
         self.address = f"{parts.scheme.lower()}://{name}:{port}"
 
     def get(self, path: str) -> Mapping[str, Any]:
-        """The document there. Raises :class:`LabError`."""
+        """Return the JSON object at an endpoint.
+
+        Args:
+            path: The endpoint, such as ``/config``.
+
+        Raises:
+            LabError: The request fails, or the response is too long, too slow or not a JSON object with status 200.
+        """
         import httpx
 
-        until = time.monotonic() + ANSWER_SECONDS
-        written = b""
+        deadline = time.monotonic() + RESPONSE_TIMEOUT_SECONDS
+        body = b""
         try:
             # No proxy, no .netrc, no redirection: the request goes to that address alone.
             with (
-                httpx.Client(timeout=ANSWER_SECONDS, trust_env=False, follow_redirects=False) as client,
-                client.stream("GET", self.address + path, headers={"Accept-Encoding": "identity"}) as answer,
+                httpx.Client(timeout=RESPONSE_TIMEOUT_SECONDS, trust_env=False, follow_redirects=False) as client,
+                client.stream("GET", self.address + path, headers={"Accept-Encoding": "identity"}) as response,
             ):
-                for part in answer.iter_raw():
-                    written += part
-                    if len(written) > LARGEST_BYTES or time.monotonic() > until:
+                for chunk in response.iter_raw():
+                    body += chunk
+                    if len(body) > LARGEST_BYTES or time.monotonic() > deadline:
                         raise _no_answer(self.address, tr("too long"))
-                status = answer.status_code
+                status = response.status_code
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             raise _no_answer(self.address, str(error) or type(error).__name__) from None
         try:
-            document = json.loads(written)
+            document = json.loads(body)
         except (ValueError, RecursionError):
             document = None
         if status != 200 or not isinstance(document, dict):
@@ -91,17 +117,17 @@ class RestApi:
         return document
 
 
-def _unusable(source: str, why: str, line: int | None = None) -> UsageError:
-    where = f"{source}:{line}" if line else source
-    return UsageError(tr("{where}: {why}. Correct it, then try again.", where=where, why=why))
+def _unusable(source: str, reason: str, line: int | None = None) -> UsageError:
+    location = f"{source}:{line}" if line else source
+    return UsageError(tr("{where}: {why}. Correct it, then try again.", where=location, why=reason))
 
 
-def _no_answer(address: str, why: str) -> LabError:
+def _no_answer(address: str, reason: str) -> LabError:
     return LabError(
         tr(
             "Patroni's REST API at {address} gives no usable answer ({why}). Or take a file: patronictl "
             "show-config > now.yml",
             address=address,
-            why=why,
+            why=reason,
         )
     )

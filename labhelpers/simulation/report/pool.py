@@ -1,4 +1,4 @@
-"""Runs simulations on all processors, and gives their results in order, each as soon as it is there."""
+"""Runs simulations in a pool of processes, and yields their results in order as they become available."""
 
 from __future__ import annotations
 
@@ -22,49 +22,76 @@ MOST_PROCESSES = 8
 
 @dataclass(frozen=True, slots=True)
 class SimulationJob:
-    """What is to be tried, and how often."""
+    """One scenario to simulate on one cluster.
 
-    described: ClusterSpec
+    Attributes:
+        spec: The cluster and its leader.
+        scenario: The faults to inject.
+        runs: The number of runs.
+    """
+
+    spec: ClusterSpec
     scenario: Scenario
     runs: int
 
     def run(self) -> ScenarioResult:
-        """In a process of the pool: this one would need a second to import Patroni."""
+        """Simulate the scenario. This runs in a worker, since importing Patroni would cost the parent a second.
+
+        Returns:
+            The result. An unexpected exception is reported in its ``failure``.
+
+        Raises:
+            LabError: The scenario cannot be simulated on this cluster.
+        """
         from labhelpers.simulation import predict
 
-        situation = InitialState(self.described.leader)
+        initial_state = InitialState(self.spec.leader)
         try:
-            summary = predict(self.described.cluster, self.scenario.faults, situation, self.runs)
+            summary = predict(self.spec.cluster, self.scenario.faults, initial_state, self.runs)
         except LabError:
             raise
-        except Exception as error:  # Patroni's, or a stand-in's: the other faults are told all the same
-            [*_, said] = ["", *str(error).strip().splitlines()]
-            return ScenarioResult(self.scenario, (), (), None, f"{type(error).__name__}: {said}")
+        except Exception as error:  # from Patroni or a stub; the other scenarios are still reported
+            [*_, message] = ["", *str(error).strip().splitlines()]
+            return ScenarioResult(self.scenario, (), (), None, f"{type(error).__name__}: {message}")
         return ScenarioResult.of(self.scenario, summary)
 
 
 def require_all(results: Iterable[ScenarioResult]) -> None:
-    """Raises :class:`LabError`."""
-    if failed := [result for result in results if result.failure]:
+    """Check that no simulation has failed.
+
+    Args:
+        results: The results of all scenarios.
+
+    Raises:
+        LabError: At least one result has a ``failure``.
+    """
+    if failures := [result for result in results if result.failure]:
         raise LabError(
             tr(
                 "The simulation itself failed, which says nothing about your cluster. Please report it, with your "
                 "settings: {failures}",
-                failures="; ".join(f"{result.scenario.name} ({result.failure})" for result in failed),
+                failures="; ".join(f"{result.scenario.name} ({result.failure})" for result in failures),
             )
         )
 
 
 @contextmanager
-def results(rehearsals: Iterable[SimulationJob]) -> Iterator[Iterator[ScenarioResult]]:
-    """One for each, in their order. They are under way at once, and those that nobody awaits any more do not begin."""
-    # "spawn" works on every system, and nothing of this process gets into the others.
+def results(jobs: Iterable[SimulationJob]) -> Iterator[Iterator[ScenarioResult]]:
+    """Run jobs in parallel. Those that have not started when the context exits are cancelled.
+
+    Args:
+        jobs: The jobs, which are all submitted at once.
+
+    Yields:
+        An iterator over the results, in the order of the jobs.
+    """
+    # "spawn" works on every system, and the workers inherit no state from this process.
     pool = ProcessPoolExecutor(
         min(os.cpu_count() or 1, MOST_PROCESSES), get_context("spawn"), _leave_interrupts_to_the_parent
     )
     try:
-        under_way = [pool.submit(each.run) for each in rehearsals]
-        yield (future.result() for future in under_way)
+        futures = [pool.submit(job.run) for job in jobs]
+        yield (future.result() for future in futures)
     finally:
         pool.shutdown(cancel_futures=True)
 

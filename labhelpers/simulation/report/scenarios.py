@@ -13,12 +13,18 @@ from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 
 SECONDS_BETWEEN = 10.0
-"""Between two losses: no time for the first one's lease to end, nor for another synchronous standby."""
+"""The time between two losses: too short for the first lease to expire or for a new synchronous standby."""
 
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
-    """``title``: a short sentence."""
+    """A named sequence of faults.
+
+    Attributes:
+        name: The identifier, such as ``primary-frozen``.
+        title: A short sentence that describes it.
+        faults: The faults to inject.
+    """
 
     name: str
     title: str
@@ -26,25 +32,37 @@ class Scenario:
 
 
 def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
-    """Return the scenarios that apply to a cluster, in the order of the report's rows."""
+    """Return the scenarios that apply to a cluster, in the order of the report's rows.
+
+    Args:
+        spec: The cluster, with its leader and its sites.
+    """
     replicas = tuple(name for name in spec.cluster.members if name != spec.leader)
     members = _incidents(spec, {"leader": (spec.leader,), "postgres": (spec.leader,), "replica": replicas[:1]})
-    return (*members, *_double_loss(spec, replicas), *_incidents(spec, _etcd_targets(spec)), *_of_sites(spec))
+    return (*members, *_double_loss(spec, replicas), *_incidents(spec, _etcd_targets(spec)), *_site_scenarios(spec))
 
 
-def scenario_named(described: ClusterSpec, name: str) -> Scenario:
-    """Raises :class:`UsageError`."""
-    all_of_them = {trouble.name: trouble for trouble in scenarios_for(described)}
-    if name not in all_of_them:
+def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
+    """Return one of a cluster's scenarios by its name.
+
+    Args:
+        spec: The cluster, with its leader and its sites.
+        name: The scenario's name, such as ``primary-frozen``.
+
+    Raises:
+        UsageError: No scenario of that name applies to the cluster.
+    """
+    scenarios = {scenario.name: scenario for scenario in scenarios_for(spec)}
+    if name not in scenarios:
         raise UsageError(
             tr(
                 "This cluster has no fault {name!r}. They are: {listed}.",
                 name=name,
-                listed=", ".join(all_of_them),
+                listed=", ".join(scenarios),
             )
-            + did_you_mean(name, all_of_them)
+            + did_you_mean(name, scenarios)
         )
-    return all_of_them[name]
+    return scenarios[name]
 
 
 def _incidents(spec: ClusterSpec, targets: Mapping[TargetKind, tuple[str, ...]]) -> Iterator[Scenario]:
@@ -79,16 +97,16 @@ def _etcd_targets(spec: ClusterSpec) -> dict[TargetKind, tuple[str, ...]]:
     }
 
 
-def _of_sites(described: ClusterSpec) -> Iterator[Scenario]:
-    sites = described.sites
+def _site_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
+    sites = spec.sites
     for name, machines in sites.items():
         yield Scenario(f"{name}-lost", tr("{site} loses its power.", site=name), (Fault("power-cut", machines),))
-    for (one, its), (other, theirs) in itertools.combinations(sites.items(), 2):
-        cut = Fault("partition", groups=(its, theirs))
-        title = tr("{one} and {other} no longer hear each other.", one=one, other=other)
-        yield Scenario(f"{one}-cut-from-{other}", title, (cut,))
+    for (site, site_machines), (other_site, other_machines) in itertools.combinations(sites.items(), 2):
+        partition = Fault("partition", groups=(site_machines, other_machines))
+        title = tr("{one} and {other} no longer hear each other.", one=site, other=other_site)
+        yield Scenario(f"{site}-cut-from-{other_site}", title, (partition,))
     if len(sites) > 2:
-        for name, its in sites.items():
-            rest = tuple(machine for machine in described.cluster.machines if machine not in its)
-            cut = Fault("partition", groups=(its, rest))
-            yield Scenario(f"{name}-isolated", tr("{site} no longer hears the others.", site=name), (cut,))
+        for name, site_machines in sites.items():
+            rest = tuple(machine for machine in spec.cluster.machines if machine not in site_machines)
+            partition = Fault("partition", groups=(site_machines, rest))
+            yield Scenario(f"{name}-isolated", tr("{site} no longer hears the others.", site=name), (partition,))

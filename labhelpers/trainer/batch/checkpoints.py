@@ -19,14 +19,20 @@ if TYPE_CHECKING:
 
 Say = Callable[[str], None]
 Prepare = Callable[..., RestoreResult | None]
-"""As :func:`labhelpers.course.execution.start_states.prepare`."""
+"""A function with the signature of ``labhelpers.course.execution.start_states.prepare``."""
 
 
 class LabCheckpoints:
-    """The states of one lab that chapters start from and leave behind, for all runs of an order.
+    """The ``Checkpoints`` of a real lab, for all runs of one request.
 
-    The state before the first chapter may be somebody's work, so it is kept as an automatic save. Later states come
-    from this order. They are not kept, because they would replace that person's among the last five automatic saves.
+    The state before the first chapter may be somebody's work, so it is kept as an automatic snapshot. Later states
+    come from this request. They are not kept, because they would push that person's snapshot out of the last five
+    automatic ones.
+
+    Args:
+        name: The lab's name.
+        opened: Opens a lab by name.
+        prepare: Puts a lab into a chapter's start state.
     """
 
     def __init__(
@@ -36,25 +42,24 @@ class LabCheckpoints:
         self._is_ours = False
 
     def prepare(self, chapter: Chapter, say: Say) -> str | None:
-        """Put the lab into the state that the chapter starts from; how that was done, or None if it was already
-        there."""
+        """Put the lab into the chapter's start state, and return how; None if it was already in that state."""
         with closing(self._opened(self._name)) as lab:
-            arrival = self._prepare(lab, chapter.number, progress=lambda step, nodes: say(step), keep=not self._is_ours)
+            result = self._prepare(lab, chapter.number, progress=lambda step, nodes: say(step), keep=not self._is_ours)
         if not start_states.starts_anywhere(chapter.number):
             self._is_ours = True
-        if arrival is None:
+        if result is None:
             return None
-        say(arrival.describe())
-        return arrival.describe()
+        say(result.describe())
+        return result.describe()
 
     def has_checkpoint(self, chapter: Chapter) -> bool:
-        """Whether the chapter can start although one that it builds on has just failed."""
+        """Return whether the chapter can start although one that it builds on has just failed."""
         course = all_chapter_code()
-        this = next(each for each in course if each.number == chapter.number)
-        if this.needs_nothing:
+        code = next(candidate for candidate in course if candidate.number == chapter.number)
+        if code.needs_nothing:
             return True
         with closing(self._opened(self._name)) as lab:
-            return start_states.find_state(lab, required_chapters(this.number, course)) is not None
+            return start_states.find_state(lab, required_chapters(code.number, course)) is not None
 
     def remember(self, chapter: Chapter, say: Say) -> None:
         """Keep the state that the chapter leaves."""
@@ -62,7 +67,7 @@ class LabCheckpoints:
             start_states.remember(lab, chapter.number, progress=lambda step, nodes: say(step))
 
     def versions(self) -> dict[str, str]:
-        """The versions installed on the nodes; empty if the lab does not answer."""
+        """Return the versions installed on the nodes; empty if the lab does not answer."""
         try:
             with closing(self._opened(self._name)) as lab:
                 return lab_versions(lab)

@@ -17,7 +17,17 @@ MOST_TTL_SECONDS = 60
 
 
 def parameters_of(notebook: Path) -> frozenset[str]:
-    """The parameters that a notebook declares. Raises :class:`NotebooksMissingError`."""
+    """Read the parameters that a notebook declares.
+
+    Args:
+        notebook: The path of a generated notebook.
+
+    Returns:
+        The parameters' names.
+
+    Raises:
+        NotebooksMissingError: The notebook does not exist.
+    """
     import papermill
 
     if not notebook.is_file():
@@ -25,13 +35,20 @@ def parameters_of(notebook: Path) -> frozenset[str]:
     return frozenset(papermill.inspect_notebook(str(notebook)))
 
 
-def require_known(given: Mapping[str, Any], notebooks: Iterable[Path]) -> None:
-    """Check the parameters before anything runs. Raises :class:`UsageError` for a name that no notebook has, and
-    what :func:`require_in_range` raises."""
-    known = frozenset[str]().union(*(parameters_of(notebook) for notebook in notebooks))
-    for name in given:
-        if name not in known:
-            listed = ", ".join(sorted(known)) or "-"
+def require_known(parameters: Mapping[str, Any], notebooks: Iterable[Path]) -> None:
+    """Check the names and values of parameters before anything runs.
+
+    Args:
+        parameters: The values to set, by name.
+        notebooks: The notebooks that will be executed.
+
+    Raises:
+        UsageError: No notebook declares one of the names, or ``require_in_range`` rejects a value.
+    """
+    declared = frozenset[str]().union(*(parameters_of(notebook) for notebook in notebooks))
+    for name in parameters:
+        if name not in declared:
+            listed = ", ".join(sorted(declared)) or "-"
             raise UsageError(
                 tr(
                     "No chosen chapter has a parameter {name!r}. The parameters are: {listed}.",
@@ -39,16 +56,20 @@ def require_known(given: Mapping[str, Any], notebooks: Iterable[Path]) -> None:
                     listed=listed,
                 )
             )
-    require_in_range(given)
+    require_in_range(parameters)
 
 
-def require_in_range(given: Mapping[str, Any]) -> None:
-    """Check the values as the notebooks will do.
+def require_in_range(parameters: Mapping[str, Any]) -> None:
+    """Check the values of parameters as the notebooks will.
 
-    Raises :class:`UsageError` for a lease that no chapter can wait for, a target that is no arbiter, or a value
-    that Patroni or the client does not accept.
+    Args:
+        parameters: The values to set, by name.
+
+    Raises:
+        UsageError: The lease is longer than the chapters wait, the target is not an etcd node, or Patroni or the
+            client does not accept a value.
     """
-    ttl, target = given.get("ttl"), given.get("target")
+    ttl, target = parameters.get("ttl"), parameters.get("target")
     if ttl is not None:
         Lease.of(ttl)
         if ttl > MOST_TTL_SECONDS:
@@ -61,11 +82,11 @@ def require_in_range(given: Mapping[str, Any]) -> None:
                     most=MOST_TTL_SECONDS,
                 )
             )
-    if "pace" in given:
-        ordinary_client(given["pace"])
-    arbiters = load_topology().etcd
-    if target and target not in arbiters:
-        listed = ", ".join(arbiters)
+    if "pace" in parameters:
+        ordinary_client(parameters["pace"])
+    etcd_nodes = load_topology().etcd
+    if target and target not in etcd_nodes:
+        listed = ", ".join(etcd_nodes)
         raise UsageError(
             tr(
                 "{name} is {value!r}, which is not an etcd node. The etcd nodes are: {listed}.",
@@ -73,12 +94,19 @@ def require_in_range(given: Mapping[str, Any]) -> None:
                 value=target,
                 listed=listed,
             )
-            + did_you_mean(str(target), arbiters)
+            + did_you_mean(str(target), etcd_nodes)
         )
 
 
 def typed(pairs: Iterable[tuple[str, str]]) -> dict[str, Any]:
-    """Values as papermill's own command reads them: numbers and booleans as such, the rest as text."""
+    """Parse parameter values as papermill's own command does.
+
+    Args:
+        pairs: Each parameter's name and its text from the command line.
+
+    Returns:
+        The values by name: numbers, booleans, lists and mappings as such, the rest as text.
+    """
     import yaml
 
     values: dict[str, Any] = {}

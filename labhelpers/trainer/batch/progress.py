@@ -16,7 +16,14 @@ from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord
 
 
 def outcome_line(record: ChapterRecord) -> str:
-    """``✓ 05 Switchover: passed (48 s)``, and the reason, if any."""
+    """Describe a chapter's result in one line.
+
+    Args:
+        record: The chapter's result.
+
+    Returns:
+        A text such as ``✓ 05 Switchover: passed (48 s)``, followed by the reason if there is one.
+    """
     line = f"{MARKS[record.outcome]} {record.number} {record.title}: {OUTCOMES[record.outcome]}"
     if record.started_at:
         line += f" ({duration(record.seconds)})"
@@ -26,32 +33,40 @@ def outcome_line(record: ChapterRecord) -> str:
 
 
 class Lines:
-    """One line an event, for a log file or a pipe."""
+    """A ``Watcher`` that prints one line for each event, for a log file or a pipe."""
 
     def __init__(self) -> None:
         self._last = ""
 
-    def _say(self, text: str) -> None:
+    def _print(self, text: str) -> None:
         now = datetime.datetime.now().strftime("%H:%M:%S")
         print(f"{now} {text}", flush=True)
 
     def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
-        self._say(f"[{position}/{total}] {chapter.number} {chapter.title[language()]}")
+        """Print the chapter's position and title."""
+        self._print(f"[{position}/{total}] {chapter.number} {chapter.title[language()]}")
 
     def note(self, chapter: Chapter, text: str) -> None:
+        """Print the step, unless it repeats the previous one."""
         if text != self._last:
-            self._say(f"    {chapter.number} ({text})")
+            self._print(f"    {chapter.number} ({text})")
         self._last = text
 
     def cell_started(self, chapter: Chapter, cell: CellStarted) -> None:
-        self._say(f"    {chapter.number} {cell.index}/{cell.total} {cell.first_line}")
+        """Print the cell's position and first line."""
+        self._print(f"    {chapter.number} {cell.index}/{cell.total} {cell.first_line}")
 
     def chapter_ended(self, record: ChapterRecord) -> None:
-        self._say(outcome_line(record))
+        """Print the chapter's result."""
+        self._print(outcome_line(record))
 
 
 class Display:
-    """Two bars in place, chapters and cells, with the running cell's first line; outcomes stay above them."""
+    """A ``Watcher`` with two progress bars, for chapters and for cells. Results are printed above them.
+
+    Args:
+        progress: The Rich display that draws the bars.
+    """
 
     def __init__(self, progress: Progress) -> None:
         self._progress = progress
@@ -59,21 +74,25 @@ class Display:
         self._chapter: TaskID | None = None
 
     def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
+        """Update the course's bar, and add a bar for the chapter."""
         if self._course is None:
             self._course = self._progress.add_task(tr("course"), total=total, detail="")
         self._progress.update(self._course, completed=position - 1, detail=chapter.title[language()])
         self._chapter = self._progress.add_task(f"  {chapter.number}", total=None, detail="")
 
     def note(self, chapter: Chapter, text: str) -> None:
+        """Show the step beside the chapter's bar."""
         if self._chapter is not None:
             self._progress.update(self._chapter, detail=text[:60])
 
     def cell_started(self, chapter: Chapter, cell: CellStarted) -> None:
+        """Advance the chapter's bar, and show the cell's first line."""
         if self._chapter is not None:
             detail = cell.first_line[:60]
             self._progress.update(self._chapter, total=cell.total, completed=cell.index - 1, detail=detail)
 
     def chapter_ended(self, record: ChapterRecord) -> None:
+        """Remove the chapter's bar, and print its result."""
         if self._chapter is not None:
             self._progress.remove_task(self._chapter)
             self._chapter = None
@@ -85,7 +104,11 @@ class Display:
 
 @contextmanager
 def watcher() -> Iterator[Lines | Display]:
-    """The kind of progress display that suits the standard output."""
+    """Open the progress display that suits the standard output.
+
+    Yields:
+        A ``Display`` on a terminal, otherwise ``Lines``.
+    """
     if not sys.stdout.isatty():
         yield Lines()
         return

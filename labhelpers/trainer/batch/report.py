@@ -1,7 +1,7 @@
-"""Writes a batch's record as ``report.json`` and as ``report.html``, which needs no other file and no network. Several
-runs are summed up in ``summary.html`` and ``summary.json``.
+"""Writes the reports of a batch: ``report.json`` and ``report.html`` for a run, and a summary of several runs.
 
-The page contains plotly.js (4.6 MB), so that the charts are interactive.
+The summary is in ``summary.json`` and ``summary.html``. A page needs no other file and no network: it contains
+plotly.js (4.6 MB), so that the charts are interactive.
 """
 
 from __future__ import annotations
@@ -30,8 +30,21 @@ LOG_CHARACTERS = 12_000
 
 
 class ReportItem(msgspec.Struct, frozen=True):
-    """What the page needs of a check or an outage (:func:`labhelpers.course.execution.execute.findings`). Durations are
-    in seconds."""
+    """The fields of a check or an outage that the page shows (see ``labhelpers.course.execution.execute.findings``).
+
+    Attributes:
+        title: The title of the check or of the outage.
+        name: The name of the check or of the experiment.
+        passed: True if the check passed.
+        findings: The problems that the check found.
+        seconds: The duration of the outage.
+        layers: The outage's phases, each with its seconds.
+        predicted: The bounds of the predicted duration, in seconds.
+        measured: The seconds that are compared with the prediction.
+        as_predicted: True if the measurement matches the prediction.
+        lost: The number of lost commits.
+        acknowledged: The number of acknowledged commits.
+    """
 
     title: str | None = None
     name: str | None = None
@@ -47,15 +60,26 @@ class ReportItem(msgspec.Struct, frozen=True):
 
 
 def write_report(record: RunRecord, directory: Path) -> None:
-    """``report.json`` and ``report.html`` in that directory, each replaced in one step."""
+    """Write ``report.json`` and ``report.html``, replacing each atomically.
+
+    Args:
+        record: The run so far.
+        directory: The run's directory, which has its notebooks and logs.
+    """
     write_text(directory / "report.html", report_html(record, directory))
     # Written last, because chapters recorded here are not run again.
     write(directory / REPORT, record.to_json(), otherwise=str)
 
 
 def write_summary(summary: Summary, request: RunRequest, directory: Path) -> None:
-    """``summary.json`` and ``summary.html`` in that directory, above the runs' own reports."""
-    names = [each.name for each in request.directories(directory)]
+    """Write ``summary.json`` and ``summary.html``.
+
+    Args:
+        summary: The summary of the runs.
+        request: The request that the runs belong to.
+        directory: The directory above the runs' own directories.
+    """
+    names = [run_directory.name for run_directory in request.directories(directory)]
     write(directory / "summary.json", summary.to_json())
     write_text(directory / "summary.html", summary_html(summary, request, names))
 
@@ -63,24 +87,39 @@ def write_summary(summary: Summary, request: RunRequest, directory: Path) -> Non
 def summary_html(
     summary: Summary, request: RunRequest, directories: Sequence[str], machines: Sequence[MachineOutages] = ()
 ) -> str:
-    """The page of that summary, in the language of the runs.
+    """Render the page of a summary, in the language of the runs.
 
-    ``directories``: where each run's own report is, relative to the page. ``machines``: the outages of each machine, if
-    several took part.
+    Args:
+        summary: The summary of the runs.
+        request: The request that the runs belong to.
+        directories: The directory of each run's own report, relative to the page.
+        machines: The outages of each machine, if several took part.
+
+    Returns:
+        The page's HTML.
     """
     template = _environment(request.language).get_template("summary.html.j2")
     return template.render(summary=summary, request=request, directories=directories, machines=machines)
 
 
 def report_html(record: RunRecord, directory: Path) -> str:
-    """The page of that record, in the language of the run; charts and logs are read in ``directory``.
+    """Render the page of a run, in the language of the run.
 
-    Raises ``ValueError`` and ``KeyError`` if a finding or a time in the record is not what it should be.
+    Args:
+        record: The run so far.
+        directory: The run's directory, from which charts and logs are read.
+
+    Returns:
+        The page's HTML.
+
+    Raises:
+        ValueError: A finding or a time in the record is malformed.
+        KeyError: A finding lacks a field.
     """
-    outages = [(chapter, found) for chapter, found in _of_kind(record, "outage") if found.seconds is not None]
+    outages = [(chapter, item) for chapter, item in _of_kind(record, "outage") if item.seconds is not None]
     checks = list(_of_kind(record, "check"))
-    drawn = [(c, charts_of(directory / c.notebook)) for c in record.chapters if c.notebook]
-    charts = [(chapter, its) for chapter, its in drawn if its]
+    chapter_charts = [(c, charts_of(directory / c.notebook)) for c in record.chapters if c.notebook]
+    charts = [(chapter, figures) for chapter, figures in chapter_charts if figures]
     return (
         _environment(record.language)
         .get_template("report.html.j2")
@@ -89,9 +128,9 @@ def report_html(record: RunRecord, directory: Path) -> str:
             marks=MARKS,
             started=html_pages.moment(record.started_at, record.language),
             outages=outages,
-            longest=max([found.seconds or 0.0 for _, found in outages], default=0.0) or 1.0,
+            longest=max([item.seconds or 0.0 for _, item in outages], default=0.0) or 1.0,
             checks=checks,
-            of_chapter=lambda pairs, chapter: [found for its, found in pairs if its is chapter],
+            of_chapter=lambda pairs, chapter: [item for owner, item in pairs if owner is chapter],
             charts=charts,
             plotly=plotly_js() if charts else "",
             logs=[(c, _end_of(directory / c.log)) for c in record.chapters if c.log and (directory / c.log).exists()],
@@ -100,7 +139,14 @@ def report_html(record: RunRecord, directory: Path) -> str:
 
 
 def counts(record: RunRecord) -> str:
-    """``5 passed, 1 failed``, in the language of the run."""
+    """Count a run's chapters by outcome.
+
+    Args:
+        record: The run so far.
+
+    Returns:
+        A text such as ``5 passed, 1 failed``, in the language of the run.
+    """
     words = _outcomes(record.language)
     return ", ".join(f"{record.count(outcome)} {words[outcome]}" for outcome in words if record.count(outcome))
 
@@ -111,17 +157,17 @@ def _outcomes(language: Language) -> dict[Outcome, str]:
 
 @cache
 def _environment(language: Language) -> Environment:
-    made = html_pages.environment(language, "labhelpers.trainer.batch")
-    made.globals.update(outcomes=_outcomes(language))
-    return made
+    environment = html_pages.environment(language, "labhelpers.trainer.batch")
+    environment.globals.update(outcomes=_outcomes(language))
+    return environment
 
 
 def _of_kind(record: RunRecord, kind: str) -> Iterator[tuple[ChapterRecord, ReportItem]]:
-    """The findings of that kind."""
+    """Yield the findings of one kind, each with its chapter."""
     for chapter in record.chapters:
-        for found in chapter.findings:
-            if found["kind"] == kind:
-                yield chapter, msgspec.convert(found, ReportItem)
+        for finding in chapter.findings:
+            if finding["kind"] == kind:
+                yield chapter, msgspec.convert(finding, ReportItem)
 
 
 def _end_of(log: Path) -> str:

@@ -13,21 +13,32 @@ from labhelpers.recording.charts.svg import picture
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """One figure."""
+    """One figure of an executed notebook.
+
+    Attributes:
+        data: Plotly's JSON, escaped for a script element.
+        still: The same figure as SVG, for printing and for browsers that run no script.
+        caption: The figure's plain-text form.
+    """
 
     data: str
-    """Plotly's JSON, safe within a script element."""
     still: str
-    """The same as SVG: on paper, and where no script runs."""
     caption: str
 
 
 def charts_of(notebook: Path) -> tuple[Chart, ...]:
-    """The notebook's charts in order; none if it does not exist."""
+    """Extract the charts of a notebook.
+
+    Args:
+        notebook: The path of an executed notebook.
+
+    Returns:
+        The charts in order; none if the file does not exist.
+    """
     if not notebook.exists():
         return ()
-    about = notebook.stat()
-    return _read(notebook, about.st_mtime_ns, about.st_size)
+    stat = notebook.stat()
+    return _read(notebook, stat.st_mtime_ns, stat.st_size)
 
 
 @lru_cache(maxsize=64)
@@ -44,7 +55,7 @@ def _read(notebook: Path, changed_ns: int, size: int) -> tuple[Chart, ...]:
 
 
 def plotly_js() -> str:
-    """Plotly's own script, 5 MB: a page has it once for all its charts."""
+    """Return the source of plotly.js (5 MB), which a page includes once for all its charts."""
     from plotly.offline import get_plotlyjs
 
     return str(get_plotlyjs())

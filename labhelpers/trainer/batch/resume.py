@@ -1,4 +1,4 @@
-"""Keeps what was asked of a batch and how far it is, in its directory, for ``workshop run --resume``.
+"""Stores a batch's request and reads its progress from its directory, for ``workshop run --resume``.
 
 ``order.json`` is written before anything runs, and ``report.json`` after each chapter. Both are synced to the disk, so
 a power cut loses one chapter's work at most. A chapter that passed is never run again; an interrupted one starts again
@@ -29,31 +29,60 @@ LOCK = ".lock"
 
 @dataclass(frozen=True, slots=True)
 class RunRequest:
-    """What was asked of a batch."""
+    """The request for a batch.
+
+    Attributes:
+        lab: The lab's name.
+        language: The language of the notebooks.
+        chapters: The names of the chapters' files, in order.
+        parameters: The values of notebook parameters, by name.
+        repeat: The number of runs.
+    """
 
     lab: str
     language: Language
     chapters: tuple[str, ...]
-    """Their files' names, in order."""
     parameters: dict[str, Any] = field(default_factory=dict)
     repeat: int = 1
 
     def directories(self, directory: Path) -> list[Path]:
-        """Where the report of each run of this request goes."""
+        """Return the directory for the report of each run.
+
+        Args:
+            directory: The batch's directory.
+
+        Returns:
+            That directory for a single run, otherwise a numbered subdirectory for each run.
+        """
         if self.repeat == 1:
             return [directory]
         return [directory / f"run-{number:0{len(str(self.repeat))}d}" for number in range(1, self.repeat + 1)]
 
 
 def begin(request: RunRequest, directory: Path) -> None:
-    """Write the request into its directory, and remove the records of an earlier request there."""
-    for each in request.directories(directory):
-        (each / REPORT).unlink(missing_ok=True)
+    """Write a request into its directory, and remove the records of an earlier request there.
+
+    Args:
+        request: The new request.
+        directory: The batch's directory.
+    """
+    for run_directory in request.directories(directory):
+        (run_directory / REPORT).unlink(missing_ok=True)
     write(directory / REQUEST, request)
 
 
 def read_request(directory: Path) -> RunRequest:
-    """The request of that directory. Raises :class:`NothingToResumeError`."""
+    """Read the request of a batch.
+
+    Args:
+        directory: The batch's directory.
+
+    Returns:
+        The request that ``begin`` wrote.
+
+    Raises:
+        NothingToResumeError: There is no request, or it cannot be read.
+    """
     request = _read(directory / REQUEST, RunRequest)
     if request is None:
         raise NothingToResumeError(directory, tr("no run was started there"))
@@ -61,7 +90,17 @@ def read_request(directory: Path) -> RunRequest:
 
 
 def read_record(directory: Path) -> RunRecord | None:
-    """The record of a run; None if it has no report yet. Raises :class:`NothingToResumeError`."""
+    """Read the record of a run.
+
+    Args:
+        directory: The run's directory.
+
+    Returns:
+        The record, or None if the run has no report yet.
+
+    Raises:
+        NothingToResumeError: The report cannot be read.
+    """
     return _read(directory / REPORT, RunRecord)
 
 
@@ -73,12 +112,20 @@ def _read(path: Path, kind: type[T]) -> T | None:
         return None
     except (StateFileDamagedError, PermissionError) as error:
         reason = error.why if isinstance(error, StateFileDamagedError) else error.strerror
-        why = tr("{path} can't be read ({reason})", path=path.name, reason=reason)
-        raise NothingToResumeError(path.parent, why) from None
+        message = tr("{path} can't be read ({reason})", path=path.name, reason=reason)
+        raise NothingToResumeError(path.parent, message) from None
 
 
 def is_cut_off(request: RunRequest, record: RunRecord | None) -> bool:
-    """Whether a chapter of the run has no result yet."""
+    """Return whether a run is incomplete.
+
+    Args:
+        request: The request that the run belongs to.
+        record: The run's record; None if it has no report.
+
+    Returns:
+        True if a requested chapter has no result yet.
+    """
     if record is None:
         return True
     settled = [chapter.name for chapter in record.chapters if chapter.outcome not in ("interrupted", "not run")]
@@ -86,37 +133,67 @@ def is_cut_off(request: RunRequest, record: RunRecord | None) -> bool:
 
 
 def is_unfinished(request: RunRequest, directory: Path) -> bool:
-    """Whether a run of the request has not finished, according to its reports. Raises :class:`NothingToResumeError`."""
-    return any(is_cut_off(request, read_record(each)) for each in request.directories(directory))
+    """Return whether any run of a batch is incomplete, according to the reports.
+
+    Args:
+        request: The batch's request.
+        directory: The batch's directory.
+
+    Returns:
+        True if a chapter of some run has no result yet.
+
+    Raises:
+        NothingToResumeError: A report cannot be read.
+    """
+    return any(is_cut_off(request, read_record(run_directory)) for run_directory in request.directories(directory))
 
 
 def last_cut_off(runs: Path) -> Path:
-    """The latest unfinished run in that directory; one with a damaged file is reported and skipped.
+    """Find the latest unfinished batch. A batch with a damaged file is reported and skipped.
 
-    Raises :class:`NothingToResumeError`.
+    Args:
+        runs: The directory that contains the batches' directories.
+
+    Returns:
+        The batch's directory.
+
+    Raises:
+        NothingToResumeError: No batch is unfinished.
     """
-    begun = sorted(runs.glob(f"*/{REQUEST}"), key=lambda path: path.stat().st_mtime, reverse=True)
-    for path in begun:
+    request_files = sorted(runs.glob(f"*/{REQUEST}"), key=lambda path: path.stat().st_mtime, reverse=True)
+    for path in request_files:
         try:
             if is_unfinished(read_request(path.parent), path.parent):
                 return path.parent
-        except NothingToResumeError as damaged:
-            report_once(damaged)
+        except NothingToResumeError as error:
+            report_once(error)
     raise NothingToResumeError(runs, tr("every run there has finished"))
 
 
 def require_something_to_do(request: RunRequest, directory: Path) -> None:
-    """Raises :class:`NothingToResumeError` if every chapter of every run has passed."""
-    records = [read_record(each) for each in request.directories(directory)]
+    """Require that a batch has a chapter that has not passed.
+
+    Args:
+        request: The batch's request.
+        directory: The batch's directory.
+
+    Raises:
+        NothingToResumeError: Every chapter of every run has passed, or a report cannot be read.
+    """
+    records = [read_record(run_directory) for run_directory in request.directories(directory)]
     if not any(record is None or not record.passed or is_cut_off(request, record) for record in records):
         raise NothingToResumeError(directory, tr("every chapter passed"))
 
 
 @contextmanager
 def held(directory: Path) -> Iterator[None]:
-    """Lock the run for this process. The kernel releases the lock when the process ends.
+    """Lock a batch for this process during the block. The kernel releases the lock when the process ends.
 
-    Raises :class:`BusyError`.
+    Args:
+        directory: The batch's directory.
+
+    Raises:
+        BusyError: Another process is running the batch.
     """
     lock = take(directory / LOCK, "run")
     if lock is None:

@@ -32,29 +32,75 @@ T = TypeVar("T")
 
 
 class Watcher(Protocol):
-    """Shows the progress of a batch."""
+    """The interface of a display that shows the progress of a batch."""
 
-    def chapter_started(self, chapter: Chapter, position: int, total: int) -> None: ...
+    def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
+        """Show that a chapter begins.
+
+        Args:
+            chapter: The chapter that begins.
+            position: Its position in the batch, from 1.
+            total: The number of chapters in the batch.
+        """
 
     def note(self, chapter: Chapter, text: str) -> None:
-        """Show what is done to the lab before or after the chapter."""
+        """Show a step that is done to the lab before or after a chapter.
 
-    def cell_started(self, chapter: Chapter, cell: CellStarted) -> None: ...
+        Args:
+            chapter: The current chapter.
+            text: The step's description.
+        """
 
-    def chapter_ended(self, record: ChapterRecord) -> None: ...
+    def cell_started(self, chapter: Chapter, cell: CellStarted) -> None:
+        """Show that a cell begins.
+
+        Args:
+            chapter: The current chapter.
+            cell: The cell's position and first line.
+        """
+
+    def chapter_ended(self, record: ChapterRecord) -> None:
+        """Show the result of a chapter.
+
+        Args:
+            record: The chapter's result, also if it was skipped.
+        """
 
 
 class Checkpoints(Protocol):
-    """Puts the lab into the state that a chapter starts from, and keeps the state after it; ``say`` gets each step."""
+    """The interface through which a batch restores and keeps the lab's states."""
 
     def prepare(self, chapter: Chapter, say: Callable[[str], None]) -> str | None:
-        """How the lab got there; None if it was already there."""
+        """Put the lab into the state that a chapter starts from.
 
-    def has_checkpoint(self, chapter: Chapter) -> bool: ...
+        Args:
+            chapter: The chapter that is about to run.
+            say: Receives each step.
 
-    def remember(self, chapter: Chapter, say: Callable[[str], None]) -> None: ...
+        Returns:
+            A description of how the lab got there, or None if it was already in that state.
+        """
 
-    def versions(self) -> dict[str, str]: ...
+    def has_checkpoint(self, chapter: Chapter) -> bool:
+        """Return whether a chapter can start although one that it builds on has just failed.
+
+        Args:
+            chapter: The chapter that is about to run.
+
+        Returns:
+            True if its start state was kept, or if it needs none.
+        """
+
+    def remember(self, chapter: Chapter, say: Callable[[str], None]) -> None:
+        """Keep the state that a chapter leaves.
+
+        Args:
+            chapter: The chapter that has just passed.
+            say: Receives each step.
+        """
+
+    def versions(self) -> dict[str, str]:
+        """Return the versions of the software on the nodes, by name."""
 
 
 def run_batch(
@@ -67,26 +113,39 @@ def run_batch(
     watcher: Watcher,
     checkpoints: Checkpoints,
     parameters: Mapping[str, Any] | None = None,
-    after_each: Callable[[RunRecord], None] = lambda so_far: None,
+    after_each: Callable[[RunRecord], None] = lambda record: None,
     earlier: RunRecord | None = None,
 ) -> RunRecord:
-    """Runs those chapters and returns what happened; executed notebooks and logs are in ``output``.
+    """Run chapters in order on one lab.
 
-    ``after_each`` gets the record so far after each chapter, so that there is always a report.
-    ``earlier`` is the record of this run before it was interrupted: chapters that passed are not run again.
-    Ctrl-C (or SIGTERM) stops the running chapter cleanly; the rest is recorded as not run.
+    Ctrl-C (or SIGTERM) stops the running chapter cleanly, and the remaining chapters are recorded as not run.
+
+    Args:
+        chosen: The file and the source of each chapter to run.
+        foundations: For each chapter's number, the numbers of the chapters that it builds on.
+        lab: The lab's name.
+        language: The language of the notebooks.
+        output: The directory for the executed notebooks and the logs.
+        watcher: Shows the progress.
+        checkpoints: Restores and keeps the lab's states.
+        parameters: The values of notebook parameters, by name.
+        after_each: Called with the record so far after each chapter, so that there is always a report.
+        earlier: The record of this run before it was interrupted. Chapters that passed are not run again.
+
+    Returns:
+        The record of the whole run.
 
     Raises:
-        UsageError: no chosen chapter has a parameter of that name; nothing was run.
-        NotebooksMissingError: a chapter's notebook was not generated; nothing was run.
+        UsageError: No chosen chapter has a parameter of a given name, or a value is invalid. Nothing was run.
+        NotebooksMissingError: A chapter's notebook was not generated. Nothing was run.
     """
-    given = dict(parameters or {})
-    require_known(given, [file.notebook(language) for file, _ in chosen])
+    values = dict(parameters or {})
+    require_known(values, [file.notebook(language) for file, _ in chosen])
     ensure_kernels()
     sweep_sockets()
     output.mkdir(parents=True, exist_ok=True)
     with _terminate_is_interrupt():
-        batch = _Batch(foundations, lab, language, output, given, watcher, checkpoints, time.monotonic())
+        batch = _Batch(foundations, lab, language, output, values, watcher, checkpoints, time.monotonic())
         return batch.run(chosen, after_each, earlier)
 
 
@@ -101,7 +160,7 @@ class _Batch:
     parameters: Mapping[str, Any]
     watcher: Watcher
     checkpoints: Checkpoints
-    begun: float
+    started_at: float
     interrupted: threading.Event = field(default_factory=threading.Event)
     """Set by Ctrl-C: no other chapter begins."""
 
@@ -122,12 +181,12 @@ class _Batch:
             if file.name in passed:
                 records.append(passed[file.name])
                 continue
-            done = self._one(file, chapter, position, len(chosen), records)
-            records.append(done)
+            result = self._run_or_skip(file, chapter, position, len(chosen), records)
+            records.append(result)
             # Keep the record of every chapter that passed before the interruption, whatever happens now.
             later = [passed[other.name] for other, _ in chosen[position:] if other.name in passed]
-            record = self._so_far(base, [*records, *later])
-            self.watcher.chapter_ended(done)
+            record = self._current_record(base, [*records, *later])
+            self.watcher.chapter_ended(result)
             after_each(record)
         return record if record.chapters else dataclasses.replace(base, chapters=tuple(records))
 
@@ -143,16 +202,16 @@ class _Batch:
             packages=packages(),
         )
 
-    def _so_far(self, base: RunRecord, records: Sequence[ChapterRecord]) -> RunRecord:
+    def _current_record(self, base: RunRecord, records: Sequence[ChapterRecord]) -> RunRecord:
         return dataclasses.replace(
             base,
             chapters=tuple(records),
-            seconds=base.seconds + time.monotonic() - self.begun,
-            lab_versions=self._noting_interrupt(self.checkpoints.versions) or base.lab_versions,
+            seconds=base.seconds + time.monotonic() - self.started_at,
+            lab_versions=self._defer_interrupt(self.checkpoints.versions) or base.lab_versions,
             interrupted=self.interrupted.is_set(),
         )
 
-    def _noting_interrupt(self, call: Callable[[], T]) -> T | None:
+    def _defer_interrupt(self, call: Callable[[], T]) -> T | None:
         """Delay a Ctrl-C that comes after a chapter until the chapter's result is recorded."""
         try:
             return call()
@@ -160,13 +219,13 @@ class _Batch:
             self.interrupted.set()
             return None
 
-    def _one(
-        self, file: ChapterFile, chapter: Chapter, position: int, total: int, before: Sequence[ChapterRecord]
+    def _run_or_skip(
+        self, file: ChapterFile, chapter: Chapter, position: int, total: int, earlier_records: Sequence[ChapterRecord]
     ) -> ChapterRecord:
         """Run a chapter, unless the batch was interrupted or there is no state to start from."""
         if self.interrupted.is_set():
             return self._not_started(chapter, "not run", tr("the batch was interrupted before it"))
-        unusable = {record.number for record in before if record.outcome != "passed"}
+        unusable = {record.number for record in earlier_records if record.outcome != "passed"}
         broken = sorted(self.foundations.get(chapter.number, frozenset()) & unusable)
         if broken and not self.checkpoints.has_checkpoint(chapter):
             listed = ", ".join(broken)
@@ -175,12 +234,12 @@ class _Batch:
             )
             return self._not_started(chapter, "skipped", reason)
         self.watcher.chapter_started(chapter, position, total)
-        begun = time.monotonic()
-        done = self._run(file, chapter)
-        if done.outcome == "interrupted":
+        started_at = time.monotonic()
+        result = self._run(file, chapter)
+        if result.outcome == "interrupted":
             self.interrupted.set()
         # The whole time: preparing the lab, the notebook, and keeping the state afterwards.
-        return dataclasses.replace(done, seconds=time.monotonic() - begun)
+        return dataclasses.replace(result, seconds=time.monotonic() - started_at)
 
     def _run(self, file: ChapterFile, chapter: Chapter) -> ChapterRecord:
         def say(text: str) -> None:
@@ -196,26 +255,26 @@ class _Batch:
         log = self.output / f"{file.name}.log"
         log.unlink(missing_ok=True)
         notebook = file.notebook(self.language)
-        mine = parameters_of(notebook) if self.parameters else frozenset()
-        done = execute_notebook(
+        declared = parameters_of(notebook) if self.parameters else frozenset()
+        result = execute_notebook(
             notebook,
             executed,
             lab=self.lab,
             language=self.language,
             number=chapter.number,
             title=chapter.title[self.language],
-            parameters={name: value for name, value in self.parameters.items() if name in mine},
+            parameters={name: value for name, value in self.parameters.items() if name in declared},
             on_cell=lambda cell: self.watcher.cell_started(chapter, cell),
             log=log,
         )
-        if done.outcome == "passed":
+        if result.outcome == "passed":
             try:
-                self._noting_interrupt(lambda: self.checkpoints.remember(chapter, say))
+                self._defer_interrupt(lambda: self.checkpoints.remember(chapter, say))
             except LabError as error:
                 # The chapter itself passed; only a later return to its end will take longer.
                 say(str(error))
         return dataclasses.replace(
-            done,
+            result,
             checkpoint=checkpoint,
             notebook=executed.name if executed.exists() else None,
             log=log.name if log.exists() else None,
@@ -236,7 +295,7 @@ class _Batch:
 
 @contextmanager
 def _terminate_is_interrupt() -> Iterator[None]:
-    """A SIGTERM ends a batch as Ctrl-C does, with the kernel stopped and the report written."""
+    """Make SIGTERM end a batch as Ctrl-C does, with the kernel stopped and the report written."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
@@ -244,8 +303,8 @@ def _terminate_is_interrupt() -> Iterator[None]:
     def interrupt(number: int, frame: FrameType | None) -> None:
         raise KeyboardInterrupt
 
-    before = signal.signal(signal.SIGTERM, interrupt)
+    previous_handler = signal.signal(signal.SIGTERM, interrupt)
     try:
         yield
     finally:
-        signal.signal(signal.SIGTERM, before)
+        signal.signal(signal.SIGTERM, previous_handler)

@@ -1,4 +1,4 @@
-"""Sums up several runs of the same request: failures by cause, and statistics of the outages.
+"""Summarises several runs of the same request: failures by cause, and statistics of the outages.
 
 The percentiles are by nearest rank: the smallest measured value that at least so many percent of the values do not
 exceed. So each is a measured value, even with few runs (https://en.wikipedia.org/wiki/Percentile).
@@ -20,7 +20,18 @@ NUMBERS = re.compile(r"\d+(?:[.,]\d+)?")
 
 @dataclass(frozen=True, slots=True)
 class OutageStatistics:
-    """One outage of the course over the runs that measured it, in seconds."""
+    """The statistics of one experiment's outage over several runs.
+
+    Attributes:
+        chapter: The chapter's number.
+        name: The experiment's name.
+        title: The outage's title, or its name if it has none.
+        count: The number of measurements.
+        least: The shortest outage, in seconds.
+        median: The median, in seconds.
+        percentile_95: The 95th percentile, in seconds.
+        most: The longest outage, in seconds.
+    """
 
     chapter: str
     name: str
@@ -34,7 +45,12 @@ class OutageStatistics:
 
 @dataclass(frozen=True, slots=True)
 class MachineOutages:
-    """What one machine of a class measured."""
+    """The outages that one machine of a class measured.
+
+    Attributes:
+        machine: The machine's name.
+        outages: The statistics over its runs, in course order.
+    """
 
     machine: str
     outages: tuple[OutageStatistics, ...]
@@ -42,22 +58,34 @@ class MachineOutages:
 
 @dataclass(frozen=True, slots=True)
 class Cause:
-    """One cause of failures."""
+    """One cause of failures.
+
+    Attributes:
+        chapter: The number of the failed chapter.
+        step: The failed cell's first line; empty if the chapter did not begin.
+        reason: The error message with ``#`` for each number, so that failures that differ only in numbers count as
+            one cause.
+        count: The number of failures.
+        runs: The numbers of the runs that failed, from 1.
+    """
 
     chapter: str
     step: str
-    """The failed cell's first line; empty where the chapter did not begin."""
     reason: str
-    """The failure's sentence with ``#`` for each number, so that failures that differ only in numbers count as one
-    cause."""
     count: int
     runs: tuple[int, ...]
-    """Counted from 1."""
 
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """All runs of a request."""
+    """The summary of all runs of a request.
+
+    Attributes:
+        planned: The number of requested runs.
+        runs: The records of the runs that were made.
+        outages: The statistics of each outage, in course order.
+        causes: The causes of failures, the most frequent first.
+    """
 
     planned: int
     runs: tuple[RunRecord, ...]
@@ -66,11 +94,11 @@ class Summary:
 
     @property
     def passed(self) -> bool:
-        """Whether every planned run was made and passed."""
+        """True if every planned run was made and passed."""
         return len(self.runs) == self.planned and all(run.passed for run in self.runs)
 
     def to_json(self) -> dict[str, Any]:
-        """The summary as JSON, without the chapters, which are in each run's own report."""
+        """Return the summary as JSON data, without the chapters, which are in each run's own report."""
         runs = [
             {
                 "passed": run.passed,
@@ -84,19 +112,38 @@ class Summary:
             "passed": self.passed,
             "planned": self.planned,
             "runs": runs,
-            "outages": [dataclasses.asdict(each) for each in self.outages],
-            "causes": [dataclasses.asdict(each) for each in self.causes],
+            "outages": [dataclasses.asdict(outage) for outage in self.outages],
+            "causes": [dataclasses.asdict(cause) for cause in self.causes],
             "percentiles": "nearest rank",
         }
 
 
 def summarise(runs: Sequence[RunRecord], planned: int) -> Summary:
-    """Sum up the finished runs; ``planned`` is the number of requested ones."""
+    """Summarise several runs.
+
+    Args:
+        runs: The records of the finished runs.
+        planned: The number of requested runs.
+
+    Returns:
+        The runs with their outage statistics and causes of failures.
+    """
     return Summary(planned, tuple(runs), tuple(outage_statistics(runs)), tuple(causes(runs)))
 
 
 def nearest_rank(values: Iterable[float], percent: float) -> float:
-    """The percentile of these values, one of them. Raises ValueError where there are none."""
+    """Compute a percentile by the nearest-rank method.
+
+    Args:
+        values: The measurements, in any order.
+        percent: The percentile, from 0 to 100.
+
+    Returns:
+        One of the values.
+
+    Raises:
+        ValueError: There are no values.
+    """
     ordered = sorted(values)
     if not ordered:
         raise ValueError("no values")
@@ -104,18 +151,25 @@ def nearest_rank(values: Iterable[float], percent: float) -> float:
 
 
 def outage_statistics(runs: Sequence[RunRecord]) -> list[OutageStatistics]:
-    """The statistics of each outage, in the order of the course."""
-    measured: dict[tuple[str, str], list[float]] = {}
+    """Compute the statistics of each outage that the runs measured.
+
+    Args:
+        runs: The records of the runs.
+
+    Returns:
+        The statistics, in course order.
+    """
+    durations: dict[tuple[str, str], list[float]] = {}
     titles: dict[tuple[str, str], str] = {}
     for run in runs:
         for chapter in run.chapters:
-            for found in chapter.findings:
-                seconds = found.get("seconds")
-                if found["kind"] != "outage" or not isinstance(seconds, int | float):
+            for finding in chapter.findings:
+                seconds = finding.get("seconds")
+                if finding["kind"] != "outage" or not isinstance(seconds, int | float):
                     continue
-                key = (chapter.number, str(found.get("name")))
-                measured.setdefault(key, []).append(float(seconds))
-                titles.setdefault(key, str(found.get("title") or found.get("name")))
+                key = (chapter.number, str(finding.get("name")))
+                durations.setdefault(key, []).append(float(seconds))
+                titles.setdefault(key, str(finding.get("title") or finding.get("name")))
     return [
         OutageStatistics(
             chapter=key[0],
@@ -127,19 +181,26 @@ def outage_statistics(runs: Sequence[RunRecord]) -> list[OutageStatistics]:
             percentile_95=nearest_rank(values, 95),
             most=max(values),
         )
-        for key, values in sorted(measured.items(), key=lambda item: item[0][0])
+        for key, values in sorted(durations.items(), key=lambda item: item[0][0])
     ]
 
 
 def causes(runs: Sequence[RunRecord]) -> list[Cause]:
-    """The most frequent first. Chapters skipped because of another's failure do not count."""
-    where: dict[tuple[str, str, str], list[int]] = {}
+    """Group the failed chapters by cause. Chapters skipped because of another's failure do not count.
+
+    Args:
+        runs: The records of the runs, in order.
+
+    Returns:
+        The causes, the most frequent first.
+    """
+    runs_by_cause: dict[tuple[str, str, str], list[int]] = {}
     for number, run in enumerate(runs, start=1):
         for chapter in run.chapters:
             if chapter.outcome == "failed":
-                where.setdefault(_cause(chapter), []).append(number)
-    found = [Cause(*cause, count=len(numbers), runs=tuple(numbers)) for cause, numbers in where.items()]
-    return sorted(found, key=lambda cause: -cause.count)
+                runs_by_cause.setdefault(_cause(chapter), []).append(number)
+    all_causes = [Cause(*cause, count=len(numbers), runs=tuple(numbers)) for cause, numbers in runs_by_cause.items()]
+    return sorted(all_causes, key=lambda cause: -cause.count)
 
 
 def _cause(chapter: ChapterRecord) -> tuple[str, str, str]:

@@ -25,57 +25,66 @@ ON_NODES = {
     "pgBackRest": ("pg-1", "dpkg-query -f '${Version}' -W pgbackrest"),
 }
 """For each program, the node and the command that give its version. A chapter may have to install it first."""
-SECONDS = 10.0
+COMMAND_TIMEOUT_SECONDS = 10.0
 """The time limit for each of these commands."""
 
 
 def lab_versions(lab: Lab) -> dict[str, str]:
-    """The nodes' image, and the versions of what is installed on them; missing programs and nodes that do not answer
-    are left out.
+    """Collect the name of the nodes' image and the versions of the software on them.
+
+    Args:
+        lab: The lab to inspect.
+
+    Returns:
+        The versions by name. Missing programs and nodes that do not answer are left out.
     """
-    found = {"image": present_image(lab)}
+    by_name = {"image": present_image(lab)}
     for name, (node, command) in ON_NODES.items():
-        answer = lab.nodes[node].try_run(command, timeout=SECONDS)
-        version = answer.stdout.strip()
-        if answer.ok and version:
-            found[name] = version
-    return found
+        result = lab.nodes[node].try_run(command, timeout=COMMAND_TIMEOUT_SECONDS)
+        version = result.stdout.strip()
+        if result.ok and version:
+            by_name[name] = version
+    return by_name
 
 
 def packages() -> dict[str, str]:
-    """Every package of this Python environment."""
-    found = {each.metadata["Name"]: each.version for each in importlib.metadata.distributions()}
-    return dict(sorted(found.items(), key=lambda item: item[0].lower()))
+    """Return the version of every package of this Python environment, by name."""
+    by_name = {
+        distribution.metadata["Name"]: distribution.version for distribution in importlib.metadata.distributions()
+    }
+    return dict(sorted(by_name.items(), key=lambda item: item[0].lower()))
 
 
 def versions() -> dict[str, str]:
-    """Names and versions of what the course runs on, on this machine."""
-    found = {
+    """Return the versions of the software that the course runs on, on this machine, by name."""
+    by_name = {
         "patroni-workshop": _course(),
         "system": _system(),
         "kernel": platform.release(),
         "python": platform.python_version(),
-        "lxc": _said(["lxc-start", "--version"]),
+        "lxc": _output_of(["lxc-start", "--version"]),
     }
-    return found | {name: _version(name) for name in PACKAGES}
+    return by_name | {name: _version(name) for name in PACKAGES}
 
 
 def _course() -> str:
-    """The package's version and, in a clone, the commit (``-dirty`` where files differ from it)."""
+    """Return the package's version and, in a clone, the commit (``-dirty`` if files differ from it)."""
     version = _version("patroni-workshop")
     clone = clone_root()
     if not (clone / ".git").exists():
         return version
     # The batch may run as root, while the clone belongs to another user.
-    said = _said(["git", "-c", f"safe.directory={clone}", "-C", str(clone), "describe", "--always", "--dirty"])
-    return f"{version} {said}".strip()
+    commit = _output_of(["git", "-c", f"safe.directory={clone}", "-C", str(clone), "describe", "--always", "--dirty"])
+    return f"{version} {commit}".strip()
 
 
-def _said(argv: Sequence[str]) -> str:
-    """The output of a command on this machine; "" if it is missing or fails."""
+def _output_of(argv: Sequence[str]) -> str:
+    """Return the output of a command on this machine, or an empty string if it is missing or fails."""
     try:
-        done = subprocess.run(argv, capture_output=True, text=True, timeout=SECONDS, check=False, env=for_child())
-        return done.stdout.strip()
+        process = subprocess.run(
+            argv, capture_output=True, text=True, timeout=COMMAND_TIMEOUT_SECONDS, check=False, env=for_child()
+        )
+        return process.stdout.strip()
     except (OSError, subprocess.TimeoutExpired):
         return ""
 

@@ -1,6 +1,9 @@
-"""The reading edition: the executed course as pages for a browser, from ``file://`` and without a network.
+"""Builds the book: the executed course as HTML pages that work from ``file://`` and without a network.
 
->>> build_book([Path("runs")], Path("book"))
+Start with ``build_book``.
+
+Examples:
+    build_book([Path("runs")], Path("book"))
 """
 
 from __future__ import annotations

@@ -1,10 +1,12 @@
 """Builds the book in a temporary directory and then moves it into place, so that an interruption leaves the old one.
 
-book/index.html            asks for the language
-book/en/05_switchover.html
-book/en/simulator.html     the cluster in a browser
-book/assets/               styles, scripts, plotly.js, and one index to search a language
-book/book.json             what each page was made from
+The book's files are:
+
+    book/index.html            asks for the language
+    book/en/05_switchover.html
+    book/en/simulator.html     the cluster in a browser
+    book/assets/               styles, scripts, plotly.js, and a search index for each language
+    book/book.json             the notebook state that each page was made from
 """
 
 from __future__ import annotations
@@ -35,16 +37,21 @@ KIND = "Patroni Workshop: reading edition"
 
 @dataclass(frozen=True, slots=True)
 class Book:
-    """A finished book."""
+    """A finished book.
+
+    Attributes:
+        directory: The absolute path of the book.
+        editions: Each chapter in each language.
+        unreadable: The notebooks that were skipped because they cannot be read.
+    """
 
     directory: Path
     editions: tuple[Edition, ...]
     unreadable: tuple[Path, ...]
-    """Notebooks that were skipped because they can't be read."""
 
     @property
     def has_pyodide(self) -> bool:
-        """Whether its simulator answers for any settings."""
+        """True if the book includes Pyodide, so that its simulator accepts any settings."""
         return (self.directory / PYODIDE).exists()
 
 
@@ -56,49 +63,56 @@ def build_book(
     with_simulator: bool = False,
     on_page: Callable[[Edition, int, int], None] = lambda edition, position, total: None,
 ) -> Book:
-    """Makes the book in ``output`` from the executed notebooks below ``sources``.
+    """Build the book from executed notebooks.
 
-    ``notebooks`` is another ``notebooks/`` than the clone's. ``on_page`` gets the number of each page as it begins,
-    from 1, and their total.
+    Args:
+        sources: The directories that are searched for executed notebooks, at any depth.
+        output: The book's directory. An earlier book there is replaced.
+        notebooks: A ``notebooks/`` directory to use instead of the clone's.
+        with_simulator: Include the simulator's page.
+        on_page: Called as each page begins, with its edition, its number from 1, and the total.
+
+    Returns:
+        The finished book.
 
     Raises:
-        UsageError: no chapter was executed in either language, or ``output`` contains something else than our book.
-        UsageError: ``output`` can't be made.
+        UsageError: No chapter was executed in either language, or ``output`` contains something other than a book of
+            this course, or it cannot be written.
     """
     notebooks = notebooks or notebooks_directory()
     output = output.absolute()
     _require_ours(output)
-    found, unreadable = editions(read_course(notebooks), sources, notebooks)
-    if not any(edition.executed_at for edition in found):
-        listed, run = ", ".join(str(directory) for directory in sources), command_hint("run")
+    all_editions, unreadable = editions(read_course(notebooks), sources, notebooks)
+    if not any(edition.executed_at for edition in all_editions):
+        listed, run_command = ", ".join(str(directory) for directory in sources), command_hint("run")
         raise UsageError(
             tr(
                 "No executed notebook of the course is in {listed}. Execute the course first: {run}",
                 listed=listed,
-                run=run,
+                run=run_command,
             )
         )
-    making = output.with_name(f".{output.name}.{os.getpid()}")
+    staging = output.with_name(f".{output.name}.{os.getpid()}")
     try:
-        making.mkdir(parents=True)
+        staging.mkdir(parents=True)
         try:
-            _write(making, found, on_page, with_simulator)
+            _write(staging, all_editions, on_page, with_simulator)
             if with_simulator:
-                _add_simulator(making, found)
-            _put(making, output)
+                _add_simulator(staging, all_editions)
+            _put(staging, output)
         finally:
-            shutil.rmtree(making, ignore_errors=True)
+            shutil.rmtree(staging, ignore_errors=True)
     except OSError as error:
         raise _not_writable(output, error.strerror or str(error)) from error
-    return Book(output, tuple(found), tuple(unreadable))
+    return Book(output, tuple(all_editions), tuple(unreadable))
 
 
 def _require_ours(output: Path) -> None:
     try:
-        ours = _is_free(output) or _is_book(output)
+        is_replaceable = _is_free(output) or _is_book(output)
     except OSError as error:
         raise _not_writable(output, error.strerror or str(error)) from error
-    if not ours:
+    if not is_replaceable:
         raise UsageError(
             tr(
                 "{directory} exists and is not a book of this course, so it stays as it is. Name an empty or new "
@@ -124,69 +138,75 @@ def _is_book(output: Path) -> bool:
 
 
 def _write(
-    directory: Path, found: Sequence[Edition], on_page: Callable[[Edition, int, int], None], has_simulator: bool
+    directory: Path, all_editions: Sequence[Edition], on_page: Callable[[Edition, int, int], None], has_simulator: bool
 ) -> None:
     assets = directory / "assets"
     shutil.copytree(ASSETS, assets)
     (assets / "plotly.min.js").write_text(plotly_js(), encoding="utf-8")
     position = 0
     for language in LANGUAGES:
-        mine = [edition for edition in found if edition.language == language]
+        translated = [edition for edition in all_editions if edition.language == language]
         pages = directory / language
         pages.mkdir()
         # The glossary is the last chapter; the others link their new words to it.
-        glossary = mine[-1]
+        glossary = translated[-1]
         terms = terms_of(read_notebook(glossary.notebook))
         chapters = []
-        for edition in mine:
+        for edition in translated:
             position += 1
-            on_page(edition, position, len(found))
+            on_page(edition, position, len(all_editions))
             notebook = read_notebook(edition.notebook)
             chapter = render_chapter(notebook, language, edition.page, terms, glossary.page)
             (pages / edition.page).write_text(
-                chapter_page(edition, chapter, mine, has_simulator=has_simulator), encoding="utf-8"
+                chapter_page(edition, chapter, translated, has_simulator=has_simulator), encoding="utf-8"
             )
             chapters.append((edition, chapter))
-        (pages / "index.html").write_text(contents_page(mine, has_simulator=has_simulator), encoding="utf-8")
+        (pages / "index.html").write_text(contents_page(translated, has_simulator=has_simulator), encoding="utf-8")
         (assets / f"index-{language}.js").write_text(search_index(chapters), encoding="utf-8")
     (directory / "index.html").write_text(first_page(), encoding="utf-8")
-    write(directory / MARK, _mark(found))
+    write(directory / MARK, _mark(all_editions))
 
 
-def _add_simulator(directory: Path, found: Sequence[Edition]) -> None:
+def _add_simulator(directory: Path, all_editions: Sequence[Edition]) -> None:
     simulator.write_tables(directory / "assets")
     has_pyodide = pyodide.put_into(directory / PYODIDE)
     for language in LANGUAGES:
-        page = simulator_page([each for each in found if each.language == language], has_pyodide=has_pyodide)
+        page = simulator_page(
+            [edition for edition in all_editions if edition.language == language], has_pyodide=has_pyodide
+        )
         (directory / language / simulator.PAGE).write_text(page, encoding="utf-8")
 
 
-def _mark(found: Sequence[Edition]) -> dict[str, object]:
-    made_of = [
+def _mark(all_editions: Sequence[Edition]) -> dict[str, object]:
+    pages = [
         {
             "chapter": edition.chapter.name,
             "language": edition.language,
             "state": edition.state,
             "executed_at": edition.executed_at,
         }
-        for edition in found
+        for edition in all_editions
     ]
-    return {"kind": KIND, "pages": made_of}
+    return {"kind": KIND, "pages": pages}
 
 
-def _put(made: Path, output: Path) -> None:
-    old = made.with_name(f"{made.name}.old")
+def _put(staging: Path, output: Path) -> None:
+    old = staging.with_name(f"{staging.name}.old")
     try:
         with suppress(FileNotFoundError):
             output.rename(old)
-        made.rename(output)
+        staging.rename(output)
     finally:
         if old.exists() and not output.exists():  # interrupted between the two renames: restore the old book
             old.rename(output)
         shutil.rmtree(old, ignore_errors=True)
 
 
-def _not_writable(directory: Path, why: str) -> UsageError:
+def _not_writable(directory: Path, reason: str) -> UsageError:
     return UsageError(
-        tr("{directory} can't be written ({why}). Name another directory: --output DIR", directory=directory, why=why)
+        tr(
+            "{directory} can't be written ({why}). Name another directory: --output DIR",
+            directory=directory,
+            why=reason,
+        )
     )

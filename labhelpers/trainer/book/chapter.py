@@ -1,4 +1,4 @@
-"""A chapter's notebook as HTML: nbconvert converts the cells, and the rest of the page's contents is added here.
+"""Converts a chapter's notebook to HTML for the book, with nbconvert and some post-processing.
 
 The page needs no network: links to notebooks become links to pages, and scripts of outputs are left out.
 """
@@ -24,15 +24,22 @@ if TYPE_CHECKING:
 TEMPLATES = Path(__file__).parent / "templates"
 NOTEBOOK_LINK = re.compile(r"(?P<page>[^:?#]*)\.ipynb(?:#(?:cell-id=)?(?P<anchor>.+)|#)?")
 TEXT_COLOUR = re.compile(r"(?<![\w-])color:\s*(#[0-9a-fA-F]{6})\b")
-OF_NOTEBOOKS_ONLY = {"navigation", "papermill-error-cell-tag"}
-"""Left out, because the page has its own navigation and its own message for an incomplete run."""
+NOTEBOOK_ONLY_TAGS = {"navigation", "papermill-error-cell-tag"}
+"""Cells with these tags are left out: the page has its own navigation and its own message for an incomplete run."""
 
 PICTURES = ("image/png", "image/jpeg")
 
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """A heading and the text below it, for the search. ``anchor`` is the same in both languages."""
+    """A heading and the text below it, for the search.
+
+    Attributes:
+        anchor: The id of the heading's cell, which is the same in both languages.
+        title: The heading's text.
+        level: The heading's level, 1 or 2.
+        text: The section's text, without markup.
+    """
 
     anchor: str
     title: str
@@ -42,6 +49,14 @@ class Section:
 
 @dataclass(frozen=True, slots=True)
 class ChapterHtml:
+    """A converted notebook.
+
+    Attributes:
+        html: The HTML of its cells.
+        sections: Its sections, in order.
+        has_charts: True if it contains a chart.
+    """
+
     html: str
     sections: tuple[Section, ...]
     has_charts: bool
@@ -50,39 +65,51 @@ class ChapterHtml:
 def render_chapter(
     notebook: Any, language: Language, page: str, terms: Mapping[str, str], glossary: str
 ) -> ChapterHtml:
-    """The chapter's HTML, to stand in ``page`` of that language.
+    """Convert a chapter's notebook to HTML.
 
-    ``terms`` are the glossary's words with their anchors, ``glossary`` is its page.
+    Args:
+        notebook: The notebook, as ``read_notebook`` returns it.
+        language: The notebook's language.
+        page: The file name of the page that will contain the HTML.
+        terms: The glossary's terms with their anchors, from ``terms_of``.
+        glossary: The file name of the glossary's page.
+
+    Returns:
+        The HTML and its sections.
     """
     from bs4 import BeautifulSoup
 
     soup = BeautifulSoup(_cells_html(notebook, language), "html.parser")
     make_inert(soup)
     _make_legible(soup)
-    _drop_what_notebooks_need(soup)
+    _drop_notebook_markup(soup)
     _rewrite_links(soup)
     sections = tuple(_sections(soup))
     if page != glossary:
         _link_terms(soup, terms, glossary)
-    _head_sections(soup, language, page)
+    _add_heading_links(soup, language, page)
     _make_scrollable(soup, language)
     return ChapterHtml(str(soup), sections, soup.select_one("figure.chart") is not None)
 
 
 def terms_of(notebook: Any) -> dict[str, str]:
-    """The glossary's terms in lower case, each with its anchor.
+    """Extract the terms of the glossary.
 
-    A term with two names is found by either.
+    Args:
+        notebook: The glossary's notebook.
+
+    Returns:
+        The anchor of each term, by the term in lower case. A term with two names is listed under both.
     """
     text = "\n".join(cell.source for cell in notebook.cells if cell.cell_type == "markdown")
-    found = re.findall(r'<a id="([^"]+)"></a>\*\*(.+?)\*\*(?!\*)', text)
-    return {name: anchor for anchor, words in found for name in _names_of(words)}
+    entries = re.findall(r'<a id="([^"]+)"></a>\*\*(.+?)\*\*(?!\*)', text)
+    return {name: anchor for anchor, words in entries for name in _names_of(words)}
 
 
 def _names_of(words: str) -> Iterator[str]:
-    """The words as they are shown, and each of several: ``retard (*lag*)``, ``replica, standby``."""
-    shown = re.sub(r"[`*]", "", words).lower()
-    for name in (shown, *re.split(r"[(),]", shown)):
+    """Yield a term as it is shown, then each of its names: ``retard (*lag*)``, ``replica, standby``."""
+    term = re.sub(r"[`*]", "", words).lower()
+    for name in (term, *re.split(r"[(),]", term)):
         if name.strip():
             yield name.strip()
 
@@ -90,8 +117,8 @@ def _names_of(words: str) -> Iterator[str]:
 def _cells_html(notebook: Any, language: Language) -> str:
     from nbconvert.exporters import HTMLExporter
 
-    kept = [cell for cell in notebook.cells if not OF_NOTEBOOKS_ONLY & set(cell.metadata.get("tags", ()))]
-    kept = [cell for cell in kept if cell.source.strip()]
+    cells = [cell for cell in notebook.cells if not NOTEBOOK_ONLY_TAGS & set(cell.metadata.get("tags", ()))]
+    cells = [cell for cell in cells if cell.source.strip()]
     exporter = HTMLExporter(
         template_name="cells",
         extra_template_basedirs=[str(TEMPLATES)],
@@ -99,12 +126,16 @@ def _cells_html(notebook: Any, language: Language) -> str:
         filters={"listing": listing, "is_folded": is_folded, "forms": best_form, "error_text": error_text},
     )
     exporter.environment.globals["tr"] = translator(language)
-    html, _ = exporter.from_notebook_node(type(notebook)({**notebook, "cells": kept}))
+    html, _ = exporter.from_notebook_node(type(notebook)({**notebook, "cells": cells}))
     return str(html)
 
 
 def make_inert(soup: BeautifulSoup) -> None:
-    """Remove everything from the outputs that would run or be fetched in the page."""
+    """Remove everything from the outputs that would run or be fetched in the page.
+
+    Args:
+        soup: The parsed HTML, which is changed in place.
+    """
     for tag in soup.select("script:not([type='application/json']), link, iframe, object, embed"):
         tag.decompose()
     for tag in soup.find_all(True):
@@ -120,7 +151,7 @@ def _make_legible(soup: BeautifulSoup) -> None:
         tag["style"] = TEXT_COLOUR.sub(r"color:color-mix(in srgb, \1 65%, var(--text))", str(tag["style"]))
 
 
-def _drop_what_notebooks_need(soup: BeautifulSoup) -> None:
+def _drop_notebook_markup(soup: BeautifulSoup) -> None:
     for link in soup.select("div[align=right] > small > a[href*='#cell-id=']"):
         link.find_parent("div").decompose()  # type: ignore[union-attr]
     for heading in soup.select("thead"):
@@ -146,15 +177,15 @@ def _sections(soup: BeautifulSoup) -> Iterator[Section]:
             if anchor:
                 yield Section(anchor, title, level, " ".join(texts))
             anchor, title, level, texts = str(cell["id"]), heading.get_text(), int(heading.name[1]), []
-        shown = [] if cell.select_one(".folded") else cell.select(".head, .listing pre")
-        for part in shown if "code" in cell["class"] else [cell]:
+        code_parts = [] if cell.select_one(".folded") else cell.select(".head, .listing pre")
+        for part in code_parts if "code" in cell["class"] else [cell]:
             texts.append(_flat(part.get_text()).removeprefix(_flat(title)).strip())
     if anchor:
         yield Section(anchor, title, level, " ".join(texts))
 
 
 def _flat(text: str) -> str:
-    """The text in one line, with ordinary spaces."""
+    """Return the text on one line, with ordinary spaces."""
     return " ".join(text.split())
 
 
@@ -171,9 +202,9 @@ def _link_terms(soup: BeautifulSoup, terms: Mapping[str, str], glossary: str) ->
             strong.wrap(soup.new_tag("a", attrs={"class": "term", "href": f"{glossary}#{anchor}"}))
 
 
-def _head_sections(soup: BeautifulSoup, language: Language, page: str) -> None:
-    """At each heading, a link to itself and one to the same place in the other language."""
-    there = other(language)
+def _add_heading_links(soup: BeautifulSoup, language: Language, page: str) -> None:
+    """Add to each heading a link to itself, and one to the same place in the other language."""
+    other_language = other(language)
     for heading in soup.select("h1, h2, h3, h4"):
         # the cell has the anchor; one made from the heading's text would differ between the languages
         del heading["id"]
@@ -181,14 +212,16 @@ def _head_sections(soup: BeautifulSoup, language: Language, page: str) -> None:
         title = _heading(cell)
         if title is None or title.name == "h1":
             continue
-        places = title.wrap(soup.new_tag("div", attrs={"class": "heading"}))
+        wrapper = title.wrap(soup.new_tag("div", attrs={"class": "heading"}))
         label = LazyText("Link to “{title}”").translate(language, title=title.get_text())
-        here = soup.new_tag("a", attrs={"class": "place", "href": f"#{cell['id']}", "aria-label": label})
-        here.string = "#"
-        away = soup.new_tag("a", attrs={"class": "place", "href": f"../{there}/{page}#{cell['id']}", "lang": there})
-        away["aria-label"] = LazyText("The same place in English").translate(there)
-        away.string = there
-        places.extend([here, away])
+        self_link = soup.new_tag("a", attrs={"class": "place", "href": f"#{cell['id']}", "aria-label": label})
+        self_link.string = "#"
+        translation_link = soup.new_tag(
+            "a", attrs={"class": "place", "href": f"../{other_language}/{page}#{cell['id']}", "lang": other_language}
+        )
+        translation_link["aria-label"] = LazyText("The same place in English").translate(other_language)
+        translation_link.string = other_language
+        wrapper.extend([self_link, translation_link])
 
 
 def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
@@ -204,7 +237,14 @@ def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
 
 
 def best_form(data: Mapping[str, Any]) -> str:
-    """The HTML of an output with those forms by MIME type. For a widget, that is its static picture."""
+    """Render a cell's output in the richest form that the page can show. For a widget, that is its static picture.
+
+    Args:
+        data: The output's forms, by MIME type.
+
+    Returns:
+        The HTML; empty if there is no usable form.
+    """
     from nbconvert.filters import ansi2html, markdown2html
 
     text = _joined(data.get("text/plain", ""))
@@ -223,22 +263,29 @@ def best_form(data: Mapping[str, Any]) -> str:
 
 
 def error_text(output: Mapping[str, Any]) -> str:
-    """The traceback or, for our own errors, the sentence."""
+    """Return the text of an error output.
+
+    Args:
+        output: An output of the type ``error``, in nbformat's structure.
+
+    Returns:
+        The traceback or, for the workshop's own errors, the name and the message.
+    """
     return "\n".join(output["traceback"]) or f"{output['ename']}: {output['evalue']}"
 
 
 def _chart(figure: Mapping[str, Any], html: str, summary: str) -> str:
-    """A figure that charts.js draws when it comes into view; until then, and on paper, its still picture."""
+    """Render a figure that charts.js draws when it comes into view; a static picture shows before, and on paper."""
     from bs4 import BeautifulSoup
 
     still = BeautifulSoup(html, "html.parser").select_one(".still")
     if still:
         still["aria-hidden"] = "true"  # the caption has the same text
-    written = json.dumps(figure, separators=(",", ":"), ensure_ascii=False).replace("<", "\\u003c")
+    figure_json = json.dumps(figure, separators=(",", ":"), ensure_ascii=False).replace("<", "\\u003c")
     return (
         f'<figure class="chart"><div class="canvas"><div class="drawn"></div>{still or ""}</div>'
         f"<figcaption>{escape(summary)}</figcaption>"
-        f'<script type="application/json">{written}</script></figure>'
+        f'<script type="application/json">{figure_json}</script></figure>'
     )
 
 

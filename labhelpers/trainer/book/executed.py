@@ -21,26 +21,35 @@ ORDER: tuple[State, ...] = ("unexecuted", "stopped", "executed")
 
 @dataclass(frozen=True, slots=True)
 class Edition:
-    """One chapter in one language, and the notebook that it is made from."""
+    """One chapter in one language, and the notebook that it is made from.
+
+    Attributes:
+        chapter: The chapter's source.
+        language: The language of the notebook.
+        notebook: The notebook's path.
+        state: The extent to which the notebook was executed.
+        executed_at: The time of the execution in ISO 8601; None if it was not executed, or need not be.
+    """
 
     chapter: Chapter
     language: Language
     notebook: Path
     state: State
     executed_at: str | None
-    """ISO 8601; None: it was not executed, or need not be."""
 
     @property
     def page(self) -> str:
+        """The file name of the chapter's page."""
         return f"{self.chapter.name}.html"
 
     @property
     def title(self) -> str:
+        """The chapter's title in this language."""
         return self.chapter.title[self.language]
 
 
 @dataclass(frozen=True, slots=True)
-class _Found:
+class _Candidate:
     path: Path
     state: State
     at: str
@@ -53,28 +62,34 @@ class _Found:
 def editions(
     course: Sequence[Chapter], directories: Iterable[Path], generated: Path
 ) -> tuple[list[Edition], list[Path]]:
-    """Each chapter in each language, and the notebooks that can't be read.
+    """Choose the notebook for each chapter in each language.
 
-    ``directories`` are searched at any depth; ``generated`` is the clone's ``notebooks/``.
+    Args:
+        course: The chapters, in order.
+        directories: The directories that are searched for executed notebooks, at any depth.
+        generated: The clone's ``notebooks/`` directory.
+
+    Returns:
+        The editions, language by language, and the paths of the notebooks that cannot be read.
     """
-    found, unreadable = _executed(directories)
+    candidates, unreadable = _executed(directories)
     return [
-        _edition(chapter, language, found.get((chapter.number, language)), generated)
+        _edition(chapter, language, candidates.get((chapter.number, language)), generated)
         for language in LANGUAGES
         for chapter in course
     ], unreadable
 
 
-def _edition(chapter: Chapter, language: Language, found: _Found | None, generated: Path) -> Edition:
+def _edition(chapter: Chapter, language: Language, candidate: _Candidate | None, generated: Path) -> Edition:
     has_code = any(cell.kind == "code" for cell in chapter.cells_in(language))
-    if found and has_code:
-        return Edition(chapter, language, found.path, found.state, found.at)
+    if candidate and has_code:
+        return Edition(chapter, language, candidate.path, candidate.state, candidate.at)
     path = generated / language / f"{chapter.name}.ipynb"
     return Edition(chapter, language, path, "unexecuted" if has_code else "executed", None)
 
 
-def _executed(directories: Iterable[Path]) -> tuple[dict[tuple[str, str], _Found], list[Path]]:
-    best: dict[tuple[str, str], _Found] = {}
+def _executed(directories: Iterable[Path]) -> tuple[dict[tuple[str, str], _Candidate], list[Path]]:
+    best: dict[tuple[str, str], _Candidate] = {}
     unreadable = []
     for path in _notebooks(directories):
         try:
@@ -82,11 +97,11 @@ def _executed(directories: Iterable[Path]) -> tuple[dict[tuple[str, str], _Found
         except (OSError, ValueError):
             unreadable.append(path)
             continue
-        ours = notebook.metadata.get("workshop", {})
-        key = str(ours.get("chapter")), str(ours.get("language"))
-        found = _Found(path, state_of(notebook), _executed_at(path, notebook))
-        if found.state != "unexecuted" and (key not in best or found.rank > best[key].rank):
-            best[key] = found
+        metadata = notebook.metadata.get("workshop", {})
+        key = str(metadata.get("chapter")), str(metadata.get("language"))
+        candidate = _Candidate(path, state_of(notebook), _executed_at(path, notebook))
+        if candidate.state != "unexecuted" and (key not in best or candidate.rank > best[key].rank):
+            best[key] = candidate
     return best, unreadable
 
 
@@ -98,11 +113,17 @@ def _notebooks(directories: Iterable[Path]) -> Iterator[Path]:
 
 
 def read_notebook(path: Path) -> Any:
-    """The notebook as nbformat's version 4.
+    """Read a notebook.
+
+    Args:
+        path: The notebook's file.
+
+    Returns:
+        The notebook in nbformat's version 4.
 
     Raises:
-        OSError: there is no such file, or it can't be read.
-        ValueError: it is not a notebook.
+        OSError: There is no such file, or it cannot be read.
+        ValueError: The file is not a notebook.
     """
     import nbformat
     from nbformat.reader import NotJSONError
@@ -114,7 +135,15 @@ def read_notebook(path: Path) -> Any:
 
 
 def state_of(notebook: Mapping[str, Any]) -> State:
-    """``stopped`` where a cell failed, or some were executed and others were not."""
+    """Return the extent to which a notebook was executed.
+
+    Args:
+        notebook: The notebook, in nbformat's structure.
+
+    Returns:
+        ``unexecuted`` if no cell was executed; ``stopped`` if a cell failed or only some were executed; otherwise
+        ``executed``.
+    """
     cells = [cell for cell in notebook["cells"] if cell["cell_type"] == "code" and cell["source"].strip()]
     executed = [cell for cell in cells if cell.get("execution_count") is not None]
     if not executed:
@@ -125,8 +154,8 @@ def state_of(notebook: Mapping[str, Any]) -> State:
 
 
 def _executed_at(path: Path, notebook: Mapping[str, Any]) -> str:
-    ended = notebook["metadata"].get("papermill", {}).get("end_time")
-    if ended:
-        return str(ended)
-    changed = datetime.datetime.fromtimestamp(path.stat().st_mtime, datetime.UTC)
-    return changed.isoformat()
+    end_time = notebook["metadata"].get("papermill", {}).get("end_time")
+    if end_time:
+        return str(end_time)
+    modified_at = datetime.datetime.fromtimestamp(path.stat().st_mtime, datetime.UTC)
+    return modified_at.isoformat()

@@ -25,22 +25,35 @@ FILE_LEXERS = (
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """A cell's source in two parts."""
+    """A code cell's source, split into its magics and its body.
+
+    Attributes:
+        head: The leading lines that begin with ``%%``; empty for Python.
+        body: The remaining lines.
+        lexer: Pygments' name for the body's language.
+    """
 
     head: str
-    """Its lines that begin with ``%%``; empty for Python."""
     body: str
     lexer: str
-    """Pygments' name of the body's language."""
 
     @property
     def html(self) -> str:
+        """The highlighted body; empty if there is none."""
         from nbconvert.filters import Highlight2HTML
 
         return str(Highlight2HTML()(self.body, language=self.lexer)) if self.body else ""
 
 
 def listing(source: str) -> Listing:
+    """Split a code cell into its magics and its body.
+
+    Args:
+        source: The cell's source.
+
+    Returns:
+        The two parts, with the lexer that the last magic implies.
+    """
     lines = source.strip("\n").split("\n")
     head = []
     while lines and lines[0].startswith("%%"):
@@ -57,5 +70,12 @@ def _lexer(head: str) -> str:
 
 
 def is_folded(cell: Mapping[str, Any]) -> bool:
-    """Whether the cell's source is shown on demand only."""
+    """Return whether a cell's source is shown only on demand.
+
+    Args:
+        cell: A notebook cell, in nbformat's structure.
+
+    Returns:
+        True if its metadata has ``jupyter.source_hidden``.
+    """
     return bool(cell["metadata"].get("jupyter", {}).get("source_hidden", False))

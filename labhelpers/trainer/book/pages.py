@@ -22,16 +22,26 @@ if TYPE_CHECKING:
 
 
 def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edition], *, has_simulator: bool) -> str:
-    """The page of a chapter; ``editions`` are all of its language, in order."""
-    here = editions.index(edition)
+    """Render the page of a chapter.
+
+    Args:
+        edition: The chapter and its language.
+        chapter: The chapter's converted notebook.
+        editions: All chapters in that language, in order.
+        has_simulator: True if the book includes the simulator.
+
+    Returns:
+        The page's HTML.
+    """
+    position = editions.index(edition)
     return _page(
         "chapter.html.j2",
         edition.language,
         page=edition.page,
         editions=editions,
         edition=edition,
-        previous=editions[here - 1] if here else None,
-        next=editions[here + 1] if here + 1 < len(editions) else None,
+        previous=editions[position - 1] if position else None,
+        next=editions[position + 1] if position + 1 < len(editions) else None,
         sections=chapter.sections,
         has_charts=chapter.has_charts,
         html=chapter.html,
@@ -42,7 +52,15 @@ def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edit
 
 
 def contents_page(editions: Sequence[Edition], *, has_simulator: bool) -> str:
-    """The first page of a language."""
+    """Render the table of contents, which is the first page of a language.
+
+    Args:
+        editions: All chapters in that language, in order.
+        has_simulator: True if the book includes the simulator.
+
+    Returns:
+        The page's HTML.
+    """
     return _page(
         "contents.html.j2",
         editions[0].language,
@@ -54,21 +72,42 @@ def contents_page(editions: Sequence[Edition], *, has_simulator: bool) -> str:
 
 
 def simulator_page(editions: Sequence[Edition], *, has_pyodide: bool) -> str:
-    """The simulator, in the language of these chapters."""
+    """Render the simulator's page.
+
+    Args:
+        editions: All chapters in the page's language, in order.
+        has_pyodide: True if the book includes Pyodide, so that any settings can be simulated.
+
+    Returns:
+        The page's HTML.
+    """
     language = editions[0].language
     return _page(
-        "simulator.html.j2", language, page=simulator.PAGE, editions=editions, has_simulator=True, times=TIMES,
-        has_pyodide=has_pyodide, controls=simulator.controls(language),
-    )  # fmt: skip
+        "simulator.html.j2",
+        language,
+        page=simulator.PAGE,
+        editions=editions,
+        has_simulator=True,
+        times=TIMES,
+        has_pyodide=has_pyodide,
+        controls=simulator.controls(language),
+    )
 
 
 def first_page() -> str:
-    """The page that asks for the language."""
+    """Return the HTML of the page that asks for the language."""
     return _page("choose.html.j2", "en")
 
 
 def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
-    """A script that sets ``bookIndex``: a page from ``file://`` may load scripts but not fetch data."""
+    """Build the search index as a script, because a page from ``file://`` may load scripts but not fetch data.
+
+    Args:
+        chapters: Each chapter of one language, with its converted notebook.
+
+    Returns:
+        JavaScript that sets ``window.bookIndex``.
+    """
     entries = [
         {
             "page": edition.page,

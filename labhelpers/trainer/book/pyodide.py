@@ -13,8 +13,8 @@ PACKAGE = NpmPackage(
     "pyodide", "314.0.8", "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
 )
 FILES = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json", "python_stdlib.zip", "package.json")
-THEIRS = ("patroni", "python-etcd", "urllib3", "dnspython", "python-dateutil", "six", "pyyaml")
-OURS = (
+DISTRIBUTIONS = ("patroni", "python-etcd", "urllib3", "dnspython", "python-dateutil", "six", "pyyaml")
+PACKAGE_PATTERNS = (
     "__init__.py",
     "common/*.py",
     "incidents/prediction/*.py",
@@ -24,13 +24,20 @@ OURS = (
     "simulation/engine/*.py",
     "trainer/book/simulator_backend.py",
 )
-"""Without ``incidents/__init__.py``, which imports the libraries of a real lab: there it is a namespace package."""
+"""Omits ``incidents/__init__.py``, which imports a real lab's libraries; in the browser it is a namespace package."""
 IN_BROWSER = Path(__file__).with_name("in_browser")
 """Modules that only Pyodide imports."""
 
 
 def put_into(directory: Path) -> bool:
-    """Create the directory with Pyodide in it. Return False, and create nothing, if Pyodide cannot be downloaded."""
+    """Create a directory with Pyodide and the modules that a simulation imports.
+
+    Args:
+        directory: The directory, which must not exist yet.
+
+    Returns:
+        False if Pyodide cannot be downloaded, in which case nothing is created.
+    """
     contents = PACKAGE.read(*FILES)
     if contents is None:
         return False
@@ -42,12 +49,14 @@ def put_into(directory: Path) -> bool:
 
 
 def _pack(path: Path) -> None:
-    """The modules that a simulation imports, with their licences."""
+    """Write a zip file of the modules that a simulation imports, with their licences."""
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as site:
-        for file in (file for name in THEIRS for file in files(name) or ()):
+        for file in (file for name in DISTRIBUTIONS for file in files(name) or ()):
             if file.suffix == ".py" or file.name.startswith("LICENSE"):
                 site.write(file.locate(), str(file))
-        for own in (own for pattern in OURS for own in PACKAGE_PARENT.glob(f"labhelpers/{pattern}")):
-            site.write(own, own.relative_to(PACKAGE_PARENT))
-        for own in IN_BROWSER.glob("*.py"):
-            site.write(own, own.name)
+        for source in (
+            source for pattern in PACKAGE_PATTERNS for source in PACKAGE_PARENT.glob(f"labhelpers/{pattern}")
+        ):
+            site.write(source, source.relative_to(PACKAGE_PARENT))
+        for source in IN_BROWSER.glob("*.py"):
+            site.write(source, source.name)

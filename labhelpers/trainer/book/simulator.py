@@ -1,7 +1,7 @@
-"""The cluster in a browser: the data of the book's page ``simulator.html``.
+"""Prepares the data of the book's page ``simulator.html``, which simulates the cluster in a browser.
 
-A table answers for the chapters' settings at once, in every browser and from a folder. For other settings the page runs
-Patroni itself, on Pyodide (:mod:`.pyodide`).
+A precomputed table answers for the chapters' settings at once, in every browser and from a folder. For other
+settings the page runs Patroni itself, on Pyodide (see the module ``pyodide``).
 """
 
 from __future__ import annotations
@@ -36,24 +36,38 @@ EXPERIMENTS: Mapping[str, Mapping[str, Any]] = {
     "16": {"fault": "replica-slow-link", **QUICK},
     "17": {"fault": "primary-frozen", **QUICK},
 }
-"""By chapter, how the page's controls stand for its experiment."""
+"""The values of the page's controls for each chapter's experiment, by chapter number."""
 
 
 def link_of(chapter: str) -> str | None:
-    """The page with that chapter's experiment; None if it has none."""
+    """Return the link that opens the simulator with a chapter's experiment.
+
+    Args:
+        chapter: The chapter's number.
+
+    Returns:
+        A relative URL, or None if the chapter has no such experiment.
+    """
     return f"{PAGE}?{urlencode(EXPERIMENTS[chapter])}" if chapter in EXPERIMENTS else None
 
 
 def controls(language: Language) -> dict[str, Any]:
-    """The nodes, and each incident of the panel with its words and its fault."""
+    """Return the data for the page's controls.
+
+    Args:
+        language: The language of the incidents' texts.
+
+    Returns:
+        The nodes and their colours, and each incident of the panel with its title, its explanation and its fault.
+    """
     topology = load_topology("main")
-    situation, incidents = in_health(topology, {}), {}
-    for kind in CATALOGUE.values():
-        groups = choose(kind.id, kind.target, situation)
-        incidents[kind.id] = {
-            "title": kind.title.translate(language),
-            "text": kind.explanation.translate(language, nodes=named(*groups)),
-            "fault": asdict(kind.act(topology, *groups).fault),
+    state, incidents = in_health(topology, {}), {}
+    for spec in CATALOGUE.values():
+        groups = choose(spec.id, spec.target, state)
+        incidents[spec.id] = {
+            "title": spec.title.translate(language),
+            "text": spec.explanation.translate(language, nodes=named(*groups)),
+            "fault": asdict(spec.action(topology, *groups).fault),
         }
     return {
         "members": topology.postgres,
@@ -64,19 +78,25 @@ def controls(language: Language) -> dict[str, Any]:
 
 
 def write_tables(assets: Path) -> None:
-    """A script for each language that sets ``simulated``. It simulates a typical run for each row: some 15 s."""
+    """Write a script for each language that sets ``window.simulated`` to the precomputed table.
+
+    This simulates a typical run for each row, and takes about 15 s.
+
+    Args:
+        assets: The book's ``assets`` directory.
+    """
     from labhelpers.simulation import simulate
     from labhelpers.trainer.book.simulator_backend import sketch
 
     rows = []
     for settings in SETTINGS:
-        situation = in_health(load_topology("main"), settings)
-        for kind in CATALOGUE.values():
-            if question := kind.question(situation, *choose(kind.id, kind.target, situation)):
-                prediction = predict(question)
-                story = simulate(*parts_of(question.text), prediction.seed)
-                rows.append(({"fault": kind.id, "settings": settings}, (question, prediction, story)))
+        state = in_health(load_topology("main"), settings)
+        for spec in CATALOGUE.values():
+            if query := spec.question(state, *choose(spec.id, spec.target, state)):
+                prediction = predict(query)
+                trace = simulate(*parts_of(query.text), prediction.seed)
+                rows.append(({"fault": spec.id, "settings": settings}, (query, prediction, trace)))
     for language in LANGUAGES:
         with speaking(language):
-            table = json.dumps([asked | sketch(*answer) for asked, answer in rows], separators=(",", ":"))
+            table = json.dumps([inputs | sketch(*answer) for inputs, answer in rows], separators=(",", ":"))
         (assets / f"simulated-{language}.js").write_text(f"window.simulated = {table};\n", encoding="utf-8")

@@ -1,4 +1,4 @@
-"""What the reading edition's simulator shows: a prediction and a typical run, as plain data.
+"""Computes the data that the book's simulator shows: a prediction and a typical run.
 
 The same code makes the page's table when the book is built, and answers everything else in the browser, on Pyodide.
 """
@@ -23,32 +23,42 @@ GAP_SECONDS = 0.5
 """A longer time between two commits is drawn as a gap."""
 
 
-def sketch(question: SimQuery, prediction: Prediction, story: Trace) -> dict[str, Any]:
-    """Times are seconds from the fault; sentences are in the reader's language."""
-    settings = parts_of(question.text)[0].settings
-    found = {
+def sketch(query: SimQuery, prediction: Prediction, trace: Trace) -> dict[str, Any]:
+    """Convert a prediction and a typical run into plain data for the page.
+
+    Args:
+        query: The simulated cluster and fault.
+        prediction: The summary of all runs.
+        trace: The run to draw.
+
+    Returns:
+        Data that can be written as JSON. Times are seconds from the fault, and sentences are in the current
+        language.
+    """
+    settings = parts_of(query.text)[0].settings
+    data = {
         "said": prediction.sentence(),
         "basis": plural("{count} simulated run", "{count} simulated runs", prediction.all_runs),
         "used": ", ".join(f"{name} {settings[name]}" for name in TIMES),
         "runs": prediction.simulated,
-        "seconds": story.seconds,
-        "states": [astuple(state) for state in story.states],
-        "keys": [astuple(key) for key in story.keys],
-        "writes": {member: _stretches(times) for member, times in story.acknowledged.items()},
-        "lines": [astuple(line) for line in story.decisions],
+        "seconds": trace.seconds,
+        "states": [astuple(state) for state in trace.states],
+        "keys": [astuple(key) for key in trace.keys],
+        "writes": {member: _stretches(times) for member, times in trace.acknowledged.items()},
+        "lines": [astuple(line) for line in trace.decisions],
     }
-    return json.loads(question.with_names(json.dumps(found)), parse_float=lambda text: round(float(text), 1))
+    return json.loads(query.with_names(json.dumps(data)), parse_float=lambda text: round(float(text), 1))
 
 
 def _stretches(times: Sequence[float]) -> list[list[float]]:
-    """From when to when commits followed each other."""
-    found: list[list[float]] = []
+    """Group commit times into intervals without a gap, each as its start and end."""
+    intervals: list[list[float]] = []
     for at in times:
-        if found and at - found[-1][1] <= GAP_SECONDS:
-            found[-1][1] = at
+        if intervals and at - intervals[-1][1] <= GAP_SECONDS:
+            intervals[-1][1] = at
         else:
-            found.append([at, at])
-    return found
+            intervals.append([at, at])
+    return intervals
 
 
 def sketches(
@@ -57,13 +67,25 @@ def sketches(
     settings: Mapping[str, Any],
     fault: Mapping[str, Any],
 ) -> Iterator[dict[str, Any]]:
-    """A better one after each run. ``tags``: of each member, the leader first. Raises what ``simulate`` raises."""
+    """Simulate a fault several times, for the page's worker in the browser.
+
+    Errors of ``simulate`` are passed on.
+
+    Args:
+        tags: The Patroni tags of each member, by name, the leader first.
+        etcd_members: The names of the etcd members.
+        settings: Patroni settings that override Debian's defaults.
+        fault: The fields of a ``Fault``.
+
+    Yields:
+        After each run, the result of ``sketch`` for all runs so far.
+    """
     state = healthy(list(tags), etcd_members, Settings.from_config({**DEBIANS.written, **settings}))
     members = tuple(replace(member, tags=tags[member.node]) for member in state.cluster.members)
-    question = replace(state, cluster=replace(state.cluster, members=members)).ask(Fault(**fault))
-    assert question is not None
-    stories = []
+    query = replace(state, cluster=replace(state.cluster, members=members)).ask(Fault(**fault))
+    assert query is not None
+    traces = []
     for seed in range(RUNS):
-        stories.append(simulate(*parts_of(question.text), seed))
-        prediction = prediction_from(stories)
-        yield sketch(question, prediction, stories[prediction.seed])
+        traces.append(simulate(*parts_of(query.text), seed))
+        prediction = prediction_from(traces)
+        yield sketch(query, prediction, traces[prediction.seed])

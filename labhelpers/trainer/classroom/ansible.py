@@ -1,7 +1,7 @@
-"""Runs a playbook on the machines of a class, and returns the answer of each.
+"""Runs a playbook on the machines of a class, and returns the result of each.
 
-Ansible reaches the machines, at most :data:`FORKS` at a time, and tries one that does not answer once more. A machine
-that fails delays and stops no other. The trainer's own settings of Ansible and SSH apply.
+Ansible reaches at most ``FORKS`` machines at a time, and retries once if one does not answer. A machine that fails
+neither delays nor stops the others. The trainer's own settings of Ansible and SSH apply.
 """
 
 from __future__ import annotations
@@ -30,24 +30,27 @@ from labhelpers.trainer.classroom.selection import class_command
 PLAYBOOKS = Path(__file__).parent / "playbooks"
 
 FORKS = 50
-"""More make Ansible slower, not faster (https://github.com/ansible/ansible/issues/13023)."""
+"""More forks make Ansible slower, not faster (https://github.com/ansible/ansible/issues/13023)."""
 
-ENDED = (0, 2, 4, 6)
-"""Exit statuses of ansible-playbook after it has gone through all steps: 2 with a machine that failed, 4 with one that
-was unreachable, 6 with both. With any other one, a machine's last answer may be that of an earlier step."""
+COMPLETED_STATUSES = (0, 2, 4, 6)
+"""The exit statuses of ansible-playbook after it has run all steps.
+
+2 means that a machine failed, 4 that one was unreachable, 6 both. With any other status, a machine's last result may
+be that of an earlier step.
+"""
 
 HUNG_UP = re.compile(r"(Shared c|C)onnection to \S+ closed\.")
-"""What SSH itself adds to the errors of a step that runs in a terminal, as those of ``raw`` do."""
+"""The line that SSH adds to the errors of a step that runs in a terminal, as ``raw`` steps do."""
 
-LONGEST_SECONDS = 4 * 3600.0
-ENDS_WITHIN_SECONDS = 20.0
+PLAYBOOK_TIMEOUT_SECONDS = 4 * 3600.0
+EXIT_TIMEOUT_SECONDS = 20.0
 
 SETTINGS = {
     "ANSIBLE_STDOUT_CALLBACK": "one_line",
     "ANSIBLE_CALLBACK_PLUGINS": str(PLAYBOOKS / "callback_plugins"),
     "ANSIBLE_PIPELINING": "True",
     "ANSIBLE_SSH_RETRIES": "1",
-    # A new machine's key is accepted at the first visit, a changed one never. A cut line is noticed in a minute.
+    # A new machine's key is accepted at the first visit, a changed one never. A lost link is noticed in a minute.
     "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=60s -o StrictHostKeyChecking=accept-new "
     "-o ServerAliveInterval=15 -o ServerAliveCountMax=4",
     "ANSIBLE_PYTHON_INTERPRETER": "auto_silent",
@@ -57,18 +60,22 @@ SETTINGS = {
 }
 
 AS_THE_USER = {"ansible_become": False}
-"""The course is in the home directory of the seat's user, whatever the inventory says for other playbooks."""
+"""The course is in the home directory of the machine's user, whatever the inventory says for other playbooks."""
 
 HostProgressCallback = Callable[[str, str], None]
-"""Called with a seat's name and the step that it has begun; with an empty one when it has ended."""
+"""Called with a machine's name and the step that it has begun, or an empty step when it has ended."""
 
 
 @dataclass(frozen=True, slots=True)
 class HostResult:
-    """What a seat answered.
+    """The result of a playbook on one machine.
 
-    ``text`` is what the last step of the playbook printed there, and ``document`` the same if it is JSON.
-    ``problem``: why it failed, in one sentence; empty if it did not.
+    Attributes:
+        ok: True if the playbook succeeded there.
+        reachable: True if SSH reached the machine.
+        document: ``text`` decoded, if it is JSON; otherwise None.
+        problem: The reason for the failure, in one sentence; empty if there was none.
+        text: The output of the playbook's last step.
     """
 
     ok: bool
@@ -78,14 +85,26 @@ class HostResult:
     text: str = ""
 
 
-def no_progress(seat: str, step: str) -> None:
-    """Reports nothing."""
+def no_progress(host: str, step: str) -> None:
+    """Ignore a progress report; the default ``HostProgressCallback``.
+
+    Args:
+        host: The machine's name.
+        step: The step that it has begun.
+    """
 
 
 def task_count(playbook: str) -> int:
-    """How many steps a playbook has."""
+    """Count the steps of a playbook.
+
+    Args:
+        playbook: The name of a file in ``playbooks/``.
+
+    Returns:
+        The number of tasks in all its plays.
+    """
     plays = yaml.safe_load((PLAYBOOKS / playbook).read_text(encoding="utf-8"))
-    return sum(len(each["tasks"]) for each in plays)
+    return sum(len(play_spec["tasks"]) for play_spec in plays)
 
 
 def play(
@@ -96,12 +115,24 @@ def play(
     only: Collection[str] = (),
     report: HostProgressCallback = no_progress,
 ) -> dict[str, HostResult]:
-    """Run a playbook of ``playbooks/`` on the seats named in ``only``, or on all; returns each seat's answer by name.
+    """Run a playbook on machines of a class.
 
-    Raises :class:`UsageError`, and :class:`HostError` if Ansible itself fails.
+    Args:
+        classroom: The class, whose inventory Ansible uses.
+        playbook: The name of a file in ``playbooks/``.
+        variables: Extra variables for the playbook.
+        only: The names of the machines; empty for all.
+        report: Receives each step of each machine.
+
+    Returns:
+        The result of each machine, by name, in the order of the inventory.
+
+    Raises:
+        UsageError: A name is not in the inventory.
+        HostError: Ansible itself failed.
     """
-    seats = {seat.name: seat for seat in classroom.chosen(only)}
-    answers: dict[str, HostResult] = {}
+    hosts = {host.name: host for host in classroom.chosen(only)}
+    results: dict[str, HostResult] = {}
 
     def on_line(line: str) -> None:
         event = _event(line)
@@ -111,49 +142,68 @@ def play(
         if event["event"] == "start":
             report(name, event["task"])
         else:
-            answers[name] = answer_of(seats[name], event)
-            if not answers[name].ok:
+            results[name] = answer_of(hosts[name], event)
+            if not results[name].ok:
                 report(name, "")
 
-    said, errors = OutputStream(on_line), OutputStream()
+    output, errors = OutputStream(on_line), OutputStream()
     argv = [
-        ansible_playbook(), "-i", str(classroom.file), "--forks", str(min(len(seats), FORKS)),
-        *(["--limit", ",".join(seats)] if only else []),
-        "-e", json.dumps({**AS_THE_USER, "spoken": language(), **(variables or {})}), str(PLAYBOOKS / playbook),
-    ]  # fmt: skip
+        ansible_playbook(),
+        "-i",
+        str(classroom.file),
+        "--forks",
+        str(min(len(hosts), FORKS)),
+        *(["--limit", ",".join(hosts)] if only else []),
+        "-e",
+        json.dumps({**AS_THE_USER, "spoken": language(), **(variables or {})}),
+        str(PLAYBOOKS / playbook),
+    ]
     exited = run_streaming(
-        argv, {"stdout": said, "stderr": errors}, timeout=LONGEST_SECONDS, end=_end,
-        env={**os.environ, **SETTINGS}, stdin=subprocess.DEVNULL, start_new_session=True,
-    )  # fmt: skip
-    if exited not in ENDED or set(seats) != set(answers):
-        why = "; ".join((errors.text or said.text).strip().splitlines()[-3:]) or tr(
+        argv,
+        {"stdout": output, "stderr": errors},
+        timeout=PLAYBOOK_TIMEOUT_SECONDS,
+        end=_terminate,
+        env={**os.environ, **SETTINGS},
+        stdin=subprocess.DEVNULL,
+        start_new_session=True,
+    )
+    if exited not in COMPLETED_STATUSES or set(hosts) != set(results):
+        reason = "; ".join((errors.text or output.text).strip().splitlines()[-3:]) or tr(
             "exit status {exited}", exited=exited
         )
-        raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=why))
-    return {name: answers[name] for name in seats}
+        raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=reason))
+    return {name: results[name] for name in hosts}
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
-    """Ansible's workers are processes of their own, and ignore a signal that only it gets."""
+def _terminate(process: subprocess.Popen[bytes]) -> None:
+    """Terminate Ansible's process group, because its workers ignore a signal that only their parent gets."""
     os.killpg(process.pid, signal.SIGTERM)
-    process.wait(ENDS_WITHIN_SECONDS)
+    process.wait(EXIT_TIMEOUT_SECONDS)
 
 
 def _event(line: str) -> dict[str, Any] | None:
-    """The event on that line; None for one of Ansible's own lines, such as a warning."""
+    """Parse the event on a line; return None for one of Ansible's own lines, such as a warning."""
     if not line.startswith('{"event":'):
         return None
     event: dict[str, Any] = json.loads(line)
     return event
 
 
-def answer_of(seat: TraineeHost, event: Mapping[str, Any]) -> HostResult:
-    """What the end of a step says about the seat."""
+def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
+    """Convert the event at the end of a step into a result.
+
+    Args:
+        host: The machine on which the step ran.
+        event: A line of the ``one_line`` callback plugin, decoded.
+
+    Returns:
+        The machine's result so far.
+    """
     text = str(event.get("stdout", "")).strip()
     if event["event"] == "unreachable":
-        return HostResult(ok=False, reachable=False, problem=why_unreachable(seat, str(event.get("msg", ""))))
+        return HostResult(ok=False, reachable=False, problem=why_unreachable(host, str(event.get("msg", ""))))
     if event["event"] == "failed":
-        return HostResult(ok=False, reachable=True, problem=_why_failed(seat, event), text=text, document=_json(text))
+        return HostResult(ok=False, reachable=True, problem=_why_failed(host, event), text=text, document=_json(text))
     return HostResult(ok=True, reachable=True, text=text, document=_json(text))
 
 
@@ -166,33 +216,48 @@ def _json(text: str) -> Any:
         return None
 
 
-def why_unreachable(seat: TraineeHost, said: str) -> str:
-    """Why SSH did not get there, and what to do, out of what it said."""
-    if "HOST IDENTIFICATION HAS CHANGED" in said or "Host key for server" in said:
+def why_unreachable(host: TraineeHost, message: str) -> str:
+    """Explain why SSH did not reach a machine.
+
+    Args:
+        host: The unreachable machine.
+        message: The error message of SSH.
+
+    Returns:
+        The reason and what to do about it.
+    """
+    if "HOST IDENTIFICATION HAS CHANGED" in message or "Host key for server" in message:
         return tr(
             "it is another machine than last time. If you have replaced it: ssh-keygen -R {address}",
-            address=seat.address if seat.port == SSH_PORT else f"'[{seat.address}]:{seat.port}'",
+            address=host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'",
         )
-    if "Permission denied" in said or "Authentication" in said:
-        return tr("it refuses the user or the key. Try it by hand: {ssh}", ssh=ssh_line(seat, key=True))
-    last = [line for line in said.splitlines() if line.strip()][-1:] or [tr("no answer")]
-    why = last[0].rpartition("ssh: ")[2].strip(" .")
-    return tr("SSH does not reach it ({why}). Try it by hand: {ssh}", why=why, ssh=ssh_line(seat, key=True))
+    if "Permission denied" in message or "Authentication" in message:
+        return tr("it refuses the user or the key. Try it by hand: {ssh}", ssh=ssh_line(host, key=True))
+    last = [line for line in message.splitlines() if line.strip()][-1:] or [tr("no answer")]
+    reason = last[0].rpartition("ssh: ")[2].strip(" .")
+    return tr("SSH does not reach it ({why}). Try it by hand: {ssh}", why=reason, ssh=ssh_line(host, key=True))
 
 
-def _why_failed(seat: TraineeHost, event: Mapping[str, Any]) -> str:
-    """The sentence of a failed step: the workshop's own where it said one."""
-    said = [str(event.get(name, "")) for name in ("stderr", "stdout", "msg")]
-    if "Unable to change directory" in said[2] or "No such file or directory: './workshop'" in said[2]:
-        return no_course(seat)
-    if "No space left on device" in "".join(said):
-        return tr("its disk is full. See what it needs: {check}", check=class_command(f"check {seat.name}"))
-    told = ([line for line in text.splitlines() if line.strip() and not HUNG_UP.match(line)] for text in said)
-    lines = next(filter(None, told), [event["task"]])
-    ours = [line.removeprefix("workshop: ") for line in lines if line.startswith("workshop: ")]
-    return (ours or lines)[-1].strip()
+def _why_failed(host: TraineeHost, event: Mapping[str, Any]) -> str:
+    """Return the error of a failed step in one sentence, preferring the workshop's own message."""
+    outputs = [str(event.get(name, "")) for name in ("stderr", "stdout", "msg")]
+    if "Unable to change directory" in outputs[2] or "No such file or directory: './workshop'" in outputs[2]:
+        return no_course(host)
+    if "No space left on device" in "".join(outputs):
+        return tr("its disk is full. See what it needs: {check}", check=class_command(f"check {host.name}"))
+    line_lists = ([line for line in text.splitlines() if line.strip() and not HUNG_UP.match(line)] for text in outputs)
+    lines = next(filter(None, line_lists), [event["task"]])
+    workshop_lines = [line.removeprefix("workshop: ") for line in lines if line.startswith("workshop: ")]
+    return (workshop_lines or lines)[-1].strip()
 
 
-def no_course(seat: TraineeHost) -> str:
-    """The course is not on that machine."""
-    return tr("the course is not there yet: {setup}", setup=class_command(f"setup {seat.name}"))
+def no_course(host: TraineeHost) -> str:
+    """Return the message that the course is not installed on a machine.
+
+    Args:
+        host: The machine without the course.
+
+    Returns:
+        The message, with the command that installs the course.
+    """
+    return tr("the course is not there yet: {setup}", setup=class_command(f"setup {host.name}"))

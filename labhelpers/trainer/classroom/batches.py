@@ -1,7 +1,7 @@
-"""Runs chapters as a batch on every machine of a class, and sums up the reports.
+"""Runs chapters as a batch on every machine of a class, and summarises the reports.
 
-Each batch is a systemd unit on its machine, so neither a lost connection nor the end of this process stops it. What was
-asked is in ``batch.json``, from which everything can be looked at and continued later.
+Each batch is a systemd unit on its machine, so neither a lost connection nor the end of this process stops it. The
+request is stored in ``batch.json``, from which the batch can be inspected and continued later.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ from labhelpers.trainer.classroom.selection import class_command
 from labhelpers.trainer.classroom.status import Lookout, without_answer
 
 UNREADABLE = (NothingToResumeError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
-"""What a damaged archive or report raises."""
+"""The exceptions that a damaged archive or report raises."""
 
-TAKEN = ("*.json", "*.ipynb", "*.log", "log")
+UNPACKED_PATTERNS = ("*.json", "*.ipynb", "*.log", "log")
 """The files of a batch that are unpacked here. A browser would run the scripts in a page or in an SVG image."""
 
-MOST_BYTES = 4_000_000_000
-"""So much a seat's reports may take here; a run of all chapters takes some megabytes."""
+MAX_UNPACKED_BYTES = 4_000_000_000
+"""The limit for the unpacked reports of one machine. A run of all chapters takes a few megabytes."""
 
 BATCH = "batch.json"
 RUNS = "runs"
@@ -59,12 +59,20 @@ print(json.dumps({{"active": unit, "finished": finished, "exited": int(read("exi
                                   for chapter in report["chapters"]), "said": lines[-1] if lines else ""}}))
 END
 """
-"""Prints a :class:`BatchState`."""
+"""A script that prints a ``BatchState`` as JSON."""
 
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """What was asked: these chapters (names, as in ``workshop run``; none: all), ``repeat`` times on each seat."""
+    """The request to run chapters on machines of a class.
+
+    Attributes:
+        name: The batch's name, which is the time of its creation.
+        seats: The names of the machines.
+        chapters: The chapters' names, as in ``workshop run``; empty for all.
+        repeat: The number of runs on each machine.
+        language: The language of the notebooks.
+    """
 
     name: str
     seats: tuple[str, ...]
@@ -73,24 +81,37 @@ class Batch:
     language: Language
 
     @property
-    def there(self) -> str:
-        """Its directory on a seat, in the clone."""
+    def remote_directory(self) -> str:
+        """The batch's directory on a trainee's machine, relative to the clone."""
         return f"{RUNS}/class-{self.name}"
 
     @property
     def request(self) -> RunRequest:
-        """What each seat is asked, as its reports have it."""
+        """The request that each machine gets, as its reports record it."""
         return RunRequest("main", self.language, self.chapters, repeat=self.repeat)
 
-    def here(self, classroom: Classroom) -> Path:
-        """Its directory on the trainer's machine."""
+    def local_directory(self, classroom: Classroom) -> Path:
+        """Return the batch's directory on the trainer's machine.
+
+        Args:
+            classroom: The class that runs the batch.
+
+        Returns:
+            A path below the class's directory.
+        """
         return classroom.directory / RUNS / self.name
 
 
 @dataclass(frozen=True, slots=True)
 class BatchState:
-    """How far a seat is. ``finished``: every chapter of every run has its result, be it a failure. ``exited``: the exit
-    status of ``workshop run``; -1: none yet. ``chapters``: those with a result, over all runs. ``said``: its last line.
+    """The progress of a batch on one machine.
+
+    Attributes:
+        active: True while its systemd unit runs.
+        finished: True if every chapter of every run has a result, even a failure.
+        exited: The exit status of ``workshop run``; -1 if there is none yet.
+        chapters: The number of chapters with a result, over all runs.
+        said: The last line of its log.
     """
 
     active: bool
@@ -101,7 +122,7 @@ class BatchState:
 
     @property
     def problem(self) -> str:
-        """Why results are missing although it does not run any more; empty if all is well."""
+        """The reason why the batch has stopped with results missing; empty if it runs or has finished."""
         if self.active or self.finished:
             return ""
         if self.exited in (-1, INTERRUPTED):
@@ -110,22 +131,46 @@ class BatchState:
 
 
 def new_batch(
-    classroom: Classroom, seats: Sequence[str], chapters: Sequence[str], repeat: int, language: Language
+    classroom: Classroom, hosts: Sequence[str], chapters: Sequence[str], repeat: int, language: Language
 ) -> Batch:
-    """Write down what is asked. Nothing is started."""
-    names = tuple(seat.name for seat in classroom.chosen(seats))
+    """Record a new batch in its directory, without starting it.
+
+    Args:
+        classroom: The class that will run the batch.
+        hosts: The names of the machines; empty for all.
+        chapters: The chapters' names, as in ``workshop run``; empty for all.
+        repeat: The number of runs on each machine.
+        language: The language of the notebooks.
+
+    Returns:
+        The batch, for ``start``.
+
+    Raises:
+        UsageError: A machine's name is not in the inventory.
+    """
+    names = tuple(host.name for host in classroom.chosen(hosts))
     name = datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
     batch = Batch(name, names, tuple(chapters), repeat, language)
-    batch.here(classroom).mkdir(parents=True)
-    state_files.write(batch.here(classroom) / BATCH, batch)
+    batch.local_directory(classroom).mkdir(parents=True)
+    state_files.write(batch.local_directory(classroom) / BATCH, batch)
     return batch
 
 
 def last_batch(classroom: Classroom) -> Batch:
-    """The one that was begun last. Raises :class:`UsageError`."""
+    """Read the most recently created batch.
+
+    Args:
+        classroom: The class whose directory is searched.
+
+    Returns:
+        The batch, whether or not it has finished.
+
+    Raises:
+        UsageError: The class has no batch.
+    """
     runs = classroom.directory / RUNS
-    begun = sorted(runs.glob(f"*/{BATCH}"))
-    if not begun:
+    files = sorted(runs.glob(f"*/{BATCH}"))
+    if not files:
         raise UsageError(
             tr(
                 "This class has run no batch yet ({directory} has none). Begin one: {run}",
@@ -133,115 +178,173 @@ def last_batch(classroom: Classroom) -> Batch:
                 run=class_command("run"),
             )
         )
-    return state_files.read(begun[-1], Batch)
+    return state_files.read(files[-1], Batch)
 
 
 def start(classroom: Classroom, batch: Batch, report: HostProgressCallback = no_progress) -> dict[str, HostResult]:
-    """Start the batch on its seats, or continue it where it was interrupted; one that runs or has finished is left
-    alone."""
+    """Start a batch on its machines, or continue it where it was interrupted.
+
+    A machine on which the batch runs or has finished is left alone.
+
+    Args:
+        classroom: The class that runs the batch.
+        batch: The batch to start.
+        report: Receives each step of the playbook.
+
+    Returns:
+        The playbook's result for each machine, by name.
+    """
     words = [*batch.chapters, "--language", batch.language, "--repeat", str(batch.repeat)]
-    variables = {"directory": batch.there, "words": words, "busy": tr("another batch is under way there")}
+    variables = {"directory": batch.remote_directory, "words": words, "busy": tr("another batch is under way there")}
     return play(classroom, "start_batch.yml", variables, only=batch.seats, report=report)
 
 
-def states(opened: Lookout, batch: Batch) -> dict[str, BatchState | str]:
-    """How far each seat is; a sentence where that is unknown."""
-    return {seat.name: _state(seat, answer) for seat, answer in opened.ask(STATE.format(directory=batch.there)).items()}
+def states(lookout: Lookout, batch: Batch) -> dict[str, BatchState | str]:
+    """Ask each machine for the progress of a batch.
+
+    Args:
+        lookout: The connections to the machines.
+        batch: The batch to ask about.
+
+    Returns:
+        For each machine's name, its state, or a sentence that says why the state is unknown.
+    """
+    return {
+        host.name: _state(host, result)
+        for host, result in lookout.ask(STATE.format(directory=batch.remote_directory)).items()
+    }
 
 
-def _state(seat: TraineeHost, answer: Any) -> BatchState | str:
-    if isinstance(answer, BaseException):
-        return without_answer(seat, answer).problem
-    if answer.exited:
-        return (answer.stderr.strip().splitlines() or [tr("no answer")])[-1]
+def _state(host: TraineeHost, result: Any) -> BatchState | str:
+    if isinstance(result, BaseException):
+        return without_answer(host, result).problem
+    if result.exited:
+        return (result.stderr.strip().splitlines() or [tr("no answer")])[-1]
     try:
-        return msgspec.json.decode(answer.stdout, type=BatchState)
+        return msgspec.json.decode(result.stdout, type=BatchState)
     except msgspec.DecodeError:
         return tr("no answer")
 
 
 def collect(
-    classroom: Classroom, batch: Batch, seats: Sequence[str], report: HostProgressCallback = no_progress
+    classroom: Classroom, batch: Batch, hosts: Sequence[str], report: HostProgressCallback = no_progress
 ) -> dict[str, HostResult]:
-    """Fetch the reports of these seats, each into a directory of its name. Reports that can't be read are their seat's
-    problem. Raises :class:`HostError`."""
-    into = batch.here(classroom)
-    variables = {"directory": batch.there, "into": str(into)}
-    answers = play(classroom, "collect_batch.yml", variables, only=seats, report=report)
-    for name, answer in answers.items():
-        if answer.ok:
-            archive = into / f"{name}.tar.gz"
-            problem = take_in(batch, archive, into / name)
+    """Fetch the reports of several machines, each into a directory with the machine's name.
+
+    Args:
+        classroom: The class that ran the batch.
+        batch: The batch whose reports are fetched.
+        hosts: The names of the machines.
+        report: Receives each step of the playbook.
+
+    Returns:
+        The result for each machine, by name. A machine whose reports cannot be read counts as failed.
+
+    Raises:
+        HostError: Ansible itself failed.
+    """
+    directory = batch.local_directory(classroom)
+    variables = {"directory": batch.remote_directory, "into": str(directory)}
+    results = play(classroom, "collect_batch.yml", variables, only=hosts, report=report)
+    for name, result in results.items():
+        if result.ok:
+            archive = directory / f"{name}.tar.gz"
+            problem = take_in(batch, archive, directory / name)
             archive.unlink()
             if problem:
-                answers[name] = replace(answer, ok=False, problem=problem)
-    return answers
+                results[name] = replace(result, ok=False, problem=problem)
+    return results
 
 
-def take_in(batch: Batch, archive: Path, into: Path) -> str:
-    """Unpack a seat's reports. Returns why they can't be read, and then keeps none: they would spoil the summary."""
-    into.mkdir(exist_ok=True)
+def take_in(batch: Batch, archive: Path, directory: Path) -> str:
+    """Unpack one machine's reports. If they cannot be read, keep none, because they would spoil the summary.
+
+    Args:
+        batch: The batch that the reports belong to.
+        archive: The fetched archive.
+        directory: The directory to unpack into.
+
+    Returns:
+        The reason why the reports cannot be read, or an empty string.
+    """
+    directory.mkdir(exist_ok=True)
     try:
-        _unpack(archive, into)
-        _write_pages(batch, into)
+        _unpack(archive, directory)
+        _write_pages(batch, directory)
     except UNREADABLE as error:
-        shutil.rmtree(into)
+        shutil.rmtree(directory)
         return tr("{path} can't be read ({reason})", path=archive.name, reason=error)
     return ""
 
 
-def _unpack(archive: Path, into: Path) -> None:
-    """Only plain files below ``into``, and of these :data:`TAKEN`: the archive comes from a trainee's machine. Debian
-    12's Python has no filter."""
-    unpacked = 0
-    with tarfile.open(archive) as packed:
-        for member in packed:
-            content = packed.extractfile(member) if member.isfile() else None
-            place = PurePosixPath(member.name)
-            if content is None or place.is_absolute() or ".." in place.parts or not any(map(place.match, TAKEN)):
+def _unpack(archive: Path, directory: Path) -> None:
+    """Unpack only plain files below ``directory`` that match ``UNPACKED_PATTERNS``.
+
+    The archive comes from a trainee's machine, and Debian 12's Python has no extraction filter.
+    """
+    total_bytes = 0
+    with tarfile.open(archive) as tar:
+        for member in tar:
+            content = tar.extractfile(member) if member.isfile() else None
+            path = PurePosixPath(member.name)
+            if (
+                content is None
+                or path.is_absolute()
+                or ".." in path.parts
+                or not any(map(path.match, UNPACKED_PATTERNS))
+            ):
                 continue
-            unpacked += member.size
-            if unpacked > MOST_BYTES:
-                raise ValueError(tr("it has more than {size}", size=megabytes(MOST_BYTES)))
-            (into / place).parent.mkdir(parents=True, exist_ok=True)
-            with content, (into / place).open("wb") as file:
+            total_bytes += member.size
+            if total_bytes > MAX_UNPACKED_BYTES:
+                raise ValueError(tr("it has more than {size}", size=megabytes(MAX_UNPACKED_BYTES)))
+            (directory / path).parent.mkdir(parents=True, exist_ok=True)
+            with content, (directory / path).open("wb") as file:
                 shutil.copyfileobj(content, file)
 
 
 def _write_pages(batch: Batch, directory: Path) -> None:
-    """Write the page of each report. The one that was sent could run a stranger's scripts here, and so could charts.
+    """Write the page of each report anew, without charts: the machine's page or charts could run untrusted scripts.
 
-    It needs all that the summary needs: a report with which none could be made raises one of :data:`UNREADABLE`.
+    A page needs everything that the summary needs, so a report that would break the summary raises one of
+    ``UNREADABLE`` here.
     """
     for run in batch.request.directories(directory):
         record = read_record(run)
         if record is not None:
-            chapters = tuple(replace(each, notebook=None, log=_beside(each.log)) for each in record.chapters)
+            chapters = tuple(replace(chapter, notebook=None, log=_log_link(chapter.log)) for chapter in record.chapters)
             state_files.write_text(run / "report.html", report_html(replace(record, chapters=chapters), run))
 
 
-def _beside(log: str | None) -> str | None:
-    """The link to a log in the report's directory. ``./`` because a name may begin with ``javascript:``."""
+def _log_link(log: str | None) -> str | None:
+    """Return the link to a log beside the report, with ``./`` because a name may begin with ``javascript:``."""
     name = PurePosixPath(log or "").name
     return f"./{name}" if name.endswith(".log") else None
 
 
 def class_summary(classroom: Classroom, batch: Batch) -> Summary:
-    """Sum up all reports that were fetched, and write ``summary.html`` and ``summary.json``."""
-    here = batch.here(classroom)
+    """Summarise all fetched reports, and write ``summary.html`` and ``summary.json``.
+
+    Args:
+        classroom: The class that ran the batch.
+        batch: The batch, into whose directory the files are written.
+
+    Returns:
+        The summary of all runs on all machines.
+    """
+    root = batch.local_directory(classroom)
     request = batch.request
     records: dict[str, list[RunRecord]] = {}
     directories: list[str] = []
     for name in batch.seats:
-        for directory in request.directories(here / name):
+        for directory in request.directories(root / name):
             record = read_record(directory)
             if record is not None:
                 records.setdefault(name, []).append(record)
-                directories.append(str(directory.relative_to(here)))
-    runs = [record for its in records.values() for record in its]
+                directories.append(str(directory.relative_to(root)))
+    runs = [record for host_runs in records.values() for record in host_runs]
     summary = summarise(runs, batch.repeat * len(batch.seats))
-    machines = [MachineOutages(name, tuple(outage_statistics(its))) for name, its in records.items()]
-    by_machine = {each.machine: [msgspec.to_builtins(outage) for outage in each.outages] for each in machines}
-    state_files.write(here / "summary.json", {**summary.to_json(), "machines": by_machine})
-    state_files.write_text(here / "summary.html", summary_html(summary, request, directories, machines))
+    machines = [MachineOutages(name, tuple(outage_statistics(host_runs))) for name, host_runs in records.items()]
+    by_machine = {machine.machine: [msgspec.to_builtins(outage) for outage in machine.outages] for machine in machines}
+    state_files.write(root / "summary.json", {**summary.to_json(), "machines": by_machine})
+    state_files.write_text(root / "summary.html", summary_html(summary, request, directories, machines))
     return summary

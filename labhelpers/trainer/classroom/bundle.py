@@ -1,6 +1,7 @@
-"""What ``class setup`` ships to the machines: this clone's course, and the nodes' image.
+"""Packs the files that ``class setup`` ships to the machines: this clone's course, and the nodes' image.
 
-The image is built once, here. Otherwise thirty machines would each download Debian and build the same one.
+The image is built once, on the trainer's machine. Otherwise thirty machines would each download Debian and build the
+same one.
 """
 
 from __future__ import annotations
@@ -16,13 +17,21 @@ from labhelpers.course.authoring.chapter_index import clone_root
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress, warm_up
 
-PACK_SECONDS = 600
+PACK_TIMEOUT_SECONDS = 600
 
 
 def prepare(directory: Path, report: ProgressCallback = no_progress) -> dict[str, str | int]:
-    """Make the files in that directory; an image that is packed there already is not packed again.
+    """Create the Git bundle of the course and the archive of the image. An existing archive is reused.
 
-    Returns the variables of ``setup.yml``. Raises :class:`HostError`.
+    Args:
+        directory: The directory for both files, created if necessary.
+        report: Receives each step.
+
+    Returns:
+        The variables for ``setup.yml``.
+
+    Raises:
+        HostError: The course is not a complete Git clone, or the image cannot be built or packed.
     """
     directory.mkdir(parents=True, exist_ok=True)
     commit = course_commit()
@@ -45,7 +54,11 @@ def prepare(directory: Path, report: ProgressCallback = no_progress) -> dict[str
 
 
 def course_commit() -> str:
-    """The commit of this clone. Raises :class:`HostError`."""
+    """Return the commit of this clone.
+
+    Raises:
+        HostError: Git is missing, or the course is not a Git clone.
+    """
     return _git("rev-parse", "HEAD")
 
 
@@ -57,20 +70,29 @@ def _git(*arguments: str) -> str:
     except FileNotFoundError:
         raise HostError(tr("There is no git on this machine: sudo apt install git")) from None
     except subprocess.CalledProcessError as error:
-        why = (error.stderr.strip().splitlines() or [str(error.returncode)])[-1]
+        reason = (error.stderr.strip().splitlines() or [str(error.returncode)])[-1]
         raise HostError(
-            tr("{clone} can't be shipped ({why}). The course must be a git clone.", clone=clone, why=why)
+            tr("{clone} can't be shipped ({why}). The course must be a git clone.", clone=clone, why=reason)
         ) from None
 
 
 def _pack(image: Path, archive: Path) -> None:
-    """Only root can read the image. gzip, because a fresh Debian has nothing better."""
+    """Pack the image as root, who alone can read it, with gzip, because a fresh Debian has nothing better."""
     part = archive.with_suffix(".part")
     part.unlink(missing_ok=True)
     argv = [
-        "tar", "-C", str(image.parent), "--numeric-owner", "--xattrs", "--xattrs-include=*", "-I", "gzip -1",
-        "-cf", "-", image.name,
-    ]  # fmt: skip
+        "tar",
+        "-C",
+        str(image.parent),
+        "--numeric-owner",
+        "--xattrs",
+        "--xattrs-include=*",
+        "-I",
+        "gzip -1",
+        "-cf",
+        "-",
+        image.name,
+    ]
     with part.open("xb") as packed:
-        as_root(argv, output=packed, timeout=PACK_SECONDS)
+        as_root(argv, output=packed, timeout=PACK_TIMEOUT_SECONDS)
     part.replace(archive)

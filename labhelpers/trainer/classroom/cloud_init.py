@@ -1,7 +1,8 @@
-"""Makes cloud-init user data: a machine that installs the workshop and builds its lab when it first boots.
+"""Generates cloud-init user data for a machine that installs the workshop and builds its lab at first boot.
 
-A cloud takes it as the machine's *user data*, and ``multipass launch --cloud-init`` as a file. The image is Debian's.
-``cloud-init status --wait``, on the machine, returns once the lab is up, and fails where it could not be built.
+A cloud takes it as the machine's *user data*, and ``multipass launch --cloud-init`` as a file. The image is
+Debian's. ``cloud-init status --wait``, on the machine, returns once the lab is up, and fails if it could not be
+built.
 """
 
 from __future__ import annotations
@@ -13,24 +14,25 @@ import yaml
 from labhelpers.trainer.classroom.login import CLONE
 
 HEAD = "#cloud-config\n"
-"""By this line cloud-init knows the format."""
+"""The first line, by which cloud-init recognises the format."""
 
 
 def user_data(repository: str, keys: Sequence[str], user: str = "trainee") -> str:
-    """The user data for a machine of that user, who becomes root without a password.
+    """Return the user data for a trainee's machine.
 
-    ``repository``: where the machine clones the course from. ``keys``: the public keys that may log in.
+    Args:
+        repository: The Git URL from which the machine clones the course.
+        keys: The public SSH keys that may log in.
+        user: The account to create, which becomes root without a password.
+
+    Returns:
+        A cloud-config document in YAML.
     """
     as_user = ["sudo", "-iu", user]
     document = {
         "users": [
             "default",
-            {
-                "name": user,
-                "shell": "/bin/bash",
-                "sudo": "ALL=(ALL) NOPASSWD:ALL",
-                "ssh_authorized_keys": list(keys),
-            },
+            {"name": user, "shell": "/bin/bash", "sudo": "ALL=(ALL) NOPASSWD:ALL", "ssh_authorized_keys": list(keys)},
         ],
         "package_update": True,
         "packages": ["git"],

@@ -1,10 +1,10 @@
-"""The class's machines and who uses them, from an Ansible inventory.
+"""Reads a class's machines and their trainees from an Ansible inventory.
 
-Ansible itself reads it, so every format, group and variable that it knows will do. Two variables are ours: ``trainee``
-(a name) and ``language`` (``en`` or ``fr``).
+Ansible itself reads the file, so every format, group and variable that it knows will do. Two variables are the
+workshop's own: ``trainee`` (a name) and ``language`` (``en`` or ``fr``).
 
->>> read_class(Path("class.yml")).seats[0].trainee
-'Ada'
+Examples:
+    read_class(Path("class.yml")).hosts[0].trainee  # "Ada"
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from labhelpers.common.i18n import LANGUAGES, Language, language, tr
 from labhelpers.lifecycle.provision import ansible_playbook
 
 SSH_PORT = 22
-READ_SECONDS = 60
+READ_TIMEOUT_SECONDS = 60
 
 STRICT = {
     "ANSIBLE_DUPLICATE_YAML_DICT_KEY": "error",  # otherwise the last of two equal names wins
@@ -31,7 +31,7 @@ STRICT = {
     "ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED": "True",
     "ANSIBLE_NOCOLOR": "1",
     "ANSIBLE_FORCE_COLOR": "False",
-    "ANSIBLE_LOAD_CALLBACK_PLUGINS": "False",  # the person's own would print something else than JSON
+    "ANSIBLE_LOAD_CALLBACK_PLUGINS": "False",  # the user's own plugins would not print JSON
 }
 
 HOST_VARIABLES = ("ansible_host", "ansible_port", "ansible_ssh_private_key_file", "ansible_user", "language", "trainee")
@@ -42,10 +42,16 @@ TEMPLATE = re.compile(r"{[{%]")
 
 @dataclass(frozen=True, slots=True)
 class TraineeHost:
-    """A trainee's machine. ``name`` is the host's in the inventory, ``trainee`` the person's (by default, ``name``).
+    """A trainee's machine.
 
-    ``user`` is the account on the machine, and ``key`` the file with the private key for it; None: SSH's own
-    configuration decides.
+    Attributes:
+        name: The host's name in the inventory.
+        trainee: The person's name; by default, ``name``.
+        language: The trainee's language.
+        address: The host name or IP address that SSH connects to.
+        user: The account on the machine; None to leave it to SSH's configuration.
+        port: The SSH port.
+        key: The file with the private key; None to leave it to SSH's configuration.
     """
 
     name: str
@@ -59,115 +65,162 @@ class TraineeHost:
 
 @dataclass(frozen=True, slots=True)
 class Classroom:
-    """The seats of an inventory, in its order."""
+    """The machines of a class.
+
+    Attributes:
+        file: The path of the inventory.
+        hosts: The machines, in the order of the inventory.
+    """
 
     file: Path
-    seats: tuple[TraineeHost, ...]
+    hosts: tuple[TraineeHost, ...]
 
     @property
     def directory(self) -> Path:
-        """Where the trainer's files of this class go: ``class/`` beside ``class.yml``."""
+        """The directory for the trainer's files of this class: ``class/`` beside ``class.yml``."""
         return self.file.with_suffix("") if self.file.suffix else self.file.with_name(f"{self.file.name}.files")
 
     def chosen(self, names: Collection[str] = ()) -> tuple[TraineeHost, ...]:
-        """The seats with these names, in the order of the inventory; all, if there is no name.
+        """Select machines by name.
 
-        Raises :class:`UsageError`.
+        Args:
+            names: The names in the inventory; empty for all machines.
+
+        Returns:
+            The machines, in the order of the inventory.
+
+        Raises:
+            UsageError: A name is not in the inventory.
         """
-        known = [seat.name for seat in self.seats]
+        host_names = [host.name for host in self.hosts]
         for name in names:
-            if name not in known:
-                listed = ", ".join(known)
+            if name not in host_names:
+                listed = ", ".join(host_names)
                 raise UsageError(
                     tr(
                         "There is no machine {name!r} in this class. The machines are: {listed}.",
                         name=name,
                         listed=listed,
                     )
-                    + did_you_mean(name, known)
+                    + did_you_mean(name, host_names)
                 )
-        return tuple(seat for seat in self.seats if not names or seat.name in names)
+        return tuple(host for host in self.hosts if not names or host.name in names)
 
 
 def read_class(file: Path) -> Classroom:
-    """Read the inventory. Raises :class:`UsageError`, and :class:`HostError` if Ansible is missing."""
+    """Read an inventory.
+
+    Args:
+        file: The inventory, in any format that Ansible knows.
+
+    Returns:
+        The class, with at least one machine.
+
+    Raises:
+        UsageError: The file is missing or invalid.
+        HostError: Ansible is not installed.
+    """
     if not file.is_file():
-        raise _unusable(file, tr("there is no such file"))
-    listing = json.loads(_ask(file, "ansible-inventory", "--list"))
+        raise _inventory_error(file, tr("there is no such file"))
+    listing = json.loads(_run_ansible(file, "ansible-inventory", "--list"))
     _fill_in_templates(file, listing["_meta"]["hostvars"])
     return Classroom(file.resolve(), hosts_in(listing, file))
 
 
-def _ask(file: Path, program: str, *arguments: str) -> str:
-    """What a program of Ansible's prints for this inventory. Raises :class:`UsageError` if it refuses it."""
-    asked = subprocess.run(
+def _run_ansible(file: Path, program: str, *arguments: str) -> str:
+    """Run an Ansible program on the inventory and return its output; raise ``UsageError`` if it fails."""
+    process = subprocess.run(
         [str(Path(ansible_playbook()).with_name(program)), "-i", str(file.resolve()), *arguments],
-        env={**os.environ, **STRICT}, capture_output=True, text=True, timeout=READ_SECONDS, check=False,
-    )  # fmt: skip
-    if asked.returncode:
-        raise _unusable(file, _complaint(asked.stderr + asked.stdout))
-    return asked.stdout
+        env={**os.environ, **STRICT},
+        capture_output=True,
+        text=True,
+        timeout=READ_TIMEOUT_SECONDS,
+        check=False,
+    )
+    if process.returncode:
+        raise _inventory_error(file, _first_error(process.stderr + process.stdout))
+    return process.stdout
 
 
 def _fill_in_templates(file: Path, variables: Mapping[str, dict[str, Any]]) -> None:
     """Replace templates, such as ``{{ inventory_hostname }}.example.org``, by their values.
 
-    ``ansible-inventory`` lists them as they are written. To know their values takes another second, which an inventory
-    without templates does not cost.
+    ``ansible-inventory`` lists them as they are written. Evaluating them takes another second, which is spent only
+    if the inventory has templates.
     """
-    wanted = {
+    templates = {
         host: {
             name: f"{{{{ hostvars[{host!r}].{name} }}}}"
             for name in HOST_VARIABLES
-            if TEMPLATE.search(str(its.get(name)))
+            if TEMPLATE.search(str(host_variables.get(name)))
         }
-        for host, its in variables.items()
+        for host, host_variables in variables.items()
     }
-    if any(wanted.values()):
-        said = _ask(file, "ansible", "localhost", "-m", "debug", "-a", json.dumps({"msg": wanted}))
-        for host, values in json.loads(said.partition("=> ")[2])["msg"].items():
+    if any(templates.values()):
+        output = _run_ansible(file, "ansible", "localhost", "-m", "debug", "-a", json.dumps({"msg": templates}))
+        for host, values in json.loads(output.partition("=> ")[2])["msg"].items():
             variables[host].update(values)
 
 
-def _complaint(said: str) -> str:
-    """What Ansible found wrong, in one line, without its advice."""
-    lines = [line.strip() for line in said.splitlines() if line.strip()]
-    told = [line for line in lines if "Failed to parse" in line or line.startswith("[ERROR]")] or lines
+def _first_error(output: str) -> str:
+    """Return Ansible's error in one line, without its advice."""
+    lines = [line.strip() for line in output.splitlines() if line.strip()]
+    errors = [line for line in lines if "Failed to parse" in line or line.startswith("[ERROR]")] or lines
     return (
-        told[0].removeprefix("[ERROR]:").removeprefix("[WARNING]:").strip(" :.") if told else tr("Ansible refuses it")
+        errors[0].removeprefix("[ERROR]:").removeprefix("[WARNING]:").strip(" :.")
+        if errors
+        else tr("Ansible refuses it")
     )
 
 
 def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
-    """The seats in the document of ``ansible-inventory --list``. Raises :class:`UsageError`."""
+    """Extract the machines from Ansible's listing of an inventory.
+
+    Args:
+        listing: The output of ``ansible-inventory --list``, decoded.
+        file: The inventory's path, for error messages.
+
+    Returns:
+        The machines, in the order of the inventory.
+
+    Raises:
+        UsageError: There is no machine, two have the same address and port, or a language or a port is invalid.
+    """
     variables: Mapping[str, Mapping[str, Any]] = listing["_meta"]["hostvars"]
     names = dict.fromkeys(name for group in listing.values() for name in group.get("hosts", ()))
-    seats = tuple(_host(name, variables.get(name, {}), file) for name in names)
-    if not seats:
-        raise _unusable(file, tr("it names no machine"))
-    places: dict[tuple[str, int], str] = {}
-    for seat in seats:
-        other = places.setdefault((seat.address, seat.port), seat.name)
-        if other != seat.name:
-            raise _unusable(
-                file, tr("{first} and {second} are the same machine, {address}", first=other, second=seat.name,
-                         address=seat.address)
-            )  # fmt: skip
-    return seats
+    hosts = tuple(_host(name, variables.get(name, {}), file) for name in names)
+    if not hosts:
+        raise _inventory_error(file, tr("it names no machine"))
+    names_by_address: dict[tuple[str, int], str] = {}
+    for host in hosts:
+        other = names_by_address.setdefault((host.address, host.port), host.name)
+        if other != host.name:
+            raise _inventory_error(
+                file,
+                tr(
+                    "{first} and {second} are the same machine, {address}",
+                    first=other,
+                    second=host.name,
+                    address=host.address,
+                ),
+            )
+    return hosts
 
 
 def _host(name: str, variables: Mapping[str, Any], file: Path) -> TraineeHost:
-    spoken = variables.get("language", language())
-    if spoken not in LANGUAGES:
-        raise _unusable(file, tr("{name}: the language {language!r} is neither en nor fr", name=name, language=spoken))
+    host_language = variables.get("language", language())
+    if host_language not in LANGUAGES:
+        raise _inventory_error(
+            file, tr("{name}: the language {language!r} is neither en nor fr", name=name, language=host_language)
+        )
     port = variables.get("ansible_port", SSH_PORT)
     if not str(port).isdecimal():
-        raise _unusable(file, tr("{name}: {port!r} is not a port", name=name, port=port))
+        raise _inventory_error(file, tr("{name}: {port!r} is not a port", name=name, port=port))
     key = variables.get("ansible_ssh_private_key_file")
     return TraineeHost(
         name=name,
         trainee=str(variables.get("trainee", name)),
-        language=spoken,
+        language=host_language,
         address=str(variables.get("ansible_host", name)),
         user=variables.get("ansible_user"),
         port=int(port),
@@ -175,12 +228,12 @@ def _host(name: str, variables: Mapping[str, Any], file: Path) -> TraineeHost:
     )
 
 
-def _unusable(file: Path, why: str) -> UsageError:
+def _inventory_error(file: Path, reason: str) -> UsageError:
     return UsageError(
         tr(
             "{file}: {why}. It is an Ansible inventory; docs/trainers.md has an example. Another file: "
             "--inventory FILE",
             file=file,
-            why=why,
+            why=reason,
         )
     )

@@ -1,10 +1,10 @@
-"""Help by save: a trainee's seven nodes as they stand, opened on the trainer's machine, and sent back repaired.
+"""Transfers a trainee's lab to the trainer's machine as a snapshot, and sends it back repaired.
 
-They keep their addresses, so they need a lab with the same network: the trainer's own. Its state is saved before, and
-comes back when the trainee's lab is returned.
+The seven nodes keep their addresses, so they need a lab with the same network: the trainer's own. A snapshot of that
+lab is taken first, and is restored when the trainee's lab is returned.
 
-The file comes from a trainee's machine. It is imported as any stranger's save is
-(:mod:`labhelpers.lifecycle.snapshots.archive`).
+The file comes from a trainee's machine, so it is imported like any untrusted snapshot
+(``labhelpers.lifecycle.snapshots.archive``).
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.selection import class_command
 
 OWN = "before-helping"
-"""The save of the trainer's own state, unless it is that of another save."""
+"""The name of the snapshot with the trainer's own state, unless another snapshot already has that state."""
 FETCHED, RETURNED = "for-the-trainer", "from-the-trainer"
-"""The names of the trainee's saves, on both machines."""
+"""The names of the trainee's snapshots, on both machines."""
 
 
 class _Snapshot(msgspec.Struct, frozen=True):
@@ -39,16 +39,19 @@ class _Snapshot(msgspec.Struct, frozen=True):
 
 
 class _Snapshots(msgspec.Struct, frozen=True):
-    """What is needed of the document of ``workshop snapshots --json``."""
+    """The needed part of the output of ``workshop snapshots --json``."""
 
     saves: tuple[_Snapshot, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Guest:
-    """Whose lab was fetched last. ``own``: the save with the trainer's own state.
+    """The record of the trainee's lab that was fetched last.
 
-    ``layer``: the nodes' disks have it as long as the trainee's lab stands here.
+    Attributes:
+        seat: The name of the trainee's machine.
+        layer: A disk layer that the nodes have as long as the trainer's lab is in the trainee's state.
+        own: The name of the snapshot with the trainer's own state.
     """
 
     seat: str
@@ -57,113 +60,198 @@ class Guest:
 
 
 def fetch(
-    classroom: Classroom, seat: str, report: ansible.HostProgressCallback = ansible.no_progress
+    classroom: Classroom, host: str, report: ansible.HostProgressCallback = ansible.no_progress
 ) -> tuple[HostResult, Path]:
-    """Fetch the seat's lab as a save; returns the seat's answer and the file."""
-    into = _directory(classroom)
-    answers = ansible.play(
-        classroom, "give_lab.yml", {"snapshot": FETCHED, "into": str(into)}, only=[seat], report=report
-    )
-    return answers[seat], into / f"{seat}.tar.gz"
+    """Fetch a trainee's lab as an exported snapshot.
 
+    Args:
+        classroom: The class, in whose directory the file is stored.
+        host: The name of the trainee's machine.
+        report: Receives each step of the playbook.
 
-def open_here(classroom: Classroom, lab: Lab, seat: str, file: Path, report: ProgressCallback = no_progress) -> None:
-    """Put the trainer's lab into the state of that file, and remove the file.
-
-    The trainer's own state stays as a save. If another trainee's lab stands there, that one becomes an automatic save.
-    Raises what :func:`labhelpers.lifecycle.snapshots.archive.take` and
-    :func:`labhelpers.lifecycle.snapshots.operations.goto` do. After a :class:`WaitTimeoutError`, :func:`guest` says
-    whose lab did not get ready: the trainee's, which is here and as broken as it was there, or the trainer's own, which
-    could not be kept.
+    Returns:
+        The playbook's result, and the path of the file.
     """
-    before = guest(classroom, lab)
-    own = before.own if before else operations.keep_to_return(lab, OWN, progress=report).name
-    if any(save.name == FETCHED for save in read_snapshots(lab.paths)):
+    directory = _directory(classroom)
+    results = ansible.play(
+        classroom, "give_lab.yml", {"snapshot": FETCHED, "into": str(directory)}, only=[host], report=report
+    )
+    return results[host], directory / f"{host}.tar.gz"
+
+
+def open_here(classroom: Classroom, lab: Lab, host: str, file: Path, report: ProgressCallback = no_progress) -> None:
+    """Put the trainer's lab into the state of a fetched file, and remove the file.
+
+    The trainer's own state is kept as a snapshot. If the lab is in another trainee's state, that state becomes an
+    automatic snapshot.
+
+    Args:
+        classroom: The trainee's class.
+        lab: The trainer's lab.
+        host: The name of the trainee's machine.
+        file: The file that ``fetch`` returned.
+        report: Receives each step.
+
+    Raises:
+        WaitTimeoutError: A lab did not become ready, and ``guest`` says which: the trainee's, which is here and as
+            broken as it was there, or the trainer's own, which could not be kept.
+        LabError: Importing or restoring the snapshot failed.
+    """
+    previous = guest(classroom, lab)
+    own_snapshot = previous.own if previous else operations.keep_to_return(lab, OWN, progress=report).name
+    if any(snapshot.name == FETCHED for snapshot in read_snapshots(lab.paths)):
         operations.delete(lab.name, FETCHED)
-    save = archive.take(lab, file, progress=report)
+    snapshot = archive.take(lab, file, progress=report)
     file.unlink()
-    note_guest(classroom, Guest(seat, save.layers[0], own))
+    note_guest(classroom, Guest(host, snapshot.layers[0], own_snapshot))
     operations.goto(lab, FETCHED, progress=report)
-    note_guest(classroom, Guest(seat, present_layers(lab)[0], own))  # many layers are merged into a new one
+    note_guest(classroom, Guest(host, present_layers(lab)[0], own_snapshot))  # many layers are merged into a new one
 
 
-def note_guest(classroom: Classroom, whose: Guest) -> None:
-    """Note whose lab was fetched, so that nobody is sent another one's."""
-    state_files.write(_note(classroom), whose)
+def note_guest(classroom: Classroom, record: Guest) -> None:
+    """Record whose lab was fetched, so that nobody is sent another trainee's lab.
+
+    Args:
+        classroom: The class, in whose directory the record is stored.
+        record: The new record, which replaces the previous one.
+    """
+    state_files.write(_guest_file(classroom), record)
 
 
 def guest(classroom: Classroom, lab: Lab) -> Guest | None:
-    """The trainee whose lab stands here; None: it is the trainer's own."""
-    noted = state_files.try_read(_note(classroom), Guest)
-    return noted if noted and noted.layer in present_layers(lab) else None
+    """Return the record of the trainee whose state the trainer's lab is in.
+
+    Args:
+        classroom: The trainee's class.
+        lab: The trainer's lab.
+
+    Returns:
+        The record, or None if the lab is in the trainer's own state.
+    """
+    record = state_files.try_read(_guest_file(classroom), Guest)
+    return record if record and record.layer in present_layers(lab) else None
 
 
-def require_guest(classroom: Classroom, lab: Lab, seat: str) -> Guest:
-    """That seat's trainee, whose lab stands here. Raises :class:`UsageError` if it is another lab."""
-    here = guest(classroom, lab)
-    if here is None or here.seat != seat:
-        fetch = class_command(f"fetch {seat}")
+def require_guest(classroom: Classroom, lab: Lab, host: str) -> Guest:
+    """Require that the trainer's lab is in a certain trainee's state.
+
+    Args:
+        classroom: The trainee's class.
+        lab: The trainer's lab.
+        host: The name of the trainee's machine.
+
+    Returns:
+        The record of the fetched lab.
+
+    Raises:
+        UsageError: The lab is in the trainer's own state or in another trainee's.
+    """
+    record = guest(classroom, lab)
+    if record is None or record.seat != host:
+        fetch_command = class_command(f"fetch {host}")
         raise UsageError(
             tr(
                 "The lab that stands here is that of {guest}, not of {seat}. Fetch it: {fetch}",
-                guest=here.seat,
-                seat=seat,
-                fetch=fetch,
+                guest=record.seat,
+                seat=host,
+                fetch=fetch_command,
             )
-            if here
-            else tr("The lab of {seat} is not here. Fetch it: {fetch}", seat=seat, fetch=fetch)
+            if record
+            else tr("The lab of {seat} is not here. Fetch it: {fetch}", seat=host, fetch=fetch_command)
         )
-    return here
+    return record
 
 
-def snapshots_there(classroom: Classroom, seat: str) -> HostResult:
-    """The answer of ``workshop snapshots --json`` on the seat, for :func:`pack`."""
-    return ansible.play(classroom, "command.yml", {"words": ["snapshots", "--json"]}, only=[seat])[seat]
+def snapshots_there(classroom: Classroom, host: str) -> HostResult:
+    """Run ``workshop snapshots --json`` on a trainee's machine.
 
+    Args:
+        classroom: The trainee's class.
+        host: The name of the trainee's machine.
 
-def pack(classroom: Classroom, lab: Lab, seat: str, there: HostResult, report: ProgressCallback = no_progress) -> Path:
-    """Save the lab into a file, for :func:`give_back`, without what the saves there have: most of a lab is in them.
-
-    Raises :class:`UsageError`.
+    Returns:
+        The result, for ``pack``.
     """
-    whose = require_guest(classroom, lab, seat)
+    return ansible.play(classroom, "command.yml", {"words": ["snapshots", "--json"]}, only=[host])[host]
+
+
+def pack(
+    classroom: Classroom, lab: Lab, host: str, listing: HostResult, report: ProgressCallback = no_progress
+) -> Path:
+    """Export the repaired lab, without the disk layers that the trainee's machine has, which are most of a lab.
+
+    Args:
+        classroom: The class, in whose directory the file is stored.
+        lab: The trainer's lab, in the trainee's state.
+        host: The name of the trainee's machine.
+        listing: The result of ``snapshots_there``.
+        report: Receives each step.
+
+    Returns:
+        The path of the file, for ``give_back``.
+
+    Raises:
+        UsageError: The lab is not in that trainee's state.
+    """
+    record = require_guest(classroom, lab, host)
     try:
-        known = {layer for save in msgspec.convert(there.document, _Snapshots).saves for layer in save.layers}
+        remote_layers = {
+            layer for snapshot in msgspec.convert(listing.document, _Snapshots).saves for layer in snapshot.layers
+        }
     except msgspec.ValidationError:
-        known = set()  # another version of the course; the whole lab is sent
+        remote_layers = set()  # another version of the course; the whole lab is sent
     operations.save(lab, RETURNED, replace=True, progress=report)
-    save, file = operations.find(lab, RETURNED), _directory(classroom) / f"{seat}-returned.tar.gz"
-    note_guest(classroom, replace(whose, layer=present_layers(lab)[0]))
-    return archive.export(save, lab.paths, file, without=known, progress=report)
+    snapshot, file = operations.find(lab, RETURNED), _directory(classroom) / f"{host}-returned.tar.gz"
+    note_guest(classroom, replace(record, layer=present_layers(lab)[0]))
+    return archive.export(snapshot, lab.paths, file, without=remote_layers, progress=report)
 
 
 def give_back(
-    classroom: Classroom, seat: str, file: Path, report: ansible.HostProgressCallback = ansible.no_progress
+    classroom: Classroom, host: str, file: Path, report: ansible.HostProgressCallback = ansible.no_progress
 ) -> HostResult:
-    """Put the seat's lab into the state of the file. Its present one is kept there as an automatic save."""
+    """Put a trainee's lab into the state of a file. Its current state is kept there as an automatic snapshot.
+
+    Args:
+        classroom: The trainee's class.
+        host: The name of the trainee's machine.
+        file: The file that ``pack`` returned. It is removed after a success.
+        report: Receives each step of the playbook.
+
+    Returns:
+        The playbook's result.
+    """
     variables = {"snapshot": RETURNED, "archive": str(file)}
-    answer = ansible.play(classroom, "take_lab.yml", variables, only=[seat], report=report)[seat]
-    if answer.ok:
+    result = ansible.play(classroom, "take_lab.yml", variables, only=[host], report=report)[host]
+    if result.ok:
         file.unlink()
-    return answer
+    return result
 
 
 def take_up_own(classroom: Classroom, lab: Lab, report: ProgressCallback = no_progress) -> RestoreResult:
-    """Put the lab back into the trainer's own state, and delete the trainee's, which was returned."""
-    here = guest(classroom, lab)
-    assert here is not None
-    arrival = operations.goto(lab, here.own, progress=report, keep=False)
+    """Restore the trainer's own state, and delete the snapshots of the trainee's lab, which was returned.
+
+    Args:
+        classroom: The trainee's class.
+        lab: The trainer's lab, still in the trainee's state.
+        report: Receives each step.
+
+    Returns:
+        The result of restoring the trainer's snapshot.
+    """
+    record = guest(classroom, lab)
+    assert record is not None
+    result = operations.goto(lab, record.own, progress=report, keep=False)
     for name in (FETCHED, RETURNED):
         operations.delete(lab.name, name)
-    return arrival
+    return result
 
 
 def _directory(classroom: Classroom) -> Path:
-    """Saves contain the nodes' keys and passwords, so only the trainer may look into it."""
+    """Create the directory for transfers, private because snapshots contain the nodes' keys and passwords."""
     directory = classroom.directory / "saves"
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     return directory
 
 
-def _note(classroom: Classroom) -> Path:
+def _guest_file(classroom: Classroom) -> Path:
     return _directory(classroom) / "guest.json"

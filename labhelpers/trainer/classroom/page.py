@@ -1,7 +1,8 @@
-"""Writes ``class.html``: a class at a glance, for the trainer. It needs no other file, no network and no server, and
-loads itself again, because ``workshop class status --watch`` may renew it.
+"""Renders ``class.html``, the trainer's overview of a class, and the trainees' login cards.
 
-Also the login cards: a page to print and cut, with a card for each trainee in the trainee's language.
+The overview needs no other file, no network and no server. It reloads itself, because ``workshop class status
+--watch`` may rewrite it. The cards are a page to print and cut, with a card for each trainee in the trainee's
+language.
 """
 
 from __future__ import annotations
@@ -31,50 +32,66 @@ from labhelpers.trainer.titles import titles
 if TYPE_CHECKING:
     from jinja2 import Environment
 
-LOOK_AGAIN_SECONDS = 10
-"""After which a page that nothing renews loads itself again."""
+RELOAD_SECONDS = 10
+"""Seconds after which a page that is not being rewritten regularly reloads itself."""
 MOST_SURPRISING = 8
-"""So many questions are shown at once, those with the fewest right answers; the others are folded."""
+"""The number of questions shown at once, those with the fewest right answers first. The others are folded."""
 
 
 def write_page(path: Path, statuses: Sequence[HostStatus], *, every_seconds: float | None = None) -> None:
-    """Replace the page in one step. Only its owner may read it: it says how trainees did.
+    """Replace the overview atomically. Only its owner may read it, because it has the trainees' results.
 
-    ``every_seconds``: how often it will be renewed; None: never.
+    Args:
+        path: The file to write.
+        statuses: The current status of each machine.
+        every_seconds: The interval at which the page will be rewritten; None if it will not be.
     """
     write_text(path, class_page(statuses, datetime.datetime.now().astimezone(), every_seconds), mode=0o600)
 
 
 def class_page(statuses: Sequence[HostStatus], now: datetime.datetime, every_seconds: float | None = None) -> str:
-    """The page, in the reader's language. ``now``: when the statuses came, in the reader's time zone."""
-    standings = [standing(status) for status in statuses]
+    """Render the overview in the current language.
+
+    Args:
+        statuses: The current status of each machine.
+        now: The time of the statuses, in the reader's time zone.
+        every_seconds: The interval at which the page will be rewritten; None if it will not be.
+
+    Returns:
+        The page's HTML.
+    """
+    trainees = [standing(status) for status in statuses]
     texts = titles(language())
-    stuck = [(each, found) for each in standings if (found := each.stuck(now))]
-    progress = statistics.progress(standings, texts)
-    experiments = statistics.experiments(standings)
-    questions = statistics.questions(standings, texts)
-    answers = [answer for each in standings if each.tally for answer in each.tally.answers]
-    most = max(progress, key=lambda chapter: chapter.here, default=None)
+    stuck = [(trainee, check) for trainee in trainees if (check := trainee.stuck(now))]
+    progress = statistics.progress(trainees, texts)
+    experiments = statistics.experiments(trainees)
+    questions = statistics.questions(trainees, texts)
+    answers = [answer for trainee in trainees if trainee.tally for answer in trainee.tally.answers]
+    busiest = max(progress, key=lambda chapter: chapter.here, default=None)
     return (
         _environment(language())
         .get_template("class.html.j2")
         .render(
             now=now,
             every_seconds=every_seconds,
-            look_again_seconds=LOOK_AGAIN_SECONDS,
+            look_again_seconds=RELOAD_SECONDS,
             watch=class_command("status --watch"),
-            standings=standings,
+            standings=trainees,
             stuck=sorted(stuck, key=lambda pair: pair[1].since),
             stuck_after=STUCK_AFTER.seconds // 60,
-            problems=[each for each in standings if each.problem or not each.reachable],
+            problems=[trainee for trainee in trainees if trainee.problem or not trainee.reachable],
             progress=progress,
             titles=texts.chapters,
-            most=most if most and most.here else None,
-            checks_passed=nearest_rank((each.passed for each in standings if each.tally), 50) if progress else None,
+            most=busiest if busiest and busiest.here else None,
+            checks_passed=nearest_rank((trainee.passed for trainee in trainees if trainee.tally), 50)
+            if progress
+            else None,
             experiments=experiments,
-            open_chapter=_latest([each.chapter for each in experiments], most.chapter if most else ""),
+            open_chapter=_latest(
+                [experiment.chapter for experiment in experiments], busiest.chapter if busiest else ""
+            ),
             questions=questions,
-            surprising=sorted((each for each in questions if each.share < 1), key=lambda each: each.share),
+            surprising=sorted((item for item in questions if item.share < 1), key=lambda item: item.share),
             most_surprising=MOST_SURPRISING,
             calibration=calibration(answers),
         )
@@ -82,44 +99,40 @@ def class_page(statuses: Sequence[HostStatus], now: datetime.datetime, every_sec
 
 
 def _latest(chapters: Sequence[str], until: str) -> str:
-    """The last of these chapters up to ``until``, where the class is; the first one if all are later."""
+    """Return the last of the chapters up to ``until``, where the class is, or the first one if all are later."""
     return max((chapter for chapter in chapters if chapter <= until), default=min(chapters, default=""))
 
 
 @cache
-def _environment(of: Language) -> Environment:
-    made = html_pages.environment(of, "labhelpers.trainer.classroom")
-    made.globals.update(
-        check_title=_check_title,
-        ssh_line=ssh_line,
-        ticks=_ticks,
-        clock=_clock,
-        how_long=_how_long,
+def _environment(page_language: Language) -> Environment:
+    environment = html_pages.environment(page_language, "labhelpers.trainer.classroom")
+    environment.globals.update(
+        check_title=_check_title, ssh_line=ssh_line, ticks=_ticks, clock=_clock, how_long=_elapsed
     )
-    return made
+    return environment
 
 
 def _ticks(end: float) -> list[tuple[float, str]]:
-    """The places of an axis' ticks, from 0 to 100, and their texts."""
-    ticks = second_ticks(0, end, wanted=5)
+    """Return the position of each tick of an axis, from 0 to 100, and its label."""
+    ticks = second_ticks(0, end, count=5)
     digits = max(len(f"{tick:g}".partition(".")[2]) for tick in ticks)
     return [(round(100 * tick / end, 1), decimal(tick, digits)) for tick in ticks]
 
 
 def _clock(at: datetime.datetime, now: datetime.datetime) -> str:
-    """``14:10``; with the date, if it was not today."""
-    there = at.astimezone(now.tzinfo)
-    return f"{there:%H:%M}" if there.date() == now.date() else html_pages.moment(there.isoformat(), language())
+    """Format a time as ``14:10``, with the date if it is not today."""
+    local = at.astimezone(now.tzinfo)
+    return f"{local:%H:%M}" if local.date() == now.date() else html_pages.moment(local.isoformat(), language())
 
 
-def _how_long(since: datetime.datetime, now: datetime.datetime) -> str:
-    """``23 min``, ``1 h 02 min``."""
+def _elapsed(since: datetime.datetime, now: datetime.datetime) -> str:
+    """Format the time between two moments as ``23 min`` or ``1 h 02 min``."""
     seconds = (now - since).total_seconds()
     return duration(seconds) if seconds >= 3600 else f"{seconds / 60:.0f} min"
 
 
 def _check_title(name: str) -> str:
-    """What the check wants; its name, if this version of the course does not have it."""
+    """Return a check's title, or its name if this version of the course does not have it."""
     try:
         return str(find_check(name).title)
     except UsageError:
@@ -127,5 +140,12 @@ def _check_title(name: str) -> str:
 
 
 def cards_page(classroom: Classroom) -> str:
-    """The page of the cards, eight on a sheet of A4."""
-    return _environment(language()).get_template("cards.html.j2").render(seats=classroom.seats, clone=CLONE)
+    """Render the login cards, eight on a sheet of A4.
+
+    Args:
+        classroom: The class, which gets a card for each machine.
+
+    Returns:
+        The page's HTML.
+    """
+    return _environment(language()).get_template("cards.html.j2").render(seats=classroom.hosts, clone=CLONE)

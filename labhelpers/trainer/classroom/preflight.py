@@ -1,4 +1,4 @@
-"""Whether a machine will do for the course, before anything is installed there."""
+"""Checks that a machine meets the course's requirements, before anything is installed on it."""
 
 from __future__ import annotations
 
@@ -15,16 +15,31 @@ from labhelpers.trainer.classroom.selection import class_command
 
 RELEASES = ("12", "13")
 CLOCK_SECONDS = 60
-"""More than that, and packages, certificates and the times in ``class status`` are no longer right. The measurement
-itself may be off by some seconds."""
+"""The largest tolerated clock offset.
+
+Beyond it, packages, certificates and the times in ``class status`` are no longer right. The measurement itself may
+be off by some seconds.
+"""
 
 ENVIRONMENT_MEGABYTES = 900
-"""The clone with its Python environment, and the system packages."""
+"""The size of the clone with its Python environment, and of the system packages."""
 
 
 @dataclass(frozen=True, slots=True)
 class MachineFacts:
-    """What ``check.yml`` prints. ``commit``: of the course there, or empty. ``clock_seconds``: ahead of the trainer."""
+    """The facts about a machine that ``check.yml`` prints.
+
+    Attributes:
+        system: The distribution, such as ``debian``.
+        release: The distribution's version, such as ``12``.
+        disk_mb: The free disk space.
+        memory_mb: The free memory.
+        sudo: True if the user can become root without a password.
+        clock_seconds: The offset by which its clock is ahead of the trainer's.
+        commit: The commit of the course on the machine; empty if it has none.
+        lab: True if the machine has a lab.
+        image: True if the machine has the nodes' image.
+    """
 
     system: str
     release: str
@@ -37,53 +52,96 @@ class MachineFacts:
     image: bool
 
 
-def facts(answer: HostResult) -> MachineFacts | None:
-    """What the machine said of itself; None if it said something else. What a login there prints comes before it."""
+def facts(result: HostResult) -> MachineFacts | None:
+    """Parse the last line of a machine's output. Anything that a login prints comes before it.
+
+    Args:
+        result: The machine's result of ``check.yml``.
+
+    Returns:
+        The facts, or None if the line is something else.
+    """
     try:
-        return msgspec.json.decode(answer.text.rpartition("\n")[2], type=MachineFacts)
+        return msgspec.json.decode(result.text.rpartition("\n")[2], type=MachineFacts)
     except msgspec.DecodeError:
         return None
 
 
-def unfit(answers: Mapping[str, HostResult]) -> dict[str, str]:
-    """The machines that will not do or do not answer, and why, out of the answers to ``check.yml``."""
-    found = {name: _why_unfit(answer) for name, answer in answers.items()}
-    return {name: problem for name, problem in found.items() if problem}
+def unfit(results: Mapping[str, HostResult]) -> dict[str, str]:
+    """Find the machines that do not meet the requirements or do not answer.
+
+    Args:
+        results: The results of ``check.yml``, by machine name.
+
+    Returns:
+        The reason for each such machine, by name.
+    """
+    reasons = {name: _why_unfit(result) for name, result in results.items()}
+    return {name: problem for name, problem in reasons.items() if problem}
 
 
-def _why_unfit(answer: HostResult) -> str:
-    if not answer.ok:
-        return answer.problem
-    said = facts(answer)
-    return "; ".join(problems(said)) if said else tr("its answer can't be read; log in there and see what it prints")
+def _why_unfit(result: HostResult) -> str:
+    if not result.ok:
+        return result.problem
+    machine = facts(result)
+    return (
+        "; ".join(problems(machine)) if machine else tr("its answer can't be read; log in there and see what it prints")
+    )
 
 
-def problems(of: MachineFacts) -> Iterator[str]:
-    """What is in the way of the course on that machine, each with what to do."""
-    if of.system != "debian" or of.release not in RELEASES:
-        yield tr("it has {system} {release}; install Debian 12 or 13", system=of.system, release=of.release)
-    needed = disk_mb_needed(of)
-    if of.disk_mb < needed:
-        yield tr("the disk has {free} MB free; make it {needed} MB", free=of.disk_mb, needed=needed)
-    if not of.lab and of.memory_mb < MEMORY_MB_NEEDED:
-        yield tr("{free} MB of memory are free; make it {needed} MB", free=of.memory_mb, needed=MEMORY_MB_NEEDED)
-    if not of.sudo:
-        yield tr("its user can't become root without a password; add a line to /etc/sudoers.d: USER ALL=(ALL) "
-                 "NOPASSWD:ALL")  # fmt: skip
-    if abs(of.clock_seconds) > CLOCK_SECONDS:
-        yield tr("its clock is off by {seconds}; there: sudo timedatectl set-ntp true",
-                 seconds=duration(abs(of.clock_seconds)))  # fmt: skip
+def problems(machine: MachineFacts) -> Iterator[str]:
+    """Compare a machine with the course's requirements.
+
+    Args:
+        machine: The facts about the machine.
+
+    Yields:
+        A message for each requirement that is not met, with what to do.
+    """
+    if machine.system != "debian" or machine.release not in RELEASES:
+        yield tr("it has {system} {release}; install Debian 12 or 13", system=machine.system, release=machine.release)
+    needed = disk_mb_needed(machine)
+    if machine.disk_mb < needed:
+        yield tr("the disk has {free} MB free; make it {needed} MB", free=machine.disk_mb, needed=needed)
+    if not machine.lab and machine.memory_mb < MEMORY_MB_NEEDED:
+        yield tr("{free} MB of memory are free; make it {needed} MB", free=machine.memory_mb, needed=MEMORY_MB_NEEDED)
+    if not machine.sudo:
+        yield tr(
+            "its user can't become root without a password; add a line to /etc/sudoers.d: USER ALL=(ALL) NOPASSWD:ALL"
+        )
+    if abs(machine.clock_seconds) > CLOCK_SECONDS:
+        yield tr(
+            "its clock is off by {seconds}; there: sudo timedatectl set-ntp true",
+            seconds=duration(abs(machine.clock_seconds)),
+        )
 
 
-def disk_mb_needed(of: MachineFacts) -> int:
-    """Megabytes that the course still needs there."""
-    if of.lab:
+def disk_mb_needed(machine: MachineFacts) -> int:
+    """Return the disk space that the course still needs on a machine.
+
+    Args:
+        machine: The facts about the machine, which say what is already installed.
+
+    Returns:
+        The space in megabytes.
+    """
+    if machine.lab:
         return SNAPSHOT_MEGABYTES
-    return COURSE_MEGABYTES + (0 if of.image else IMAGE_MEGABYTES) + (0 if of.commit else ENVIRONMENT_MEGABYTES)
+    return (
+        COURSE_MEGABYTES + (0 if machine.image else IMAGE_MEGABYTES) + (0 if machine.commit else ENVIRONMENT_MEGABYTES)
+    )
 
 
-def course_text(of: MachineFacts, commit: str) -> str:
-    """Whether the machine has the same course as the trainer."""
-    if not of.commit:
+def course_text(machine: MachineFacts, commit: str) -> str:
+    """Say whether a machine has the same course as the trainer.
+
+    Args:
+        machine: The facts about the machine.
+        commit: The commit of the trainer's clone.
+
+    Returns:
+        A few words, with the command to run if the machine has another commit.
+    """
+    if not machine.commit:
         return tr("not there")
-    return tr("the same") if of.commit == commit else tr("another: {setup}", setup=class_command("setup"))
+    return tr("the same") if machine.commit == commit else tr("another: {setup}", setup=class_command("setup"))

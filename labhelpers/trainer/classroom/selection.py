@@ -1,10 +1,10 @@
-"""The selected class, and commands that target it.
+"""Remembers which inventory the running command uses, and builds ``workshop class`` commands for it.
 
 As with ``--lab``, a command at the end of a message names the inventory only if it would otherwise use another one.
 
->>> select(Path("monday.yml"))
->>> class_command("run --resume")
-'./workshop class run --resume --inventory monday.yml'
+Examples:
+    select(Path("monday.yml"))
+    class_command("run --resume")  # ./workshop class run --resume --inventory monday.yml
 """
 
 from __future__ import annotations
@@ -22,18 +22,29 @@ _selected: Path | None = None
 
 
 def select(file: Path) -> None:
-    """The running command got this inventory."""
+    """Remember the inventory of the running command.
+
+    Args:
+        file: The inventory's path, as the user gave it.
+    """
     global _selected
     _selected = file
 
 
 def inventory_option() -> str:
-    """What a command needs in order to use the selected inventory, with a blank before it; mostly nothing."""
+    """Return the ``--inventory`` option after a space, or an empty string if the default inventory is selected."""
     if _selected is None or str(_selected) == (os.environ.get(VARIABLE) or CLASS_FILE):
         return ""
     return f" --inventory {shlex.quote(str(_selected))}"
 
 
 def class_command(words: str) -> str:
-    """The command of ``workshop class`` to type for the selected inventory."""
+    """Build a ``workshop class`` command for the selected inventory.
+
+    Args:
+        words: The subcommand and its arguments.
+
+    Returns:
+        The command as the user has to type it.
+    """
     return f"{program()} class {words}{inventory_option()}"

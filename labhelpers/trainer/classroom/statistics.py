@@ -1,4 +1,4 @@
-"""Adds up a class: how far it is in each chapter, everybody's outage of the same incident, and its predictions."""
+"""Computes a class's statistics: its progress in each chapter, the outages of each experiment, and its predictions."""
 
 from __future__ import annotations
 
@@ -15,14 +15,22 @@ from labhelpers.trainer.progress_summary import Calibration, calibration
 from labhelpers.trainer.titles import Titles
 
 FAR_OUT = 3
-"""An outage of more than so many third quartiles would press the others together: it stands beyond the axis."""
+"""An outage longer than this multiple of the third quartile is left off the axis, where it would squeeze the others."""
 PLACES = 100
-"""Dots on the same hundredth of the axis stand on top of each other."""
+"""The number of positions on the axis. Dots at the same position are stacked."""
 
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """How many trainees have passed all checks of a chapter, have begun it, and work on it now."""
+    """The progress of a class in one chapter.
+
+    Attributes:
+        chapter: The chapter's number.
+        title: The chapter's title.
+        done: The number of trainees who have passed all its checks.
+        begun: The number of trainees who have begun it.
+        here: The number of trainees who work on it now.
+    """
 
     chapter: str
     title: str
@@ -33,7 +41,12 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """How long a trainee's clients waited."""
+    """The outage that one trainee measured.
+
+    Attributes:
+        trainee: The trainee's name.
+        seconds: The time for which the trainee's clients waited.
+    """
 
     trainee: str
     seconds: float
@@ -41,7 +54,13 @@ class Wait:
 
 @dataclass(frozen=True, slots=True)
 class Dot:
-    """A wait on the axis. ``place``: 0 to 100, from left to right. ``level``: how many others stand below it."""
+    """An outage, placed on the axis.
+
+    Attributes:
+        wait: The trainee's outage.
+        place: The position, from 0 (left) to 100 (right).
+        level: The number of dots below it.
+    """
 
     wait: Wait
     place: int
@@ -50,10 +69,15 @@ class Dot:
 
 @dataclass(frozen=True, slots=True)
 class Experiment:
-    """Everybody's outage in the same experiment.
+    """All trainees' outages in the same experiment.
 
-    ``waits``: those that ended, the shortest first. ``unfinished``: the trainees whose clients were still waiting when
-    the recording ended. ``losers``: how many lost acknowledged commits.
+    Attributes:
+        chapter: The chapter's number.
+        name: The experiment's name.
+        title: The title of its incident.
+        waits: The outages that ended, the shortest first.
+        unfinished: The trainees whose clients were still waiting when the recording ended.
+        losers: The number of trainees who lost acknowledged commits.
     """
 
     chapter: str
@@ -65,7 +89,7 @@ class Experiment:
 
     @property
     def median(self) -> float:
-        """In seconds. Raises ValueError if no outage ended."""
+        """The median outage in seconds. Raises ``ValueError`` if no outage ended."""
         return nearest_rank((wait.seconds for wait in self.waits), 50)
 
     @property
@@ -76,7 +100,7 @@ class Experiment:
 
     @property
     def dots(self) -> list[Dot]:
-        """The waits that the axis has place for."""
+        """The outages that fit on the axis."""
         return list(_dots(self.waits, self.axis_end)) if self.waits else []
 
     @property
@@ -87,7 +111,13 @@ class Experiment:
 
 @dataclass(frozen=True, slots=True)
 class QuestionStatistics:
-    """How the class answered a question. ``text``: its name, if this version of the course does not have it."""
+    """The class's answers to one question.
+
+    Attributes:
+        chapter: The chapter's number.
+        text: The question, or its name if this version of the course does not have it.
+        answers: The counts of the answers.
+    """
 
     chapter: str
     text: str
@@ -95,68 +125,91 @@ class QuestionStatistics:
 
     @property
     def share(self) -> float:
-        """The right answers, from 0 to 1."""
+        """The fraction of right answers, from 0 to 1."""
         return self.answers.right / self.answers.answers
 
 
-def progress(standings: Sequence[TraineeProgress], titles: Titles) -> list[Progress]:
-    """The chapters up to the last one that somebody has begun, in the order of the course."""
-    here = Counter(present.chapter for each in standings if (present := each.present))
-    done, begun = Counter[str](), Counter[str]()
-    for each in standings:
-        for chapter in each.tally.chapters if each.tally else ():
-            done[chapter.chapter] += 0 < chapter.checks == chapter.passed
-            begun[chapter.chapter] += chapter.last is not None
-    last = max((number for number, count in begun.items() if count), default="")
+def progress(trainees: Sequence[TraineeProgress], titles: Titles) -> list[Progress]:
+    """Count the trainees who have finished, have begun and are working on each chapter.
+
+    Args:
+        trainees: The progress of each trainee.
+        titles: The titles of the chapters.
+
+    Returns:
+        The chapters up to the last one that somebody has begun, in course order.
+    """
+    working = Counter(current.chapter for trainee in trainees if (current := trainee.present))
+    finishers, starters = Counter[str](), Counter[str]()
+    for trainee in trainees:
+        for chapter in trainee.tally.chapters if trainee.tally else ():
+            finishers[chapter.chapter] += 0 < chapter.checks == chapter.passed
+            starters[chapter.chapter] += chapter.last is not None
+    last = max((number for number, count in starters.items() if count), default="")
     return [
-        Progress(number, titles.chapters.get(number, ""), done[number], begun[number], here[number])
-        for number in sorted(begun)
+        Progress(number, titles.chapters.get(number, ""), finishers[number], starters[number], working[number])
+        for number in sorted(starters)
         if number <= last
     ]
 
 
-def experiments(standings: Sequence[TraineeProgress]) -> list[Experiment]:
-    """The experiments that were measured, in the order of the course. Of a trainee's outages, the last one counts."""
-    found: dict[tuple[str, str, str], dict[TraineeHost, OutageEntry]] = defaultdict(dict)
-    for each in standings:
-        for outage in each.tally.outages if each.tally else ():
+def experiments(trainees: Sequence[TraineeProgress]) -> list[Experiment]:
+    """Group the trainees' outages by experiment. Only a trainee's last outage in each counts.
+
+    Args:
+        trainees: The progress of each trainee.
+
+    Returns:
+        The experiments that were measured, in course order.
+    """
+    by_experiment: dict[tuple[str, str, str], dict[TraineeHost, OutageEntry]] = defaultdict(dict)
+    for trainee in trainees:
+        for outage in trainee.tally.outages if trainee.tally else ():
             title = known_title(outage.fault) or outage.fault
-            found[outage.chapter or "", outage.name, title][each.seat] = outage
+            by_experiment[outage.chapter or "", outage.name, title][trainee.seat] = outage
     return [
         Experiment(
             chapter,
             name,
             title,
             waits=tuple(sorted(_waits(outages), key=lambda wait: wait.seconds)),
-            unfinished=tuple(seat.trainee for seat, outage in outages.items() if outage.seconds is None),
+            unfinished=tuple(host.trainee for host, outage in outages.items() if outage.seconds is None),
             losers=sum(bool(outage.lost) for outage in outages.values()),
         )
-        for (chapter, name, title), outages in sorted(found.items(), key=lambda item: item[0])
+        for (chapter, name, title), outages in sorted(by_experiment.items(), key=lambda item: item[0])
     ]
 
 
 def _waits(outages: dict[TraineeHost, OutageEntry]) -> Iterator[Wait]:
-    for seat, outage in outages.items():
+    for host, outage in outages.items():
         if outage.seconds is not None:
-            yield Wait(seat.trainee, outage.seconds)
+            yield Wait(host.trainee, outage.seconds)
 
 
 def _dots(waits: Sequence[Wait], end: float) -> Iterator[Dot]:
-    taken = Counter[int]()
+    heights = Counter[int]()
     for wait in waits:
         if wait.seconds <= end:
             place = round(PLACES * wait.seconds / end)
-            yield Dot(wait, place, taken[place])
-            taken[place] += 1
+            yield Dot(wait, place, heights[place])
+            heights[place] += 1
 
 
-def questions(standings: Sequence[TraineeProgress], titles: Titles) -> list[QuestionStatistics]:
-    """The questions that were answered, chapter by chapter."""
-    found: dict[tuple[str, str], list[AnswerEntry]] = defaultdict(list)
-    for each in standings:
-        for answer in each.tally.answers if each.tally else ():
-            found[answer.chapter or "", answer.name].append(answer)
+def questions(trainees: Sequence[TraineeProgress], titles: Titles) -> list[QuestionStatistics]:
+    """Group the trainees' answers by question.
+
+    Args:
+        trainees: The progress of each trainee.
+        titles: The texts of the questions.
+
+    Returns:
+        The questions that were answered, ordered by chapter.
+    """
+    by_question: dict[tuple[str, str], list[AnswerEntry]] = defaultdict(list)
+    for trainee in trainees:
+        for answer in trainee.tally.answers if trainee.tally else ():
+            by_question[answer.chapter or "", answer.name].append(answer)
     return [
         QuestionStatistics(chapter, titles.questions.get((chapter, name), name), calibration(answers))
-        for (chapter, name), answers in sorted(found.items(), key=lambda item: item[0][0])
+        for (chapter, name), answers in sorted(by_question.items(), key=lambda item: item[0][0])
     ]

@@ -1,8 +1,8 @@
-"""The state of every machine of a class: its lab, and what its trainee has done.
+"""Polls every machine of a class over SSH for the state of its lab and its trainee's progress.
 
 A trainer looks at this all day, so it has to come within seconds. Ansible can't do that: for a hundred machines it
-needs 5 s of this machine's processor at each look. Fabric, with its connections kept open, needs half a second. So this
-is the one thing that does not go through a playbook. (``BENCHMARKS.md``, "A whole class at a glance")
+needs 5 s of this machine's processor at each poll. Fabric, with its connections kept open, needs half a second. So
+this is the only operation that does not use a playbook. (``BENCHMARKS.md``, "A whole class at a glance")
 """
 
 from __future__ import annotations
@@ -28,25 +28,25 @@ if TYPE_CHECKING:
     from fabric import Connection, Group
     from paramiko import HostKeys
 
-CONNECT_SECONDS = 3
-"""Within which a machine has to accept the connection. All wait for one that is switched off, so this is short."""
+CONNECT_TIMEOUT_SECONDS = 3
+"""Seconds for a machine to accept the connection. Short, because a machine that is switched off delays all."""
 
-HANDSHAKE_SECONDS = 8
-"""Within which its sshd has to answer, at each step of a login."""
+HANDSHAKE_TIMEOUT_SECONDS = 8
+"""Seconds for sshd to answer, at each step of a login."""
 
-ANSWER_SECONDS = 15
-"""Within which its lab has to answer. One under load may take several seconds."""
+COMMAND_TIMEOUT_SECONDS = 15
+"""Seconds for a lab to answer. A lab under load may take several seconds."""
 
 HUNG = ("No existing session", "Error reading SSH protocol banner", "Timeout opening channel")
-"""How paramiko's exceptions begin where a machine accepts connections and then says nothing."""
+"""The beginnings of paramiko's messages for a machine that accepts connections and then sends nothing."""
 
-MOST_CHARACTERS = 1_000_000
-"""So long may an answer be. A trainee's documents have some thousand."""
+MAX_OUTPUT_CHARACTERS = 1_000_000
+"""The longest accepted output. A trainee's documents have a few thousand characters."""
 
 NO_COURSE = 77
-"""The exit status of :data:`LOOK` where the course is not installed."""
+"""The exit status of ``STATUS_SCRIPT`` if the course is not installed."""
 
-LOOK = f"""
+STATUS_SCRIPT = f"""
 course=.venv/bin/workshop
 cd ~/patroni-workshop 2>/dev/null && [ -x $course ] || exit {NO_COURSE}
 export PATH="$PATH:/usr/sbin:/sbin"
@@ -54,15 +54,19 @@ exec 3< <(progress=$($course progress --json) || progress=null; printf %s "$prog
 status=$($course status --json) || {{ printf %s "$status"; exit 1; }}
 printf '{{"status": %s, "progress": %s}}' "$status" "$(cat <&3)"
 """
-"""Asks for both documents at once. Not by ``./workshop``, which would begin to install what is missing."""
+"""Prints both documents at once. It avoids ``./workshop``, which would begin to install what is missing."""
 
 
 @dataclass(frozen=True, slots=True)
 class HostStatus:
-    """A seat's state.
+    """The state of one trainee's machine, as it reported it.
 
-    ``status`` is the document of ``workshop status --json`` there, ``progress`` that of ``workshop progress --json``
-    (None: there is no lab). Without ``status``, ``problem`` says why, in one sentence; otherwise it is empty.
+    Attributes:
+        seat: The trainee's machine.
+        reachable: True if SSH reached the machine.
+        problem: The reason why there is no ``status``, in one sentence; otherwise empty.
+        status: The output of ``workshop status --json`` there, decoded.
+        progress: The output of ``workshop progress --json`` there, decoded; None if there is no lab.
     """
 
     seat: TraineeHost
@@ -72,8 +76,8 @@ class HostStatus:
     progress: dict[str, Any] | None = None
 
 
-class _Said(msgspec.Struct, frozen=True):
-    """What :data:`LOOK` prints: both documents, or why there is none."""
+class _StatusOutput(msgspec.Struct, frozen=True):
+    """The output of ``STATUS_SCRIPT``: both documents, or the error that prevented them."""
 
     status: dict[str, Any] | None = None
     progress: dict[str, Any] | None = None
@@ -81,43 +85,53 @@ class _Said(msgspec.Struct, frozen=True):
 
 
 class Lookout:
-    """Connections to the seats, which stay open from one look to the next."""
+    """SSH connections to the trainees' machines, which stay open from one poll to the next.
 
-    def __init__(self, seats: Collection[TraineeHost]) -> None:
+    Args:
+        hosts: The machines to connect to.
+    """
+
+    def __init__(self, hosts: Collection[TraineeHost]) -> None:
         from fabric import ThreadingGroup
 
         # Each answer says what went wrong; paramiko's log would repeat it on the terminal.
         logging.getLogger("paramiko").setLevel(logging.CRITICAL)
-        known = _known_hosts()
-        self._seats = {_connection(seat, known): seat for seat in seats}
-        self._group = ThreadingGroup.from_connections(self._seats)
+        known_hosts = _known_hosts()
+        self._hosts = {_connection(host, known_hosts): host for host in hosts}
+        self._group = ThreadingGroup.from_connections(self._hosts)
 
     def look(self) -> list[HostStatus]:
-        """The present state of each seat, in their order."""
-        return [host_status(seat, result) for seat, result in self.ask(LOOK).items()]
+        """Return the current status of each machine, in the order in which the machines were given."""
+        return [host_status(host, result) for host, result in self.ask(STATUS_SCRIPT).items()]
 
     def ask(self, script: str) -> dict[TraineeHost, Any]:
-        """Run a bash script on each seat; returns Fabric's results, or the exceptions in their place.
+        """Run a bash script on each machine. It is retried once on a machine whose connection broke.
 
-        A seat whose connection broke is asked once more.
+        Args:
+            script: The script's source.
+
+        Returns:
+            For each machine, Fabric's result or the exception that took its place.
         """
         from fabric import ThreadingGroup
         from paramiko import SSHException
 
         results = _ask(self._group, script)
-        broken = [each for each, result in results.items() if isinstance(result, SSHException | EOFError)]
+        broken = [connection for connection, result in results.items() if isinstance(result, SSHException | EOFError)]
         results.update(_ask(ThreadingGroup.from_connections(broken), script))
-        return {seat: results[connection] for connection, seat in self._seats.items()}
+        return {host: results[connection] for connection, host in self._hosts.items()}
 
     def close(self) -> None:
+        """Close all connections."""
         self._group.close()
 
 
 class Limit(StreamWatcher):
-    """Ends a command whose output is longer than :data:`MOST_CHARACTERS`, with a ``Failure``."""
+    """A watcher that ends a command with a ``Failure`` if its output exceeds ``MAX_OUTPUT_CHARACTERS``."""
 
     def submit(self, stream: str) -> tuple[()]:
-        if len(stream) > MOST_CHARACTERS:
+        """Raise ``WatcherError`` if the output so far is too long, and return no response otherwise."""
+        if len(stream) > MAX_OUTPUT_CHARACTERS:
             raise WatcherError(tr("its answer has no end"))
         return ()
 
@@ -128,11 +142,13 @@ def _ask(group: Group, script: str) -> dict[Connection, Any]:
     mark = new_mark()
     command = for_any_shell(f"export WORKSHOP_LANGUAGE={language()}; {script}", mark)
     try:
-        results = group.run(command, hide=True, warn=True, in_stream=False, timeout=ANSWER_SECONDS, watchers=[Limit()])
-    except GroupException as partly:
-        results = partly.result
+        results = group.run(
+            command, hide=True, warn=True, in_stream=False, timeout=COMMAND_TIMEOUT_SECONDS, watchers=[Limit()]
+        )
+    except GroupException as error:
+        results = error.result
         for connection in results.failed:
-            connection.close()  # the next look opens another one
+            connection.close()  # the next poll opens another one
     for result in results.values():
         if isinstance(result, Result):
             result.stdout, result.stderr = behind(mark, result.stdout), behind(mark, result.stderr)
@@ -140,63 +156,83 @@ def _ask(group: Group, script: str) -> dict[Connection, Any]:
 
 
 def _known_hosts() -> HostKeys:
-    """The person's known hosts. Paramiko's own reader gives up at a line that it can't read, such as one with
-    ``@cert-authority``; here only that line is left out."""
+    """Return the user's known hosts, without the unreadable lines.
+
+    Paramiko's own reader gives up at a line that it can't read, such as one with ``@cert-authority``.
+    """
     from paramiko import HostKeys, SSHException
     from paramiko.hostkeys import HostKeyEntry, InvalidHostKey
 
-    known, file = HostKeys(), Path.home() / ".ssh" / "known_hosts"
+    host_keys, file = HostKeys(), Path.home() / ".ssh" / "known_hosts"
     for line in file.read_text(encoding="utf-8", errors="replace").splitlines() if file.exists() else ():
         with suppress_and_log(InvalidHostKey, SSHException, ValueError):
             entry = HostKeyEntry.from_line(line.strip())
             for name in entry.hostnames if entry else ():
-                known.add(name, entry.key.get_name(), entry.key)
-    return known
+                host_keys.add(name, entry.key.get_name(), entry.key)
+    return host_keys
 
 
-def _connection(seat: TraineeHost, known: HostKeys) -> Connection:
-    """As ``ssh`` would connect: with the person's own SSH configuration, agent and known hosts."""
+def _connection(host: TraineeHost, known_hosts: HostKeys) -> Connection:
+    """Prepare a connection as ``ssh`` would: with the user's own SSH configuration, agent and known hosts."""
     from fabric import Connection
 
     connection = Connection(
-        seat.address, user=seat.user, port=None if seat.port == SSH_PORT else seat.port,
-        connect_timeout=CONNECT_SECONDS,
+        host.address,
+        user=host.user,
+        port=None if host.port == SSH_PORT else host.port,
+        connect_timeout=CONNECT_TIMEOUT_SECONDS,
         connect_kwargs={
-            **({"key_filename": seat.key} if seat.key else {}),
-            **dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), HANDSHAKE_SECONDS),
+            **({"key_filename": host.key} if host.key else {}),
+            **dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), HANDSHAKE_TIMEOUT_SECONDS),
         },
-    )  # fmt: skip
+    )
     # The configuration may name another host and port, and known_hosts has those.
     name = connection.host if connection.port == SSH_PORT else f"[{connection.host}]:{connection.port}"
-    for kind, key in (known.lookup(name) or {}).items():
+    for kind, key in (known_hosts.lookup(name) or {}).items():
         connection.client.get_host_keys().add(name, kind, key)
     return connection
 
 
-def host_status(seat: TraineeHost, result: Any) -> HostStatus:
-    """What the answer to :data:`LOOK` means. ``result``: Fabric's, or the exception in its place."""
+def host_status(host: TraineeHost, result: Any) -> HostStatus:
+    """Interpret a machine's answer to ``STATUS_SCRIPT``.
+
+    Args:
+        host: The machine that ran the script.
+        result: Fabric's result, or the exception that took its place.
+
+    Returns:
+        The status, with either the documents or a problem.
+    """
     if isinstance(result, BaseException):
-        return without_answer(seat, result)
+        return without_answer(host, result)
     if result.exited == NO_COURSE:
-        return HostStatus(seat, True, no_course(seat))
+        return HostStatus(host, True, no_course(host))
     try:
-        said = msgspec.json.decode(result.stdout, type=_Said)
+        output = msgspec.json.decode(result.stdout, type=_StatusOutput)
     except (ValueError, RecursionError):
         last = (result.stderr.strip().splitlines() or [tr("no answer")])[-1]
-        return HostStatus(seat, True, tr("its lab can't be asked ({why})", why=last))
-    if said.status is None:
-        return HostStatus(seat, True, said.error or tr("its lab can't be asked ({why})", why=tr("no answer")))
-    return HostStatus(seat, True, status=said.status, progress=said.progress)
+        return HostStatus(host, True, tr("its lab can't be asked ({why})", why=last))
+    if output.status is None:
+        return HostStatus(host, True, output.error or tr("its lab can't be asked ({why})", why=tr("no answer")))
+    return HostStatus(host, True, status=output.status, progress=output.progress)
 
 
-def without_answer(seat: TraineeHost, error: BaseException) -> HostStatus:
-    """What an exception that :meth:`Lookout.ask` returns says about the seat."""
+def without_answer(host: TraineeHost, error: BaseException) -> HostStatus:
+    """Interpret an exception that ``Lookout.ask`` returned for a machine.
+
+    Args:
+        host: The machine that did not answer.
+        error: The exception of Fabric, paramiko or the socket.
+
+    Returns:
+        A status whose ``problem`` gives the reason.
+    """
     if isinstance(error, CommandTimedOut):
-        return HostStatus(seat, True, tr("its lab did not answer within {seconds} s", seconds=ANSWER_SECONDS))
+        return HostStatus(host, True, tr("its lab did not answer within {seconds} s", seconds=COMMAND_TIMEOUT_SECONDS))
     if isinstance(error, Failure):
-        return HostStatus(seat, True, tr("its lab can't be asked ({why})", why=error.reason))
+        return HostStatus(host, True, tr("its lab can't be asked ({why})", why=error.reason))
     if isinstance(error, EOFError) or str(error).startswith(HUNG):
-        words = tr("it accepts connections and does not answer")
+        message = tr("it accepts connections and does not answer")
     else:
-        words = str(getattr(error, "strerror", None) or error) or type(error).__name__
-    return HostStatus(seat, False, why_unreachable(seat, words))
+        message = str(getattr(error, "strerror", None) or error) or type(error).__name__
+    return HostStatus(host, False, why_unreachable(host, message))

@@ -1,7 +1,7 @@
-"""Reads a seat's documents: how far its trainee is, since when somebody has been stuck, and what its lab lacks.
+"""Interprets the status of a trainee's machine: the trainee's progress, and the state and problems of the lab.
 
-The documents come from trainees' machines, which may have another version of the course: one that can't be read is that
-seat's problem, and no other's.
+The documents come from trainees' machines, which may have another version of the course. An unreadable document is
+reported as a problem of that machine, and does not affect the others.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from labhelpers.trainer.progress_summary import ChapterTally, Stuck, Tally
 T = TypeVar("T")
 
 STUCK_AFTER = datetime.timedelta(minutes=5)
-"""Somebody who has not got past a check for so long is stuck: most repair what it found within a minute or two."""
+"""A trainee who has not got past a check for this long is stuck. Most repair a finding within a minute or two."""
 
 HIGHEST = 1e15
-"""No number in a ledger comes near it, be it of seconds or of bytes."""
+"""An upper bound far above any number in a progress log, whether seconds or bytes."""
 
 
 class _Named(msgspec.Struct, frozen=True):
@@ -42,7 +42,7 @@ class _Problem(msgspec.Struct, frozen=True):
 
 
 class _Lab(msgspec.Struct, frozen=True):
-    """What a trainer needs of the document of ``workshop status --json``."""
+    """The part of the output of ``workshop status --json`` that a trainer needs."""
 
     nodes: tuple[_Named, ...] = ()
     incidents: tuple[_Incident, ...] = ()
@@ -51,10 +51,16 @@ class _Lab(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class TraineeProgress:
-    """A seat's state. ``problem``: why something of it is unknown; empty if nothing is.
+    """The state of one trainee's work and lab.
 
-    ``lab``: the state of the nodes, in words; empty if unknown. ``incidents``: the titles of those under way.
-    ``troubles``: what keeps the cluster from being whole, one sentence each. ``tally`` None: unknown.
+    Attributes:
+        seat: The trainee's machine.
+        reachable: True if SSH reached the machine.
+        problem: The reason why part of the state is unknown; empty if nothing is.
+        lab: The state of the nodes, in words; empty if unknown.
+        incidents: The titles of the active incidents.
+        troubles: The cluster's problems, one sentence each.
+        tally: The summary of the trainee's progress log; None if unknown.
     """
 
     seat: TraineeHost
@@ -67,49 +73,63 @@ class TraineeProgress:
 
     @property
     def present(self) -> ChapterTally | None:
-        """The chapter that the trainee worked on last; None: nothing was done yet."""
-        begun = [chapter for chapter in self.tally.chapters if chapter.last] if self.tally else []
-        return max(begun, key=lambda chapter: (chapter.last, chapter.chapter), default=None)
+        """The chapter that the trainee worked on last, or None if nothing was done yet."""
+        started_chapters = [chapter for chapter in self.tally.chapters if chapter.last] if self.tally else []
+        return max(started_chapters, key=lambda chapter: (chapter.last, chapter.chapter), default=None)
 
     @property
     def passed(self) -> int:
-        """The checks that passed, in all chapters."""
+        """The number of passed checks, in all chapters."""
         return sum(chapter.passed for chapter in self.tally.chapters) if self.tally else 0
 
     def stuck(self, now: datetime.datetime) -> Stuck | None:
-        """The check that the trainee has not got past for :data:`STUCK_AFTER`; None if there is none."""
-        found = self.tally.stuck if self.tally else None
-        return found if found and now - found.since >= STUCK_AFTER else None
+        """Return the check that the trainee has not got past for ``STUCK_AFTER``.
+
+        Args:
+            now: The current time, with a time zone.
+
+        Returns:
+            The check with its failures and hints, or None if the trainee is not stuck.
+        """
+        check = self.tally.stuck if self.tally else None
+        return check if check and now - check.since >= STUCK_AFTER else None
 
 
 def standing(status: HostStatus) -> TraineeProgress:
-    """What the seat's documents say. Never raises: what can't be read is the standing's ``problem``."""
+    """Interpret the documents of a machine's status. This never raises.
+
+    Args:
+        status: The status, as the machine sent it.
+
+    Returns:
+        The trainee's progress, whose ``problem`` says so if a document cannot be read.
+    """
     try:
-        lab = _converted(status.status, _Lab)
-        tally = _converted(status.progress, Tally)
+        lab = _convert(status.status, _Lab)
+        tally = _convert(status.progress, Tally)
         readable = _is_sound(msgspec.to_builtins(tally, builtin_types=(datetime.datetime,)))
     except msgspec.ValidationError:
         readable = False
     if not readable:
-        said = tr("It has another version of the course: its answers can't be read.")
-        return TraineeProgress(status.seat, status.reachable, status.problem or said)
+        message = tr("It has another version of the course: its answers can't be read.")
+        return TraineeProgress(status.seat, status.reachable, status.problem or message)
     return TraineeProgress(
         status.seat,
         status.reachable,
         status.problem,
         lab=_state_of(lab) if lab else "",
-        incidents=tuple(known_title(each.kind) or each.kind for each in lab.incidents) if lab else (),
-        troubles=tuple(each.text for each in lab.troubles) if lab else (),
+        incidents=tuple(known_title(incident.kind) or incident.kind for incident in lab.incidents) if lab else (),
+        troubles=tuple(problem.text for problem in lab.troubles) if lab else (),
         tally=tally,
     )
 
 
-def _converted(document: dict[str, Any] | None, kind: type[T]) -> T | None:
+def _convert(document: dict[str, Any] | None, kind: type[T]) -> T | None:
     return None if document is None else msgspec.convert(document, kind)
 
 
 def _is_sound(value: Any) -> bool:
-    """Whether all times and numbers in it can be compared and drawn. What a trainee writes by hand need not be so."""
+    """Return whether all times and numbers in a value can be compared and drawn; a trainee may have edited them."""
     match value:
         case datetime.datetime():
             return value.tzinfo is not None and 2000 <= value.year < 3000
@@ -123,7 +143,7 @@ def _is_sound(value: Any) -> bool:
 
 
 def _state_of(lab: _Lab) -> str:
-    """``running``, or how many nodes are in which state: ``running 6, frozen 1``."""
+    """Return ``running``, or the number of nodes in each state: ``running 6, frozen 1``."""
     states = Counter(node.state for node in lab.nodes)
     if len(states) == 1:
         return state_text(next(iter(states)))

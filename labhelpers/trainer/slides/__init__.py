@@ -1,10 +1,9 @@
-"""The slides of a class: for each chapter and language one page, which needs neither a network nor other files.
+"""Builds the slides of a class: one page for each chapter and language, which needs no network and no other file.
 
-deck     what is on a chapter's slides, from its source and its executed notebook
-making   writes the decks
-reveal   the pinned reveal.js
+Start with ``make_decks``.
 
->>> make_decks(["07"], [Path("runs")], Path("slides"))
+Examples:
+    make_decks(["07"], [Path("runs")], Path("slides"))
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Writes the decks: ``slides/en/07_loss_of_the_primary.html``. Each file has everything that it needs inside."""
+"""Writes the slide decks, one self-contained HTML file for each chapter and language."""
 
 from __future__ import annotations
 
@@ -20,35 +20,47 @@ ASSETS = Path(__file__).parent / "assets"
 
 @dataclass(frozen=True, slots=True)
 class Decks:
-    """What was made, and what was not."""
+    """The result of ``make_decks``.
+
+    Attributes:
+        directory: The absolute path of the directory with the decks.
+        editions: The chapter and language of each deck that was written.
+        without_outputs: The decks that lack a chart or a table, because the chapter was not executed.
+        left_out: The numbers of the chapters that have no slides.
+    """
 
     directory: Path
-    made: tuple[Edition, ...]
+    editions: tuple[Edition, ...]
     without_outputs: tuple[Edition, ...]
-    """Decks that lack a chart or a table, because the chapter was not executed."""
     left_out: tuple[str, ...]
-    """The numbers of the chapters that have no slides."""
 
 
 def make_decks(
     chapters: Sequence[str], sources: Sequence[Path], output: Path, *, notebooks: Path | None = None
 ) -> Decks:
-    """Makes the decks of those chapters, or of all, in both languages.
+    """Write the decks of several chapters, in both languages.
 
-    ``sources`` are searched for executed notebooks, at any depth; the newest complete one is taken. ``notebooks`` is
-    another ``notebooks/`` than the clone's.
+    Args:
+        chapters: The chapters to include; empty for all.
+        sources: The directories that are searched for executed notebooks, at any depth. The newest complete one is
+            used.
+        output: The directory for the decks, which gets a subdirectory for each language.
+        notebooks: A ``notebooks/`` directory to use instead of the clone's.
+
+    Returns:
+        The decks that were written, and what is missing from them.
 
     Raises:
-        UnknownChapterError: there is no such chapter.
-        UsageError: none of the chapters has slides.
+        UnknownChapterError: There is no such chapter.
+        UsageError: None of the chapters has slides.
         HostError: reveal.js is not cached and cannot be downloaded.
-        OSError: a deck can't be written.
+        OSError: A deck cannot be written.
     """
     notebooks = notebooks or notebooks_directory()
     names = {file.name for file in choose(chapters, chapter_files(notebooks))}
     course = [chapter for chapter in read_course(notebooks) if chapter.name in names]
-    found, _ = editions([chapter for chapter in course if chapter.slides], sources, notebooks)
-    if not found:
+    decks, _ = editions([chapter for chapter in course if chapter.slides], sources, notebooks)
+    if not decks:
         raise UsageError(
             tr(
                 "No slides are marked in {listed}. CONTRIBUTING.md says how to mark them.",
@@ -56,13 +68,13 @@ def make_decks(
             )
         )
     reveal = reveal_files()
-    lacking = [edition for edition in found if _write(edition, output, reveal)]
+    incomplete = [edition for edition in decks if _write(edition, output, reveal)]
     left_out = tuple(chapter.number for chapter in course if not chapter.slides)
-    return Decks(output.absolute(), tuple(found), tuple(lacking), left_out)
+    return Decks(output.absolute(), tuple(decks), tuple(incomplete), left_out)
 
 
 def _write(edition: Edition, output: Path, reveal: dict[str, str]) -> bool:
-    """Write the deck; returns whether a slide lacks its chart."""
+    """Write a deck, and return whether a slide lacks its chart."""
     slides = list(slides_of(edition.chapter, edition.language, read_notebook(edition.notebook)))
     template = environment(edition.language, "labhelpers.trainer.slides").get_template("deck.html.j2")
     page = template.render(edition=edition, slides=slides, asset=_asset, reveal=reveal)

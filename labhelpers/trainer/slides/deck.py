@@ -1,7 +1,7 @@
-"""What is on a chapter's slides, in one language.
+"""Builds the contents of a chapter's slides, in one language.
 
-The chapter's source has the text of each slide. What its code put out comes from the executed notebook, and the
-prose up to the next slide is the speaker's notes.
+The chapter's source has the text of each slide. The outputs of its code come from the executed notebook, and the
+prose up to the next slide becomes the speaker's notes.
 """
 
 from __future__ import annotations
@@ -23,34 +23,50 @@ INVERSION = re.compile(r"(?<=[a-zéè])-(?=(?:t-)?(?:ils?|elles?|on|ce|vous|la|l
 
 @dataclass(frozen=True, slots=True)
 class Slide:
-    """The parts of a slide, as HTML."""
+    """The parts of a slide, as HTML.
+
+    Attributes:
+        text: The slide's own text.
+        shown: A question, a chart or a table; None if the slide has only text, or the chapter was not executed.
+        notes: The speaker's notes.
+        is_title: True if the slide has a first-level heading.
+        lacks_output: True if the slide should show an output that the notebook does not have.
+    """
 
     text: str
     shown: str | None
-    """A question, a chart or a table; None: the slide has only text, or the chapter was not executed."""
     notes: str
     is_title: bool
     lacks_output: bool
 
 
 def slides_of(chapter: Chapter, language: Language, notebook: Mapping[str, Any]) -> Iterator[Slide]:
-    """The chapter's slides in order; none if its source has none. ``notebook`` is the chapter's, executed or not."""
+    """Build a chapter's slides.
+
+    Args:
+        chapter: The chapter's source.
+        language: The language of the slides.
+        notebook: The chapter's notebook in that language, executed or not.
+
+    Yields:
+        The slides in order; none if the source marks none.
+    """
     outputs = {cell["id"]: cell.get("outputs", []) for cell in notebook["cells"]}
     slides = [slide for slide in chapter.slides if slide.lang == language]
     ends = [*(slide.line for slide in slides[1:]), math.inf]
     for slide, end in zip(slides, ends, strict=False):
         kind = slide.metadata["slide"]
-        below = [cell for cell in chapter.cells_in(language) if cell.line > slide.line]
-        shown = None
+        later_cells = [cell for cell in chapter.cells_in(language) if cell.line > slide.line]
+        exhibit = None
         if kind != "text":
-            code = next(cell for cell in below if cell.kind == "code")
-            shown = _question(code, language) if kind == "question" else _picture(outputs.get(code.id, []))
+            code = next(cell for cell in later_cells if cell.kind == "code")
+            exhibit = _question(code, language) if kind == "question" else _picture(outputs.get(code.id, []))
         yield Slide(
             text=_html(_typeset(slide.text, language)),
-            shown=shown,
-            notes=_notes([cell.text for cell in below if cell.kind == "markdown" and cell.line < end], language),
+            shown=exhibit,
+            notes=_notes([cell.text for cell in later_cells if cell.kind == "markdown" and cell.line < end], language),
             is_title=slide.heading_level == 1,
-            lacks_output=kind == "output" and shown is None,
+            lacks_output=kind == "output" and exhibit is None,
         )
 
 
@@ -61,12 +77,12 @@ def _html(markdown: str) -> str:
 
 
 def _typeset(text: str, language: Language) -> str:
-    """The text with its French spaces, and with hyphens in ``existe-t-elle`` that no line ends at."""
+    """In French, add the typographic spaces, and non-breaking hyphens in inversions such as ``existe-t-elle``."""
     return INVERSION.sub("\N{NON-BREAKING HYPHEN}", french(text)) if language == "fr" else text
 
 
 def _notes(prose: Iterable[str], language: Language) -> str:
-    """The prose without its links to notebooks, which the speaker's window could not follow."""
+    """Render the prose without its links to notebooks, which the speaker's window could not follow."""
     from bs4 import BeautifulSoup
 
     text = "\n\n".join(prose)
@@ -77,18 +93,18 @@ def _notes(prose: Iterable[str], language: Language) -> str:
 
 
 def _question(cell: Cell, language: Language) -> str:
-    """The question of a ``%%predict`` cell, and its answers."""
+    """Render the question of a ``%%predict`` cell and its answers."""
     import yaml
 
-    asked = yaml.load(cell.text.partition("\n")[2], Loader=yaml.BaseLoader)
-    answers = [next(iter(answer)) if isinstance(answer, dict) else answer for answer in asked["answers"]]
-    question, *items = (escape(_typeset(text, language)) for text in (asked["question"], *answers))
+    quiz = yaml.load(cell.text.partition("\n")[2], Loader=yaml.BaseLoader)
+    answers = [next(iter(answer)) if isinstance(answer, dict) else answer for answer in quiz["answers"]]
+    question, *items = (escape(_typeset(text, language)) for text in (quiz["question"], *answers))
     listed = "".join(f"<li>{item}</li>" for item in items)
     return f'<div class="question"><p>{question}</p><ol>{listed}</ol></div>'
 
 
 def _picture(outputs: Sequence[Mapping[str, Any]]) -> str | None:
-    """The last chart among a cell's outputs, or else the last table."""
+    """Return the last chart among a cell's outputs, or else the last table."""
     from bs4 import BeautifulSoup
 
     table = None

@@ -1,4 +1,4 @@
-"""Chapter 03: three etcd services that are one cluster."""
+"""Declares chapter 03, in which three etcd services are installed and form one cluster."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ if TYPE_CHECKING:
 COMMANDS = ("etcd", "etcdctl", "curl", "jq", "ping")
 FILE = "/etc/default/etcd"
 RETENTION = "ETCD_AUTO_COMPACTION_RETENTION"
-"""0, the default, keeps every revision: https://etcd.io/docs/v3.5/op-guide/maintenance/#auto-compaction"""
+"""The setting for compaction. Its default, 0, keeps every revision.
+
+See https://etcd.io/docs/v3.5/op-guide/maintenance/#auto-compaction
+"""
 TEMPLATE = """\
 ETCD_NAME='{{ node }}'
 ETCD_DATA_DIR='/var/lib/etcd/default'
@@ -48,9 +51,10 @@ ETCD_ADVERTISE_CLIENT_URLS='http://{{ address }}:2379'
 
 @check("03.packages", title=LazyText("etcd is installed on the three etcd nodes"))
 def packages(lab: Lab) -> Iterator[Finding]:
-    found = "for c in " + " ".join(COMMANDS) + "; do command -v $c >/dev/null && echo $c; done"
-    facts, silent = run_probes(lab, lab.topology.etcd, {"commands": found, "unit": "systemctl cat etcd"})
-    yield from silent
+    """Check that each etcd node has the etcd service and the commands that the chapter uses."""
+    script = "for c in " + " ".join(COMMANDS) + "; do command -v $c >/dev/null && echo $c; done"
+    facts, unreachable = run_probes(lab, lab.topology.etcd, {"commands": script, "unit": "systemctl cat etcd"})
+    yield from unreachable
     for node, fact in facts.items():
         missing = [command for command in COMMANDS if command not in fact["commands"].split()]
         if not fact.ok("unit") and "etcd" not in missing:
@@ -69,43 +73,37 @@ def packages(lab: Lab) -> Iterator[Finding]:
 
 @check("03.config", title=LazyText("The three configurations describe one cluster"))
 def config(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.etcd, {"file": f"cat {FILE}", "state": "systemctl is-active etcd"})
-    yield from silent
+    """Check that ``/etc/default/etcd`` describes the same cluster on the three etcd nodes."""
+    facts, unreachable = run_probes(
+        lab, lab.topology.etcd, {"file": f"cat {FILE}", "state": "systemctl is-active etcd"}
+    )
+    yield from unreachable
     files = {node: parse_environment(fact["file"]) for node, fact in facts.items()}
     addresses = {spec.name: spec.address for spec in lab.topology.nodes}
     for fault in faults(files, addresses, lab.topology.etcd):
         yield _explain(fault)
-    # a member that joins later has the state `existing`
-    founded = any(fact["state"] == "active" for fact in facts.values())
+    # A member that joins a running cluster rightly has the state `existing`.
+    cluster_exists = any(fact["state"] == "active" for fact in facts.values())
     for node, file in files.items():
-        if not founded and file.get("ETCD_INITIAL_CLUSTER_STATE", "new") != "new":
+        if not cluster_exists and file.get("ETCD_INITIAL_CLUSTER_STATE", "new") != "new":
             yield _explain(
                 EtcdFault(
-                    "config-state",
-                    node,
-                    "ETCD_INITIAL_CLUSTER_STATE",
-                    file.get("ETCD_INITIAL_CLUSTER_STATE"),
-                    "new",
+                    "config-state", node, "ETCD_INITIAL_CLUSTER_STATE", file.get("ETCD_INITIAL_CLUSTER_STATE"), "new"
                 )
             )
 
 
 def _explain(fault: EtcdFault) -> Finding:
+    """Return the finding, with hints and a repair, for a mistake in an etcd configuration file."""
     value = fault.value.replace("\u00a0", "⍽").replace("\u200b", "⍽").replace(" ", "␣")
-    found = tr("{variable} is not set", variable=fault.variable) if not fault.value else f"{fault.variable}={value}"
-    hint, second = _HINTS[fault.key]()
+    observed = tr("{variable} is not set", variable=fault.variable) if not fault.value else f"{fault.variable}={value}"
+    hint, remedy = _HINTS[fault.key]()
     return Finding(
-        fault.key,
-        fault.node,
-        found,
-        f"{fault.variable}={fault.expected}",
-        hint,
-        second,
-        _mend(fault),
+        fault.key, fault.node, observed, f"{fault.variable}={fault.expected}", hint, remedy, _repair_cell(fault)
     )
 
 
-def _mend(fault: EtcdFault) -> str:
+def _repair_cell(fault: EtcdFault) -> str:
     if fault.key in ("config-missing", "config-plus"):
         return f"%%file {FILE} etcd\n{TEMPLATE}"
     line = f"{fault.variable}='{fault.expected}'"
@@ -170,8 +168,9 @@ _HINTS = {
 
 @check("03.compaction", title=LazyText("etcd forgets old values, so that it does not run full"))
 def compaction(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.etcd, {"file": f"cat {FILE}"})
-    yield from silent
+    """Check that automatic compaction is configured on every etcd member."""
+    facts, unreachable = run_probes(lab, lab.topology.etcd, {"file": f"cat {FILE}"})
+    yield from unreachable
     for node, fact in facts.items():
         retention = parse_environment(fact["file"]).get(RETENTION)
         if not re.search("[1-9]", retention):
@@ -180,25 +179,22 @@ def compaction(lab: Lab) -> Iterator[Finding]:
 
 @check("03.cluster", title=LazyText("One cluster of three members with one leader"))
 def cluster(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(
-        lab,
-        lab.topology.etcd,
-        {"state": "systemctl is-active etcd", "log": LAST_RUN},
-    )
-    yield from silent
+    """Check that the three etcd members run, answer, and form one cluster with a leader."""
+    facts, unreachable = run_probes(lab, lab.topology.etcd, {"state": "systemctl is-active etcd", "log": LAST_RUN})
+    yield from unreachable
     active = [node for node, fact in facts.items() if fact["state"] == "active"]
-    statuses, unreachable = statuses_of(lab.etcd, active)
+    statuses, errors = statuses_of(lab.etcd, active)
     members = next((lab.etcd.members(via=node) for node, status in statuses.items() if status.leader_id), ())
     for node, fact in facts.items():
-        if node in unreachable:
-            yield _unreachable(node, unreachable[node])
+        if node in errors:
+            yield _unreachable(node, errors[node])
         elif node not in statuses:
             yield _stopped(lab, node, fact, members)
-    yield from _together(lab, statuses)
+    yield from _membership_findings(lab, statuses)
     if statuses:
         states = {node: lab.containers.state(node) for node in lab.topology.etcd}
         yield from etcd_wide_findings(lab, why_etcd_fails(lab.etcd, lab.nodes, states, lab.topology))
-    if len(statuses) == len(lab.topology.etcd) and not any(s.leader_id for s in statuses.values()):
+    if len(statuses) == len(lab.topology.etcd) and not any(status.leader_id for status in statuses.values()):
         node = lab.topology.etcd[0]
         yield Finding(
             "cluster-no-leader",
@@ -224,70 +220,71 @@ def _unreachable(node: str, error: EtcdUnreachableError) -> Finding:
 
 
 def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) -> Finding:
+    """Return the finding for a node whose etcd service is not active."""
     state, log = fact["state"] or "?", fact["log"]
     expected = "systemctl is-active etcd: active"
     if members and member_of(node, members, lab.topology) is None:
-        found = tr("etcd: {state}; it is not a member of the others' cluster", state=state)
+        observed = tr("etcd: {state}; it is not a member of the others' cluster", state=state)
         hint = tr("Which members do the others list? etcdctl member list -w table")
-        return _old_data(lab, node, found, hint)
+        return _old_data(lab, node, observed, hint)
     if OUTSIDE.search(log):
         return _old_data(lab, node, f"etcd: {state}")
     if state == "activating":
         hint = tr("It starts, then waits. For what?")
-        second = tr("A single member waits for a majority: start all three together.")
+        remedy = tr("A single member waits for a majority: start all three together.")
     else:
         hint = tr("Why did it stop? Its log says so.")
-        second = tr("Read the log; if the configuration is right, start all three together.")
+        remedy = tr("Read the log; if the configuration is right, start all three together.")
     command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
-    return Finding("etcd-stopped", node, f"systemctl is-active etcd: {state}", expected, hint, second, command)
+    return Finding("etcd-stopped", node, f"systemctl is-active etcd: {state}", expected, hint, remedy, command)
 
 
-def _old_data(lab: Lab, node: str, found: str, hint: str = "") -> Finding:
-    second, command = rejoin_instructions(lab, node)
+def _old_data(lab: Lab, node: str, observed: str, hint: str = "") -> Finding:
+    """Return the finding for a member whose data directory does not belong to the current cluster."""
+    remedy, command = rejoin_instructions(lab, node)
     return Finding(
         "cluster-old-data",
         node,
-        found,
+        observed,
         tr("a member of the cluster of three"),
         hint or tr("When does etcd read ETCD_INITIAL_CLUSTER: at every start, or only once?"),
-        second,
+        remedy,
         command,
     )
 
 
-def _together(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[Finding]:
-    """Whether the answering nodes form one cluster, without any member besides the three nodes."""
+def _membership_findings(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[Finding]:
+    """Check that the answering nodes form one cluster, without any member besides the three etcd nodes."""
     if not statuses:
         return
     clusters = Counter(status.cluster_id for status in statuses.values())
-    common, _ = clusters.most_common(1)[0]
+    majority_id, _ = clusters.most_common(1)[0]
     for node in statuses:
         members = lab.etcd.members(via=node)
         peers = {peer_url(other, lab.topology, members) for other in lab.topology.etcd}
-        strangers = [member for member in members if not peers & set(member.peer_urls)]
-        if statuses[node].cluster_id != common or (len(members) == 1 and len(lab.topology.etcd) > 1):
+        extra_members = [member for member in members if not peers & set(member.peer_urls)]
+        if statuses[node].cluster_id != majority_id or (len(members) == 1 and len(lab.topology.etcd) > 1):
             yield _old_data(
-                lab,
-                node,
-                tr("etcd here is a cluster of its own with {members} member(s)", members=len(members)),
+                lab, node, tr("etcd here is a cluster of its own with {members} member(s)", members=len(members))
             )
-        elif strangers and node == next(iter(statuses)):
-            listed = ", ".join(f"{member.name or '?'} ({' '.join(member.peer_urls)})" for member in strangers)
+        elif extra_members and node == next(iter(statuses)):
+            member_list = ", ".join(f"{member.name or '?'} ({' '.join(member.peer_urls)})" for member in extra_members)
             yield Finding(
                 "cluster-members",
                 node,
-                tr("a member that is not one of the three etcd nodes: {listed}", listed=listed),
+                tr("a member that is not one of the three etcd nodes: {listed}", listed=member_list),
                 ", ".join(lab.topology.etcd),
                 tr("Which member does not belong there? etcdctl member list -w table"),
                 tr("Remove it: it counts towards the majority but never votes."),
-                on_cell(node, "\n".join(f"etcdctl member remove {member.id}" for member in strangers)),
+                on_cell(node, "\n".join(f"etcdctl member remove {member.id}" for member in extra_members)),
             )
 
 
 @check("03.enabled", title=LazyText("etcd starts with its node"))
 def enabled(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.etcd, {"enabled": "systemctl is-enabled etcd"})
-    yield from silent
+    """Check that the etcd service is enabled at boot on every etcd node."""
+    facts, unreachable = run_probes(lab, lab.topology.etcd, {"enabled": "systemctl is-enabled etcd"})
+    yield from unreachable
     for node, fact in facts.items():
         if fact["enabled"] not in ("enabled", "alias", "static"):
             yield Finding(
@@ -303,21 +300,21 @@ def enabled(lab: Lab) -> Iterator[Finding]:
 
 ETCD_DATA = "/var/lib/etcd/default"
 
-_OWN = "own=$(hostname -I | tr -d ' ')\n"
+_SET_OWN_ADDRESS = "own=$(hostname -I | tr -d ' ')\n"
 
 
-def _listening(port: str) -> str:
+def _set_client_port(port: str) -> str:
     value = f"http://127.0.0.1:2379,http://$own:{port}"
-    return f"{_OWN}sed -i \"s#^ETCD_LISTEN_CLIENT_URLS=.*#ETCD_LISTEN_CLIENT_URLS='{value}'#\" $f"
+    return f"{_SET_OWN_ADDRESS}sed -i \"s#^ETCD_LISTEN_CLIENT_URLS=.*#ETCD_LISTEN_CLIENT_URLS='{value}'#\" $f"
 
 
 ANOTHER_PORT = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS, "port": ("2378", "2397", "23790", "12379")},
-    wrong=(changed("node", ETCD, _listening("$port")), Script("node", "systemctl restart etcd")),
-    repair=(changed("node", ETCD, _listening("2379")), Script("node", "systemctl restart etcd")),
+    wrong=(changed("node", ETCD, _set_client_port("$port")), Script("node", "systemctl restart etcd")),
+    repair=(changed("node", ETCD, _set_client_port("2379")), Script("node", "systemctl restart etcd")),
 )
-"""Clients on other machines connect to port 2379."""
+"""An etcd member listens on the wrong port, while clients on other machines connect to port 2379."""
 
 FOUNDED_ALONE = RepairableFault(
     cause="etcd",
@@ -325,14 +322,14 @@ FOUNDED_ALONE = RepairableFault(
     wrong=(
         Script("node", f"systemctl stop etcd\nrm -rf {ETCD_DATA}\ninstall -d -o etcd -g etcd -m 700 {ETCD_DATA}"),
         changed("node", ETCD, f"""\
-{_OWN}sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='$node=http://$own:2380'#" \\
+{_SET_OWN_ADDRESS}sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='$node=http://$own:2380'#" \\
   -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='new'#" -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='$token'#" $f"""),
         Script("node", "systemctl start etcd"),
     ),
     repair=(
         Script("node", f"""\
 systemctl stop etcd
-{_OWN}for name in e1 e2 e3; do
+{_SET_OWN_ADDRESS}for name in e1 e2 e3; do
   all=$all,$name=http://$(getent hosts $name | cut -d ' ' -f 1):2380
   [ $name = $(hostname) ] || others=$others,$name:2379
 done
@@ -345,21 +342,18 @@ sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='${{all#,}}'#" -e "s#^(ETCD_INITI
 systemctl start etcd"""),
     ),
 )  # fmt: skip
-"""An arbiter without data has founded a cluster of its own. The two others accept it only as a new member."""
+"""An etcd member without data has bootstrapped its own cluster. The two others accept it only as a new member."""
 
 
 def _each_etcd_member_restarts(lab: Lab) -> None:
+    """Restart the etcd members one by one, and wait each time until the cluster is complete again."""
+
     def one_cluster() -> bool:
         return cluster.run(lab).passed
 
     for node in lab.topology.etcd:
         lab.nodes[node].run("systemctl restart etcd", timeout=WELL_SECONDS)
-        wait_until(
-            one_cluster,
-            what=tr("{node} back in the cluster", node=node),
-            timeout=WELL_SECONDS,
-            every=1.0,
-        )
+        wait_until(one_cluster, what=tr("{node} back in the cluster", node=node), timeout=WELL_SECONDS, every=1.0)
 
 
 RESTARTS = Proof(LazyText("each etcd member restarts"), _each_etcd_member_restarts)

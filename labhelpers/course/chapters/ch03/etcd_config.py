@@ -1,4 +1,4 @@
-"""Reads ``/etc/default/etcd`` as systemd and etcd do, and checks the files of the three arbiters together.
+"""Parses ``/etc/default/etcd`` as systemd and etcd do, and validates the files of the three etcd members together.
 
 The rules are systemd's for an environment file (systemd.exec(5)) and etcd's for a static cluster
 (https://etcd.io/docs/v3.5/op-guide/clustering/#static).
@@ -18,17 +18,38 @@ _ASSIGNMENT = re.compile(r"\s*(?:export\s+)?(ETCD_\w+)(\+?)=(.*)")
 
 @dataclass(frozen=True, slots=True)
 class Environment:
-    """The variables that take effect, and those written with ``+=``, which systemd ignores."""
+    """The ``ETCD_*`` variables of an environment file.
+
+    Attributes:
+        values: The assignments that take effect, by variable name.
+        plus: The names of the variables written with ``+=``, which systemd ignores.
+    """
 
     values: Mapping[str, str]
     plus: frozenset[str]
 
     def get(self, name: str, default: str = "") -> str:
+        """Return the value of a variable.
+
+        Args:
+            name: The variable's name, such as ``ETCD_NAME``.
+            default: The result if the file does not assign the variable.
+
+        Returns:
+            The value without its quotes, or ``default``.
+        """
         return self.values.get(name, default)
 
 
 def parse_environment(text: str) -> Environment:
-    """Read an environment file: the last assignment wins; quotes and comments are removed."""
+    """Parse an environment file: the last assignment wins, and quotes and comments are removed.
+
+    Args:
+        text: The content of ``/etc/default/etcd``.
+
+    Returns:
+        The file's ``ETCD_*`` variables.
+    """
     values: dict[str, str] = {}
     plus: set[str] = set()
     for line in text.replace("\\\n", "").splitlines():
@@ -50,7 +71,15 @@ def parse_environment(text: str) -> Environment:
 
 @dataclass(frozen=True, slots=True)
 class EtcdFault:
-    """One thing wrong in one node's file: the kind, the variable, its value, and what it should be."""
+    """One mistake in the etcd configuration of one node.
+
+    Attributes:
+        key: The kind of mistake, such as ``config-name``. It becomes the key of the finding.
+        node: The node whose file has the mistake.
+        variable: The name of the wrong variable.
+        value: The value in the file, or "" if the variable is not set.
+        expected: The correct value.
+    """
 
     key: str
     node: str
@@ -60,16 +89,36 @@ class EtcdFault:
 
 
 def has_blank(value: str) -> bool:
-    """Whether a value contains a space or an invisible character: etcd takes the whole value literally."""
+    """Return whether a value contains a space or an invisible character, which etcd would take literally.
+
+    Args:
+        value: A variable's value, without its quotes.
+    """
     return bool(_INVISIBLE.search(value))
 
 
 def urls(value: str) -> list[str]:
+    """Split a list of URLs.
+
+    Args:
+        value: URLs separated by commas.
+
+    Returns:
+        The URLs without surrounding spaces. Empty items are dropped.
+    """
     return [url.strip() for url in value.split(",") if url.strip()]
 
 
 def resolve(url: str, addresses: Mapping[str, str]) -> str:
-    """The URL with a node's name replaced by its address: both are right in an advertised URL."""
+    """Replace a node's name in a URL by its address, because an advertised URL may use either.
+
+    Args:
+        url: A URL such as ``http://e1:2380``.
+        addresses: The address of each node, by name.
+
+    Returns:
+        The URL with the address and without a trailing slash. A URL of another form is only stripped of spaces.
+    """
     match = re.fullmatch(r"(https?://)([^:/]+)(:\d+)?/?", url.strip())
     if not match:
         return url.strip()
@@ -77,7 +126,15 @@ def resolve(url: str, addresses: Mapping[str, str]) -> str:
 
 
 def members_of(value: str, addresses: Mapping[str, str]) -> dict[str, str]:
-    """``ETCD_INITIAL_CLUSTER`` as name → peer URL."""
+    """Parse the value of ``ETCD_INITIAL_CLUSTER``.
+
+    Args:
+        value: Pairs of the form ``name=URL``, separated by commas.
+        addresses: The address of each node, by name.
+
+    Returns:
+        The peer URL of each member name, with node names replaced by addresses.
+    """
     pairs = (part.partition("=") for part in value.split(",") if part.strip())
     return {name.strip(): resolve(url, addresses) for name, _, url in pairs}
 
@@ -85,48 +142,57 @@ def members_of(value: str, addresses: Mapping[str, str]) -> dict[str, str]:
 def faults(
     files: Mapping[str, Environment], addresses: Mapping[str, str], nodes: tuple[str, ...]
 ) -> Iterator[EtcdFault]:
-    """What is wrong in the files of ``nodes``, in the order in which a person should repair it.
+    """Validate the configuration files of the etcd members, first one by one and then against each other.
 
-    ``files`` has the nodes that answered; ``addresses`` maps each node's name to its address.
+    Args:
+        files: The parsed file of each node that answered, by node name.
+        addresses: The address of each node, by name.
+        nodes: The names of all nodes that should be members.
+
+    Yields:
+        Each mistake, in the order in which a person should repair them.
     """
     scheme = "https" if any(file.get("ETCD_PEER_CERT_FILE") for file in files.values()) else "http"
     peers = {node: f"{scheme}://{addresses[node]}:{PEER_PORT}" for node in nodes}
-    wanted = ",".join(f"{node}={peers[node]}" for node in nodes)
+    expected = ",".join(f"{node}={peers[node]}" for node in nodes)
     for node, file in files.items():
-        yield from _own(node, file, addresses, peers, wanted)
+        yield from _node_faults(node, file, addresses, peers, expected)
     tokens = {node: file.get("ETCD_INITIAL_CLUSTER_TOKEN", DEFAULT_TOKEN) for node, file in files.items()}
     if len(set(tokens.values())) > 1:
-        counted = sorted(tokens.values(), key=lambda token: -list(tokens.values()).count(token))
+        by_frequency = sorted(tokens.values(), key=lambda token: -list(tokens.values()).count(token))
         for node, token in tokens.items():
-            if token != counted[0]:
-                yield EtcdFault("config-token", node, "ETCD_INITIAL_CLUSTER_TOKEN", token, counted[0])
+            if token != by_frequency[0]:
+                yield EtcdFault("config-token", node, "ETCD_INITIAL_CLUSTER_TOKEN", token, by_frequency[0])
     clusters = {node: members_of(file.get("ETCD_INITIAL_CLUSTER"), addresses) for node, file in files.items()}
-    named = {
+    member_names = {
         node: tuple(sorted(members))
         for node, members in clusters.items()
         if set(members.values()) == set(peers.values())
     }
-    if len(set(named.values())) > 1:
-        node = next(reversed(named))
-        yield EtcdFault("config-cluster", node, "ETCD_INITIAL_CLUSTER", files[node].get("ETCD_INITIAL_CLUSTER"), wanted)
+    if len(set(member_names.values())) > 1:
+        node = next(reversed(member_names))
+        yield EtcdFault(
+            "config-cluster", node, "ETCD_INITIAL_CLUSTER", files[node].get("ETCD_INITIAL_CLUSTER"), expected
+        )
 
 
-def _own(
-    node: str, file: Environment, addresses: Mapping[str, str], peers: Mapping[str, str], wanted: str
+def _node_faults(
+    node: str, file: Environment, addresses: Mapping[str, str], peers: Mapping[str, str], expected: str
 ) -> Iterator[EtcdFault]:
+    """Yield the mistakes in one node's file; ``expected`` is the correct ``ETCD_INITIAL_CLUSTER``."""
     cluster = file.get("ETCD_INITIAL_CLUSTER")
     if "ETCD_INITIAL_CLUSTER" in file.plus:
-        yield EtcdFault("config-plus", node, "ETCD_INITIAL_CLUSTER", "+=", wanted)
+        yield EtcdFault("config-plus", node, "ETCD_INITIAL_CLUSTER", "+=", expected)
         return
     if not cluster:
-        yield EtcdFault("config-missing", node, "ETCD_INITIAL_CLUSTER", "", wanted)
+        yield EtcdFault("config-missing", node, "ETCD_INITIAL_CLUSTER", "", expected)
         return
     if has_blank(cluster):
-        yield EtcdFault("config-space", node, "ETCD_INITIAL_CLUSTER", cluster, wanted)
+        yield EtcdFault("config-space", node, "ETCD_INITIAL_CLUSTER", cluster, expected)
         return
     members = members_of(cluster, addresses)
     if sorted(members.values()) != sorted(peers.values()):
-        yield EtcdFault("config-cluster", node, "ETCD_INITIAL_CLUSTER", cluster, wanted)
+        yield EtcdFault("config-cluster", node, "ETCD_INITIAL_CLUSTER", cluster, expected)
         return
     name = file.get("ETCD_NAME", "default")
     if members.get(name) != peers[node]:
@@ -135,20 +201,20 @@ def _own(
             node,
             "ETCD_NAME",
             name,
-            next(n for n, url in members.items() if url == peers[node]),
+            next(member for member, url in members.items() if url == peers[node]),
         )
-    advertised = sorted(resolve(url, addresses) for url in urls(file.get("ETCD_INITIAL_ADVERTISE_PEER_URLS")))
-    if advertised != [peers[node]]:
-        yield EtcdFault("config-peer", node, "ETCD_INITIAL_ADVERTISE_PEER_URLS", ",".join(advertised), peers[node])
+    advertised_urls = sorted(resolve(url, addresses) for url in urls(file.get("ETCD_INITIAL_ADVERTISE_PEER_URLS")))
+    if advertised_urls != [peers[node]]:
+        yield EtcdFault("config-peer", node, "ETCD_INITIAL_ADVERTISE_PEER_URLS", ",".join(advertised_urls), peers[node])
     client = f"http://{addresses[node]}:{CLIENT_PORT}"
-    advertised = sorted(resolve(url, addresses) for url in urls(file.get("ETCD_ADVERTISE_CLIENT_URLS")))
+    advertised_urls = sorted(resolve(url, addresses) for url in urls(file.get("ETCD_ADVERTISE_CLIENT_URLS")))
     if file.get("ETCD_CERT_FILE"):  # TLS may have a port of its own
-        client = next((url for url in advertised if url.startswith(f"https://{addresses[node]}:")), client)
-    if advertised != [client] or "ETCD_ADVERTISE_CLIENT_URLS" in file.plus:
-        value = ",".join(advertised) or ("+=" if "ETCD_ADVERTISE_CLIENT_URLS" in file.plus else "")
+        client = next((url for url in advertised_urls if url.startswith(f"https://{addresses[node]}:")), client)
+    if advertised_urls != [client] or "ETCD_ADVERTISE_CLIENT_URLS" in file.plus:
+        value = ",".join(advertised_urls) or ("+=" if "ETCD_ADVERTISE_CLIENT_URLS" in file.plus else "")
         yield EtcdFault("config-client", node, "ETCD_ADVERTISE_CLIENT_URLS", value, client)
-    for variable, own in (("ETCD_LISTEN_PEER_URLS", peers[node]), ("ETCD_LISTEN_CLIENT_URLS", client)):
-        port = own.rpartition(":")[2]
-        listened = [resolve(url, addresses) for url in urls(file.get(variable))]
-        if own not in listened and f"http://0.0.0.0:{port}" not in listened:
-            yield EtcdFault("config-listen", node, variable, ",".join(listened), own)
+    for variable, own_url in (("ETCD_LISTEN_PEER_URLS", peers[node]), ("ETCD_LISTEN_CLIENT_URLS", client)):
+        port = own_url.rpartition(":")[2]
+        listen_urls = [resolve(url, addresses) for url in urls(file.get(variable))]
+        if own_url not in listen_urls and f"http://0.0.0.0:{port}" not in listen_urls:
+            yield EtcdFault("config-listen", node, variable, ",".join(listen_urls), own_url)

@@ -1,5 +1,7 @@
-"""Chapter 04: three PostgreSQL instances that only Patroni starts. For the cluster and its clients see
-``cluster``."""
+"""Declares chapter 04, in which Patroni is installed and takes control of three PostgreSQL instances.
+
+The checks of the running cluster and its clients are in the module ``cluster``.
+"""
 
 from __future__ import annotations
 
@@ -36,17 +38,18 @@ def _addresses(lab: Lab) -> dict[str, str]:
 
 @check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))
 def packages(lab: Lab) -> Iterator[Finding]:
-    wanted = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
-    facts, silent = run_probes(lab, lab.topology.postgres, {"installed": installed(wanted)})
-    yield from silent
+    """Check that PostgreSQL, Patroni, its etcd library and pgBackRest are installed on every PostgreSQL node."""
+    required = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"installed": installed(required)})
+    yield from unreachable
     for node, fact in facts.items():
-        missing = [package for package in wanted if package not in fact["installed"].split()]
+        missing = [package for package in required if package not in fact["installed"].split()]
         if missing:
             yield Finding(
                 "package-missing",
                 node,
                 tr("not installed: {missing}", missing=", ".join(missing)),
-                ", ".join(wanted),
+                ", ".join(required),
                 tr("What does dpkg -l say on this node?"),
                 tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd."),
                 on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
@@ -55,9 +58,10 @@ def packages(lab: Lab) -> Iterator[Finding]:
 
 @check("04.disabled", title=LazyText("Only Patroni starts PostgreSQL"))
 def disabled(lab: Lab) -> Iterator[Finding]:
+    """Check that Debian's own PostgreSQL units are neither enabled nor active."""
     version = lab.topology.postgres_version
     unit = f"postgresql@{version}-main"
-    facts, silent = run_probes(
+    facts, unreachable = run_probes(
         lab,
         lab.topology.postgres,
         {
@@ -67,7 +71,7 @@ def disabled(lab: Lab) -> Iterator[Finding]:
             "active": f"systemctl is-active {unit}",
         },
     )
-    yield from silent
+    yield from unreachable
     hint = tr("What would start PostgreSQL when this node boots?")
     for node, fact in facts.items():
         if not fact.ok("there"):
@@ -84,11 +88,11 @@ def disabled(lab: Lab) -> Iterator[Finding]:
         by_service = fact["service"] == "enabled"
         by_instance = fact["instance"] == "enabled"
         if by_service or by_instance:
-            which = "postgresql" if by_service else unit
+            enabled_unit = "postgresql" if by_service else unit
             yield Finding(
                 "postgresql-enabled",
                 node,
-                f"systemctl is-enabled {which}: enabled",
+                f"systemctl is-enabled {enabled_unit}: enabled",
                 "disabled",
                 hint,
                 tr("Two units can do it: postgresql and {unit}. Disable both.", unit=unit),
@@ -108,20 +112,21 @@ def disabled(lab: Lab) -> Iterator[Finding]:
 
 @check("04.dcs", title=LazyText("Patroni knows the three etcd members"))
 def dcs(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
-    yield from silent
+    """Check that ``dcs.yml`` on every PostgreSQL node lists the three etcd members under ``etcd3``."""
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
+    yield from unreachable
     hosts = ", ".join(f"{node}:2379" for node in lab.topology.etcd)
-    write = f"%%file {DCS} postgres\netcd3:\n  hosts: {hosts}"
+    repair = f"%%file {DCS} postgres\netcd3:\n  hosts: {hosts}"
     for node, fact in facts.items():
-        document, why = read_yaml(fact["dcs"])
+        document, yaml_error = read_yaml(fact["dcs"])
         if not fact["dcs"]:
-            wrongs = [PatroniFault("dcs-missing", tr("{dcs} is missing or empty", dcs=DCS), "etcd3:")]
+            faults = [PatroniFault("dcs-missing", tr("{dcs} is missing or empty", dcs=DCS), "etcd3:")]
         elif document is None:
-            wrongs = [PatroniFault("dcs-yaml", tr("not YAML: {why}", why=why), "etcd3:")]
+            faults = [PatroniFault("dcs-yaml", tr("not YAML: {why}", why=yaml_error), "etcd3:")]
         else:
-            wrongs = list(dcs_faults(document, _addresses(lab), lab.topology.etcd))
-        for wrong in wrongs:
-            yield Finding(wrong.key, node, wrong.found, wrong.expected, *_dcs_hints(wrong.key), write)
+            faults = list(dcs_faults(document, _addresses(lab), lab.topology.etcd))
+        for fault in faults:
+            yield Finding(fault.key, node, fault.found, fault.expected, *_dcs_hints(fault.key), repair)
 
 
 def _dcs_hints(key: str) -> tuple[str, str]:
@@ -143,38 +148,40 @@ def _dcs_hints(key: str) -> tuple[str, str]:
 
 @check("04.config", title=LazyText("Each node has its Patroni configuration"))
 def config(lab: Lab) -> Iterator[Finding]:
+    """Check the scope, name, DCS and addresses in the Patroni configuration of every PostgreSQL node."""
     path = lab.topology.patroni_config
-    facts, silent = run_probes(lab, lab.topology.postgres, {"config": f"cat {path}"})
-    yield from silent
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"config": f"cat {path}"})
+    yield from unreachable
     version = lab.topology.postgres_version
     for node, fact in facts.items():
-        aside = f"mv {path} {path}.old\n" if fact["config"] else ""
-        make = on_cell(node, f"{aside}pg_createconfig_patroni {version} main")
-        document, why = read_yaml(fact["config"])
+        move_old = f"mv {path} {path}.old\n" if fact["config"] else ""
+        repair = on_cell(node, f"{move_old}pg_createconfig_patroni {version} main")
+        document, yaml_error = read_yaml(fact["config"])
         if not fact["config"]:
-            wrongs = [PatroniFault("config-missing", tr("{path} is missing", path=path), path)]
+            faults = [PatroniFault("config-missing", tr("{path} is missing", path=path), path)]
         elif document is None:
-            wrongs = [PatroniFault("config-yaml", tr("not YAML: {why}", why=why), path)]
+            faults = [PatroniFault("config-yaml", tr("not YAML: {why}", why=yaml_error), path)]
         else:
-            wrongs = list(config_faults(document, node, lab.topology.scope, _addresses(lab), lab.topology.etcd))
-        for wrong in wrongs:
+            faults = list(config_faults(document, node, lab.topology.scope, _addresses(lab), lab.topology.etcd))
+        for fault in faults:
             yield Finding(
-                wrong.key,
+                fault.key,
                 node,
-                wrong.found,
-                wrong.expected,
+                fault.found,
+                fault.expected,
                 tr("Compare {path} with that of another node.", path=path),
                 tr("pg_createconfig_patroni writes it from {dcs}: repair that first, then write it again.", dcs=DCS),
-                make,
+                repair,
             )
 
 
 @check("04.replication", title=LazyText("The role for replication can replicate"))
 def replication(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(
+    """Check that the replication role exists, may replicate, and accepts the password of every other node."""
+    facts, unreachable = run_probes(
         lab, lab.topology.postgres, {"config": f"cat {lab.topology.patroni_config}", "roles": _psql(_ROLES)}
     )
-    yield from silent
+    yield from unreachable
     primary = _primary({node: fact["roles"] for node, fact in facts.items()})
     if primary is None:
         yield Finding(
@@ -193,20 +200,16 @@ def replication(lab: Lab) -> Iterator[Finding]:
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
     login, password = replication_login(read_yaml(facts[primary]["config"])[0])
     login = login or "replicator"
-    shown = f"create user {login} replication password '…'"
+    expected = f"create user {login} replication password '…'"
     if login not in roles:
         yield Finding(
             "role-missing",
             primary,
             tr("there is no role {login}", login=login),
-            shown,
+            expected,
             tr("Which role do the replicas log in with?"),
             tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config),
-            on_cell(
-                primary,
-                f"psql -c \"create user {login} replication password '{password}'\"",
-                "--user postgres",
-            ),
+            on_cell(primary, f"psql -c \"create user {login} replication password '{password}'\"", "--user postgres"),
         )
         return
     if roles[login] != "t|t":
@@ -231,35 +234,35 @@ def _psql(sql: str) -> str:
     return f"cd /; su postgres -c {shlex.quote('psql -XAt ' + statements)}"
 
 
-def _primary(answers: dict[str, str]) -> str | None:
-    """The node that accepts writes. If several do (before Patroni), the one that has the role, else the first."""
-    writable = [node for node, text in answers.items() if text.splitlines()[:1] == ["f"]]
+def _primary(role_listings: dict[str, str]) -> str | None:
+    """Return the node that accepts writes. Among several (before Patroni), prefer one with a replication role."""
+    writable = [node for node, text in role_listings.items() if text.splitlines()[:1] == ["f"]]
     for node in writable:
-        if any("|t|t" in line and not line.startswith("postgres|") for line in answers[node].splitlines()[1:]):
+        if any("|t|t" in line and not line.startswith("postgres|") for line in role_listings[node].splitlines()[1:]):
             return node
     return writable[0] if writable else None
 
 
-def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> Iterator[Finding]:
-    """Each other node's own role and password, tried with a replication connection to the primary.
+def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -> Iterator[Finding]:
+    """Try a replication connection to the primary from each other node, with that node's role and password.
 
-    The primary's own file counts as right: a node that differs from it is repaired, otherwise the role. Until Patroni
-    manages the primary, its pg_hba lets no other node in, which is not a fault of the role.
+    The primary's file is the reference: the finding repairs a node that differs from it, and otherwise the role. Until
+    Patroni manages the primary, its pg_hba admits no other node, which is not a fault of the role.
     """
-    others = lab.topology.replicas(primary)
+    replicas = lab.topology.replicas(primary)
     host = lab.topology.node(primary).address
-    facts, _ = run_probes(lab, others, {"config": f"cat {lab.topology.patroni_config}"})
+    facts, _ = run_probes(lab, replicas, {"config": f"cat {lab.topology.patroni_config}"})
     for node, fact in facts.items():
         login, password = replication_login(read_yaml(fact["config"])[0])
         if not login:
             continue
         conninfo = f"host={host} user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
-        tried = lab.nodes[node].try_run(
+        result = lab.nodes[node].try_run(
             f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"',
             env={"REPLICATION": password},
             timeout=10,
         )
-        if tried.failed and "password authentication failed" in tried.stderr:
+        if result.failed and "password authentication failed" in result.stderr:
             yield Finding(
                 "role-password",
                 node,
@@ -271,11 +274,11 @@ def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> 
                     file=lab.topology.patroni_config,
                 ),
                 on_cell(primary, f"psql -c \"alter role {login} password '{password}'\"", "--user postgres")
-                if (login, password) == (wanted_login, wanted_password)
+                if (login, password) == (primary_login, primary_password)
                 else on_cell(
                     node,
-                    f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{wanted_login}"/;'
-                    f's/password:.*/password: "{wanted_password}"/}}\' {lab.topology.patroni_config}\n'
+                    f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{primary_login}"/;'
+                    f's/password:.*/password: "{primary_password}"/}}\' {lab.topology.patroni_config}\n'
                     f"systemctl reload {lab.topology.patroni_unit}",
                 ),
             )
@@ -283,10 +286,11 @@ def _logins(lab: Lab, primary: str, wanted_login: str, wanted_password: str) -> 
 
 @check("04.enabled", title=LazyText("Patroni runs on the three nodes, and starts with each of them"))
 def enabled(lab: Lab) -> Iterator[Finding]:
+    """Check that the Patroni service is enabled and active on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
-    questions = {"enabled": f"systemctl is-enabled {unit}", "active": f"systemctl is-active {unit}"}
-    facts, silent = run_probes(lab, lab.topology.postgres, questions)
-    yield from silent
+    probes = {"enabled": f"systemctl is-enabled {unit}", "active": f"systemctl is-active {unit}"}
+    facts, unreachable = run_probes(lab, lab.topology.postgres, probes)
+    yield from unreachable
     for node, fact in facts.items():
         if fact["enabled"] != "enabled":
             yield Finding(
@@ -311,7 +315,7 @@ def enabled(lab: Lab) -> Iterator[Finding]:
 
 
 def _application_from(network: str) -> Script:
-    """The application's line in ``pg_hba``, with another network."""
+    """Return a script that sets the network of the application's line in ``pg_hba``."""
     return Script(
         "leader",
         "before=$(patronictl show-config)\n"

@@ -1,4 +1,4 @@
-"""Chapter 04, second half: the cluster, its clients, and patronictl."""
+"""Checks of chapter 04 for the running cluster, its clients and patronictl."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ if TYPE_CHECKING:
 
 @check("04.cluster", title=LazyText("A leader and two streaming replicas"))
 def cluster_findings(lab: Lab) -> Iterator[Finding]:
-    """The problems of the cluster. Also used by the chapters that need a healthy one."""
+    """Check that the cluster has a leader and two streaming replicas. Later chapters reuse this check."""
     stopped = list(all_running(lab, lab.topology.postgres + lab.topology.etcd))
     yield from stopped
     down = {finding.node for finding in stopped}
-    data = lab.topology.data_directory
-    controldata = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata -D {data}"
+    data_directory = lab.topology.data_directory
+    controldata = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata -D {data_directory}"
     unit = lab.topology.patroni_unit
-    facts, silent = run_probes(
+    facts, unreachable = run_probes(
         lab,
         [node for node in lab.topology.postgres if node not in down],
         {
@@ -49,71 +49,79 @@ def cluster_findings(lab: Lab) -> Iterator[Finding]:
             "log": f"journalctl -qu {unit} -n 25 -o cat",
         },
     )
-    yield from silent
+    yield from unreachable
     inactive = [node for node, fact in facts.items() if fact["active"] != "active"]
     try:
-        seen = lab.patroni.cluster()
+        cluster = lab.patroni.cluster()
     except PatroniUnreachableError as error:
         yield from (_patroni_stopped(lab, node, facts[node]) for node in inactive)
         if not inactive and not stopped:
             yield no_answer(error)
         return
-    troubles = diagnose(seen, lab.patroni, lab.etcd, lab.nodes, lab.containers.states(), lab.topology)
-    yield from _general(lab, troubles)
-    yield from _members(lab, seen, facts, troubles)
+    problems = diagnose(cluster, lab.patroni, lab.etcd, lab.nodes, lab.containers.states(), lab.topology)
+    yield from _cluster_wide_findings(lab, problems)
+    yield from _member_findings(lab, cluster, facts, problems)
 
 
-def _general(lab: Lab, troubles: Sequence[Problem]) -> Iterator[Finding]:
-    """Problems of the cluster as a whole, which may occur although every member works."""
-    yield from etcd_wide_findings(lab, troubles)
-    for trouble in troubles:
-        if trouble.kind == "paused":
+def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Iterator[Finding]:
+    """Yield findings for problems of the whole cluster, which may occur although every member works."""
+    yield from etcd_wide_findings(lab, problems)
+    for problem in problems:
+        if problem.kind == "paused":
             yield Finding(
                 "paused",
                 lab.topology.postgres[0],
-                trouble.text,
+                problem.text,
                 tr("Patroni watches over the cluster"),
                 tr("What does patronictl list say below the table?"),
                 tr("End the pause: while it lasts, nobody is promoted."),
                 on_cell(
-                    "leader" if lab.patroni.leader() else lab.topology.postgres[0], trouble.remedy, "--user postgres"
+                    "leader" if lab.patroni.leader() else lab.topology.postgres[0], problem.remedy, "--user postgres"
                 ),
             )
-        elif trouble.kind == "member-name":
-            node, path = trouble.node or "", lab.topology.patroni_config
+        elif problem.kind == "member-name":
+            node, path = problem.node or "", lab.topology.patroni_config
             yield Finding(
-                "member-name", node, trouble.text, f"name: {node}",
+                "member-name",
+                node,
+                problem.text,
+                f"name: {node}",
                 tr("Which name does its Patroni file give it?"),
-                trouble.remedy,
-                on_cell(node, f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\n"
-                            f"systemctl restart {lab.topology.patroni_unit}"),
-            )  # fmt: skip
-        elif trouble.kind == "postgres-hangs":
-            yield hanging(trouble)
-        elif trouble.kind == "rest-protected":
-            node = trouble.node or ""
+                problem.remedy,
+                on_cell(
+                    node,
+                    f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\nsystemctl restart {lab.topology.patroni_unit}",
+                ),
+            )
+        elif problem.kind == "postgres-hangs":
+            yield hanging(problem)
+        elif problem.kind == "rest-protected":
+            node = problem.node or ""
             yield Finding(
                 "rest-protected",
                 node,
-                trouble.text,
+                problem.text,
                 tr("Patroni accepts what the other nodes send"),
                 tr("What does its file say below restapi?"),
-                trouble.remedy,
+                problem.remedy,
                 on_cell(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}"),
             )
 
 
-def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequence[Problem]) -> Iterator[Finding]:
-    leader = seen.leader
-    leads = leader.node if leader else ""
-    listed = {member.node: member for member in seen.members}
-    told = {trouble.node: trouble for trouble in troubles if trouble.kind != "member-name"}
+def _member_findings(
+    lab: Lab, cluster: Cluster, facts: dict[str, Facts], problems: Sequence[Problem]
+) -> Iterator[Finding]:
+    """Yield findings for a missing leader, and for members that are stopped, absent or not streaming."""
+    leader = cluster.leader
+    leader_node = leader.node if leader else ""
+    members = {member.node: member for member in cluster.members}
+    problem_by_node = {problem.node: problem for problem in problems if problem.kind != "member-name"}
     for node, fact in facts.items():
-        if leader and node != leads and _other_system(fact, facts.get(leads)):
+        if leader and node != leader_node and _other_system(fact, facts.get(leader_node)):
             yield _not_wiped(lab, node)
         elif fact["active"] != "active":
             yield _patroni_stopped(lab, node, fact)
-        elif node not in listed:
+        elif node not in members:
             yield Finding(
                 "member-missing",
                 node,
@@ -125,62 +133,63 @@ def _members(lab: Lab, seen: Cluster, facts: dict[str, Facts], troubles: Sequenc
             )
     if leader is None:
         node = lab.topology.postgres[0]
-        why = [trouble for trouble in troubles if trouble.bars]
+        blockers = [problem for problem in problems if problem.bars]
         yield Finding(
             "no-leader",
             node,
-            "; ".join(trouble.said for trouble in why) or tr("there is no leader"),
+            "; ".join(problem.said for problem in blockers) or tr("there is no leader"),
             tr("one leader"),
             tr("What are they waiting for? Their logs say so."),
-            next((trouble.remedy for trouble in why if trouble.remedy), "")
+            next((problem.remedy for problem in blockers if problem.remedy), "")
             or tr("A leader that can't read its own timeline waits forever: does the replication role exist?"),
             on_cell("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager"),
         )
         return
-    for node, member in listed.items():
-        if node not in facts or _other_system(facts[node], facts.get(leads)):
+    for node, member in members.items():
+        if node not in facts or _other_system(facts[node], facts.get(leader_node)):
             continue
-        wanted = "running" if member is leader else "streaming"
-        trouble = told.get(node)
-        if trouble is not None and trouble.diverged:
-            yield _diverged(trouble, leads)
-        elif member.state != wanted or (trouble is not None and trouble.kind == "wal-removed"):
-            why_not = f" — {trouble.said}" if trouble else ""
-            remedy = trouble.remedy if trouble else ""
-            yield _not_streaming(lab, node, f"{member.role} {member.state}{why_not}", wanted, remedy)
+        expected_state = "running" if member is leader else "streaming"
+        problem = problem_by_node.get(node)
+        if problem is not None and problem.diverged:
+            yield _diverged(problem, leader_node)
+        elif member.state != expected_state or (problem is not None and problem.kind == "wal-removed"):
+            explanation = f" — {problem.said}" if problem else ""
+            remedy = problem.remedy if problem else ""
+            yield _not_streaming(lab, node, f"{member.role} {member.state}{explanation}", expected_state, remedy)
         elif member.timeline != leader.timeline:
             yield Finding(
                 "timeline-differs",
                 node,
-                f"timeline {member.timeline}" + (f" — {trouble.said}" if trouble else ""),
-                f"timeline {leader.timeline} ({leads})",
+                f"timeline {member.timeline}" + (f" — {problem.said}" if problem else ""),
+                f"timeline {leader.timeline} ({leader_node})",
                 tr("It is in the same list, but its history differs: what does its PostgreSQL log say?"),
-                heal_only_the_diverged(),
+                divergence_remedy(),
                 command_hint("heal", lab.topology.lab),
             )
 
 
-def heal_only_the_diverged() -> str:
-    """The remedy for a member that may still catch up: its data must not be deleted on a suspicion."""
+def divergence_remedy() -> str:
+    """Return the remedy for a member that may still catch up, whose data must not be deleted on suspicion."""
     return tr(
         "It may still be catching up. If this lasts, heal the lab: that rebuilds the node from the leader only "
         "if it has really diverged."
     )
 
 
-def _diverged(trouble: Problem, leads: str) -> Finding:
+def _diverged(problem: Problem, leader_node: str) -> Finding:
     return Finding(
         "diverged",
-        trouble.node or "",
-        trouble.said,
+        problem.node or "",
+        problem.said,
         tr("the leader's history"),
         tr("Where did the leader's timeline fork from its own?"),
         tr("It has diverged from the leader; rebuild it from the leader."),
-        on_cell(leads, f"{trouble.remedy} --force", "--user postgres"),
+        on_cell(leader_node, f"{problem.remedy} --force", "--user postgres"),
     )
 
 
 def _other_system(fact: Facts, leader: Facts | None) -> bool:
+    """Return whether a node's system identifier is known to differ from the leader's."""
     return bool(fact["system"] and leader and leader["system"] and fact["system"] != leader["system"])
 
 
@@ -216,12 +225,12 @@ def _not_wiped(lab: Lab, node: str) -> Finding:
     )
 
 
-def _not_streaming(lab: Lab, node: str, found: str, wanted: str, remedy: str) -> Finding:
+def _not_streaming(lab: Lab, node: str, observed: str, expected: str, remedy: str) -> Finding:
     return Finding(
         "member-state",
         node,
-        found,
-        wanted,
+        observed,
+        expected,
         tr("Which line do its logs repeat?") if remedy else tr("A copy takes a few seconds. Is it still running?"),
         tr("To repair it: {remedy}", remedy=remedy)
         if remedy
@@ -236,14 +245,15 @@ def _not_streaming(lab: Lab, node: str, found: str, wanted: str, remedy: str) ->
 
 @check("04.client", title=LazyText("An application can connect to each node"))
 def client(lab: Lab) -> Iterator[Finding]:
+    """Check that the application can connect to every PostgreSQL node and has the privileges it needs."""
     yield from all_running(lab, lab.topology.postgres)
-    said_for_all: set[str] = set()
+    reported_keys: set[str] = set()
     for node in lab.topology.postgres:
         if lab.containers.state(node) != "running":
             continue
-        finding = _as_client(lab, node)
-        if finding and (finding.key == "hba-missing" or finding.key not in said_for_all):
-            said_for_all.add(finding.key)
+        finding = _client_finding(lab, node)
+        if finding and (finding.key == "hba-missing" or finding.key not in reported_keys):
+            reported_keys.add(finding.key)
             yield finding
 
 
@@ -251,15 +261,15 @@ CLIENT_SECONDS = 10.0
 _RIGHTS = "select has_schema_privilege('public', 'CREATE'), pg_has_role('pg_monitor', 'MEMBER')"
 
 
-def _as_client(lab: Lab, node: str) -> Finding | None:
-    """Connect from this machine as the application does; the finding, or None if all is well."""
+def _client_finding(lab: Lab, node: str) -> Finding | None:
+    """Return a finding if the application cannot connect from the host or lacks a privilege, otherwise None."""
     try:
         _, rows = lab.postgres.query(node, _RIGHTS, timeout=CLIENT_SECONDS)
     except PostgresUnreachableError as error:
         return why_silent(lab, node) or _refused(lab, node, error)
     except SqlError as error:
         return _refused(lab, node, PostgresUnreachableError(node, str(error)))
-    may_create, may_watch = rows[0]
+    may_create, may_monitor = rows[0]
     leader = "leader"
     if not may_create:
         return Finding(
@@ -271,7 +281,7 @@ def _as_client(lab: Lab, node: str) -> Finding | None:
             tr("Make app its owner."),
             on_cell(leader, 'psql -c "alter database app owner to app"', "--user postgres"),
         )
-    if not may_watch:
+    if not may_monitor:
         return Finding(
             "client-monitor",
             node,
@@ -285,8 +295,9 @@ def _as_client(lab: Lab, node: str) -> Finding | None:
 
 
 def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
+    """Return the finding that explains why the application's connection failed."""
     reason = error.reason
-    give = on_cell(
+    set_password = on_cell(
         "leader",
         "psql -q -v ON_ERROR_STOP=1 <<'SQL'\n"
         "\\getenv password APP_PASSWORD\n"
@@ -318,7 +329,7 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
             tr("role app with the lab's secret as password"),
             tr("PostgreSQL does not say which of the two. What does \\du say?"),
             tr("Create the role, or give it the lab's secret."),
-            give,
+            set_password,
         )
     if re.search(r'database "app" does not exist', reason):
         return Finding(
@@ -335,11 +346,12 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
 
 @check("04.profile", title=LazyText("patronictl finds its configuration"))
 def profile(lab: Lab) -> Iterator[Finding]:
+    """Check that a login shell of postgres sets ``PATRONICTL_CONFIG_FILE`` on every PostgreSQL node."""
     path = lab.topology.patroni_config
-    # What the login itself prints goes nowhere.
+    # Discard anything that the login scripts print.
     variable = "su - postgres -c 'printenv PATRONICTL_CONFIG_FILE >&3' 3>&1 >/dev/null"
-    facts, silent = run_probes(lab, lab.topology.postgres, {"variable": variable})
-    yield from silent
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"variable": variable})
+    yield from unreachable
     for node, fact in facts.items():
         if fact["variable"] != path:
             yield Finding(

@@ -1,4 +1,4 @@
-"""Checks ``/etc/patroni/dcs.yml`` and the configuration that ``pg_createconfig_patroni`` writes from it.
+"""Validates ``/etc/patroni/dcs.yml`` and the configuration that ``pg_createconfig_patroni`` generates from it.
 
 Format: https://patroni.readthedocs.io/en/latest/yaml_configuration.html
 """
@@ -16,7 +16,13 @@ CLIENT_PORT = "2379"
 
 @dataclass(frozen=True, slots=True)
 class PatroniFault:
-    """One thing wrong: its kind, what was found and what was expected, as written in the file."""
+    """One mistake in a Patroni configuration file.
+
+    Attributes:
+        key: The kind of mistake, such as ``config-scope``. It becomes the key of the finding.
+        found: The wrong setting, as written in the file.
+        expected: The correct setting, in the same notation.
+    """
 
     key: str
     found: str
@@ -24,7 +30,14 @@ class PatroniFault:
 
 
 def read_yaml(text: str) -> tuple[dict[str, Any] | None, str]:
-    """The mapping in a file, or None and why it is not one."""
+    """Parse a YAML file that should hold a mapping.
+
+    Args:
+        text: The file's content.
+
+    Returns:
+        The mapping and "", or None and the reason why the text is not a YAML mapping.
+    """
     try:
         document = yaml.safe_load(text)
     except yaml.YAMLError as error:
@@ -34,80 +47,130 @@ def read_yaml(text: str) -> tuple[dict[str, Any] | None, str]:
 
 
 def hosts_of(section: Any) -> list[str]:
-    """The ``host:port`` of a DCS section: ``hosts`` as text or list, or a single ``host``."""
+    """Return the hosts of a DCS section.
+
+    Args:
+        section: The parsed section. It may have ``hosts``, as text or as a list, or a single ``host``.
+
+    Returns:
+        Each ``host:port`` without ``http://``. The list is empty if the section is not a mapping.
+    """
     if not isinstance(section, Mapping):
         return []
     hosts = section.get("hosts") or section.get("host") or []
-    listed = hosts.split(",") if isinstance(hosts, str) else hosts
-    return [str(host).strip().removeprefix("http://") for host in listed if str(host).strip()]
+    entries = hosts.split(",") if isinstance(hosts, str) else hosts
+    return [str(host).strip().removeprefix("http://") for host in entries if str(host).strip()]
 
 
 def dcs_faults(
     document: Mapping[str, Any], addresses: Mapping[str, str], etcd: tuple[str, ...]
 ) -> Iterator[PatroniFault]:
-    """What is wrong in the description of the DCS: it must be ``etcd3`` with the three arbiters."""
-    wanted = "etcd3: hosts: " + ", ".join(f"{node}:{CLIENT_PORT}" for node in etcd)
+    """Validate the DCS settings, which must be an ``etcd3`` section with the three etcd members.
+
+    Args:
+        document: The parsed ``dcs.yml`` or Patroni configuration.
+        addresses: The address of each node, by name.
+        etcd: The names of the etcd nodes.
+
+    Yields:
+        The first mistake, if there is one.
+    """
+    expected = "etcd3: hosts: " + ", ".join(f"{node}:{CLIENT_PORT}" for node in etcd)
     if "etcd3" not in document:
-        others = [
+        other_stores = [
             name for name in ("etcd", "consul", "zookeeper", "raft", "kubernetes", "exhibitor") if name in document
         ]
         yield PatroniFault(
-            "dcs-v2" if others == ["etcd"] else "dcs-none",
-            ", ".join(f"{name}:" for name in others) or "—",
-            wanted,
+            "dcs-v2" if other_stores == ["etcd"] else "dcs-none",
+            ", ".join(f"{name}:" for name in other_stores) or "—",
+            expected,
         )
         return
     if not isinstance(document["etcd3"], Mapping):
-        yield PatroniFault("dcs-hosts", f"etcd3: {document['etcd3']}", wanted)
+        yield PatroniFault("dcs-hosts", f"etcd3: {document['etcd3']}", expected)
         return
     hosts = hosts_of(document["etcd3"])
-    named = {
-        addresses.get(name, name) + ":" + (port or CLIENT_PORT) for name, _, port in (h.partition(":") for h in hosts)
+    endpoints = {
+        addresses.get(name, name) + ":" + (port or CLIENT_PORT)
+        for name, _, port in (host.partition(":") for host in hosts)
     }
-    ports = {address.rpartition(":")[2] for address in named}
+    ports = {address.rpartition(":")[2] for address in endpoints}
     port = ports.pop() if document["etcd3"].get("protocol") == "https" and len(ports) == 1 else CLIENT_PORT
-    if named != {f"{addresses[node]}:{port}" for node in etcd}:
-        yield PatroniFault("dcs-hosts", f"hosts: {', '.join(hosts) or '—'}", wanted)
+    if endpoints != {f"{addresses[node]}:{port}" for node in etcd}:
+        yield PatroniFault("dcs-hosts", f"hosts: {', '.join(hosts) or '—'}", expected)
 
 
 def address_of(value: Any, addresses: Mapping[str, str]) -> str:
-    """The address part of a ``host:port``, a node's name replaced by its address."""
+    """Return the address part of a ``host:port``.
+
+    Args:
+        value: A setting of the form ``host:port``, or None.
+        addresses: The address of each node, by name.
+
+    Returns:
+        The node's address if the host is a node's name, otherwise the host as written.
+    """
     host = str(value or "").rpartition(":")[0]
     return addresses.get(host, host)
 
 
 def port_of(value: Any) -> str:
-    """The port of a ``host:port``."""
+    """Return the port of a ``host:port``.
+
+    Args:
+        value: A setting of the form ``host:port``, or None.
+
+    Returns:
+        The text after the last colon; "" for None.
+    """
     return str(value or "").rpartition(":")[2]
 
 
 def config_faults(
     document: Mapping[str, Any], node: str, scope: str, addresses: Mapping[str, str], etcd: tuple[str, ...]
 ) -> Iterator[PatroniFault]:
-    """What is wrong in a node's Patroni configuration."""
+    """Validate the scope, name, DCS settings and addresses in a node's Patroni configuration.
+
+    Args:
+        document: The parsed configuration file.
+        node: The name of the node that the file belongs to.
+        scope: The expected name of the cluster.
+        addresses: The address of each node, by name.
+        etcd: The names of the etcd nodes.
+
+    Yields:
+        Each mistake.
+    """
     if str(document.get("scope", "")) != scope:
         yield PatroniFault("config-scope", f"scope: {document.get('scope', '—')}", f"scope: {scope}")
     if document.get("name") != node:
         yield PatroniFault("config-name", f"name: {document.get('name', '—')}", f"name: {node}")
-    for wrong in dcs_faults(document, addresses, etcd):
-        yield PatroniFault("config-dcs", wrong.found, wrong.expected)
+    for fault in dcs_faults(document, addresses, etcd):
+        yield PatroniFault("config-dcs", fault.found, fault.expected)
     for section, port in (("restapi", 8008), ("postgresql", 5432)):
-        part = document.get(section)
-        written = part.get("connect_address") if isinstance(part, Mapping) else None
-        own = f"{addresses[node]}:{port}"
-        if f"{address_of(written, addresses)}:{port_of(written)}" != own:
-            yield PatroniFault("config-address", f"{section}.connect_address: {written or '—'}", own)
+        settings = document.get(section)
+        connect_address = settings.get("connect_address") if isinstance(settings, Mapping) else None
+        expected = f"{addresses[node]}:{port}"
+        if f"{address_of(connect_address, addresses)}:{port_of(connect_address)}" != expected:
+            yield PatroniFault("config-address", f"{section}.connect_address: {connect_address or '—'}", expected)
             continue
-        listen = part.get("listen") if isinstance(part, Mapping) else None
+        listen = settings.get("listen") if isinstance(settings, Mapping) else None
         if listen and port_of(listen) != str(port):
             yield PatroniFault("config-address", f"{section}.listen: {listen}", f"{section}.listen: *:{port}")
 
 
 def replication_login(document: Mapping[str, Any] | None) -> tuple[str, str]:
-    """The role and the password that Patroni uses for replication, "" if the file has none."""
-    part: Any = document or {}
-    for step in ("postgresql", "authentication", "replication"):
-        part = part.get(step) if isinstance(part, Mapping) else None
-    if not isinstance(part, Mapping):
+    """Return the credentials that Patroni uses for replication.
+
+    Args:
+        document: The parsed configuration file, or None if it could not be parsed.
+
+    Returns:
+        The role and the password. Each is "" if the file does not set it.
+    """
+    section: Any = document or {}
+    for key in ("postgresql", "authentication", "replication"):
+        section = section.get(key) if isinstance(section, Mapping) else None
+    if not isinstance(section, Mapping):
         return "", ""
-    return str(part.get("username") or ""), str(part.get("password") or "")
+    return str(section.get("username") or ""), str(section.get("password") or "")

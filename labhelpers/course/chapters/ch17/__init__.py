@@ -1,6 +1,6 @@
-"""Chapter 17: the proxies on the backup server lead to the leader, and an order can be sent twice.
+"""Declares chapter 17, on client routing: the proxies route to the leader, and an order can safely be sent twice.
 
-HAProxy's own page of statistics is asked, so it does not matter how its file is written.
+The check of the routing reads HAProxy's statistics page, so it does not depend on how HAProxy's file is written.
 """
 
 from __future__ import annotations
@@ -30,24 +30,22 @@ HAPROXY = "/etc/haproxy/haproxy.cfg"
 PGBOUNCER = "/etc/pgbouncer/pgbouncer.ini"
 STATUS = "curl -sf 'http://127.0.0.1:7000/;csv' | cut -d, -f1,2,18"
 TAKES_CONNECTIONS = ("UP", "no check")
-"""A server that HAProxy is not told to check gets connections whatever its state."""
+"""The states in which a server receives connections. A server without a health check always receives them."""
 QUICK_SECONDS = 2.0
 DEFAULT_INTER_SECONDS = 2.0
 DEFAULT_RISE = 2
 """HAProxy's defaults (https://docs.haproxy.org/3.0/configuration.html#5.2)."""
 
-_LOADED = (
-    "test $(($(date +%s) - $(ps -o etimes= -C haproxy | sort -n | head -n 1))) -ge "
-    f"$(stat -c %Y {HAPROXY})"
-)  # fmt: skip
-"""A reload starts a new process; one older than the file has not read it."""
+_LOADED = f"test $(($(date +%s) - $(ps -o etimes= -C haproxy | sort -n | head -n 1))) -ge $(stat -c %Y {HAPROXY})"
+"""A command that fails if HAProxy's newest process is older than its file. A reload starts a new process."""
 
 
 @check("17.haproxy", title=LazyText("HAProxy leads to the leader, and to no other node"))
 def haproxy(lab: Lab) -> Iterator[Finding]:
+    """Check that each proxy of HAProxy routes to the leader and to no other PostgreSQL node."""
     leader = leader_or_first(lab)
-    facts, silent = run_probes(lab, lab.topology.backup, {"status": STATUS})
-    yield from silent
+    facts, unreachable = run_probes(lab, lab.topology.backup, {"status": STATUS})
+    yield from unreachable
     for node, fact in facts.items():
         rows = [line.split(",") for line in fact["status"].splitlines()]
         servers = [row for row in rows if len(row) == 3 and row[1] in lab.topology.postgres]
@@ -78,10 +76,11 @@ def haproxy(lab: Lab) -> Iterator[Finding]:
 
 @check("17.pooler", title=LazyText("PgBouncer goes through HAProxy"))
 def pooler(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(
+    """Check that PgBouncer runs and does not connect directly to a PostgreSQL node."""
+    facts, unreachable = run_probes(
         lab, lab.topology.backup, {"file": f"cat {PGBOUNCER}", "runs": "systemctl is-active pgbouncer"}
     )
-    yield from silent
+    yield from unreachable
     for node, fact in facts.items():
         if not fact.ok("runs"):
             yield Finding(
@@ -103,28 +102,34 @@ def pooler(lab: Lab) -> Iterator[Finding]:
                 "app = host=127.0.0.1 port=5001",
                 tr("Where does PgBouncer send the application when the leader changes?"),
                 tr("It knows only one address, and that should be HAProxy's."),
-                on_cell(node, f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\n"
-                      "systemctl restart pgbouncer"),
-            )  # fmt: skip
+                on_cell(
+                    node,
+                    f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\nsystemctl restart pgbouncer",
+                ),
+            )
 
 
 @check("17.quick", title=LazyText("HAProxy notices a new leader within two seconds"))
 def quick(lab: Lab) -> Iterator[Finding]:
-    facts, silent = run_probes(lab, lab.topology.backup, {"file": f"cat {HAPROXY}", "loaded": _LOADED})
-    yield from silent
+    """Check that HAProxy's loaded configuration marks a new leader as up within two seconds."""
+    facts, unreachable = run_probes(lab, lab.topology.backup, {"file": f"cat {HAPROXY}", "loaded": _LOADED})
+    yield from unreachable
     for node, fact in facts.items():
-        needed = seconds_until_up(fact["file"])
-        if needed > QUICK_SECONDS:
+        delay_seconds = seconds_until_up(fact["file"])
+        if delay_seconds > QUICK_SECONDS:
             yield Finding(
                 "slow-checks",
                 node,
-                tr("a new leader counts as up after {needed} s", needed=f"{needed:g}"),
+                tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}"),
                 tr("after two seconds at most"),
                 tr("How often does HAProxy ask, and how many good answers does it want?"),
                 tr("Lower inter or rise: their product counts."),
-                on_cell(node, f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
-                      "systemctl reload haproxy"),
-            )  # fmt: skip
+                on_cell(
+                    node,
+                    f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
+                    "systemctl reload haproxy",
+                ),
+            )
         elif not fact.ok("loaded"):
             yield Finding(
                 "not-reloaded",
@@ -138,21 +143,29 @@ def quick(lab: Lab) -> Iterator[Finding]:
 
 
 def seconds_until_up(config: str) -> float:
-    """The longest time that a server of this configuration needs until it counts as up: ``inter`` times ``rise``."""
+    """Return the longest time that HAProxy needs to mark a server as up.
+
+    Args:
+        config: The content of ``haproxy.cfg``.
+
+    Returns:
+        The largest ``inter``, in seconds, times the largest ``rise``. HAProxy's default replaces a missing setting.
+    """
     lines = [line for line in config.splitlines() if re.match(r"\s*(default-)?server\s", line)]
     text = " ".join(lines)
-    every = [_seconds(number, unit) for number, unit in re.findall(r"\binter\s+(\d+)(ms|s|m)?\b", text)]
-    rise = [int(number) for number in re.findall(r"\brise\s+(\d+)", text)]
-    return max(every, default=DEFAULT_INTER_SECONDS) * max(rise, default=DEFAULT_RISE)
+    intervals = [_seconds(number, unit) for number, unit in re.findall(r"\binter\s+(\d+)(ms|s|m)?\b", text)]
+    rises = [int(number) for number in re.findall(r"\brise\s+(\d+)", text)]
+    return max(intervals, default=DEFAULT_INTER_SECONDS) * max(rises, default=DEFAULT_RISE)
 
 
 def _seconds(number: str, unit: str) -> float:
-    """A time as HAProxy reads it: without a unit, in milliseconds."""
+    """Return an HAProxy time value in seconds. A value without a unit is in milliseconds."""
     return int(number) * {"": 0.001, "ms": 0.001, "s": 1.0, "m": 60.0}[unit]
 
 
 @check("17.orders", title=LazyText("An order that is sent twice is stored once"))
 def orders(lab: Lab) -> Iterator[Finding]:
+    """Check that the table ``orders`` has exactly one row, and a unique index on ``key``."""
     leader = leader_or_first(lab)
     try:
         _, [(rows, keys, unique)] = lab.postgres.query(
@@ -165,9 +178,13 @@ def orders(lab: Lab) -> Iterator[Finding]:
         if error.sqlstate not in ("42P01", "42703"):
             raise
         yield Finding(
-            "orders-missing", leader, error.args[0], tr("the chapter's table orders"),
-            tr("Which cell creates it?"), tr("Run the cell that orders a lamp twice."),
-        )  # fmt: skip
+            "orders-missing",
+            leader,
+            error.args[0],
+            tr("the chapter's table orders"),
+            tr("Which cell creates it?"),
+            tr("Run the cell that orders a lamp twice."),
+        )
         return
     if rows != 1 or keys != 1 or not unique:
         yield Finding(
@@ -177,36 +194,40 @@ def orders(lab: Lab) -> Iterator[Finding]:
             tr("one row, and a table that refuses another with the same key"),
             tr("What could PostgreSQL compare to see that the second attempt is the same order?"),
             tr("Empty the table, give it a primary key, and insert with on conflict do nothing."),
-            on_cell("leader", "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
-                  "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"", "--user postgres"),
-        )  # fmt: skip
+            on_cell(
+                "leader",
+                "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
+                "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"",
+                "--user postgres",
+            ),
+        )
 
 
-def _asked(path: str) -> Script:
-    """HAProxy asks each Patroni for this path."""
+def _set_health_check(path: str) -> Script:
+    """Return a script that sets the path that HAProxy's health check requests from each Patroni."""
     return changed("backup", HAPROXY, f'sed -i -E "s#(httpchk +OPTIONS +)[^ ]+#\\1{path}#" $f')
 
 
-ANYBODY_WILL_DO = RepairableFault(
+WRONG_HEALTH_CHECK = RepairableFault(
     cause="proxy",
     draws={"path": ("/health", "/read-only")},
-    wrong=(_asked("$path"), Script("backup", "systemctl reload haproxy")),
-    repair=(_asked("/primary"), Script("backup", "systemctl reload haproxy")),
+    wrong=(_set_health_check("$path"), Script("backup", "systemctl reload haproxy")),
+    repair=(_set_health_check("/primary"), Script("backup", "systemctl reload haproxy")),
 )
-"""HAProxy passes connections on to every healthy database, not only to the leader."""
+"""HAProxy routes connections to every healthy PostgreSQL node, not only to the leader."""
 
 
-def _pooled(target: str) -> Script:
+def _set_pool_target(target: str) -> Script:
     return changed("backup", PGBOUNCER, f'sed -i -E "s#^app *=.*#app = {target}#" $f')
 
 
-POOL_OF_ONE = RepairableFault(
+POOLER_BYPASSES_HAPROXY = RepairableFault(
     cause="proxy",
     draws={"node": A_REPLICA},
-    wrong=(_pooled("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
-    repair=(_pooled("host=127.0.0.1 port=5001"), Script("backup", "systemctl restart pgbouncer")),
+    wrong=(_set_pool_target("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
+    repair=(_set_pool_target("host=127.0.0.1 port=5001"), Script("backup", "systemctl restart pgbouncer")),
 )
-"""PgBouncer goes straight to a node that used to be the leader."""
+"""PgBouncer connects directly to a replica, as if that node had been the leader earlier."""
 
 CHAPTER = ChapterSpec(
     "17",
@@ -240,7 +261,7 @@ CHAPTER = ChapterSpec(
                 "Since the proxy's configuration was tidied up, most orders are refused, and a few go through. The "
                 "cluster is healthy, and nobody has touched it."
             ),
-            (ANYBODY_WILL_DO,),
+            (WRONG_HEALTH_CHECK,),
             ("17.haproxy", "17.cluster"),
         ),
         Challenge(
@@ -249,7 +270,7 @@ CHAPTER = ChapterSpec(
                 "On Tuesday the leader changed as planned, and since then every order that goes through the pool is "
                 "refused. Reading works, and so do the applications that do not use the pool."
             ),
-            (POOL_OF_ONE,),
+            (POOLER_BYPASSES_HAPROXY,),
             ("17.pooler", "17.cluster"),
         ),
     ),

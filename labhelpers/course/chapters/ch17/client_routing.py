@@ -1,9 +1,10 @@
-"""The ways from an application to the leader, side by side under one fault: how long a busy client waits on each, and
-what an idle connection gets when it is used again.
+"""Compares the routes from an application to the leader (libpq, HAProxy, PgBouncer) during one incident.
 
->>> freeze = client_routing.start(lab, "17-freeze")      # a client and an idle connection on each way
->>> freeze.write_again()                              # after the fault
->>> client_routing.compare(switchover, freeze)
+For each route, it measures how long a busy client waits, and what happens when an idle connection is used again::
+
+    freeze = client_routing.start(lab, "17-freeze")  # a client and an idle connection on each route
+    freeze.write_again()  # after the incident
+    client_routing.compare(switchover, freeze)
 """
 
 from __future__ import annotations
@@ -36,25 +37,31 @@ if TYPE_CHECKING:
     from labhelpers.recording.session import Session
 
 RATE = 10.0
-"""Commits a second of each client behind a proxy."""
-CALM_SECONDS = 3.0
-"""A client writes again once it has had nothing but acknowledged commits for so long."""
-WRITES_WITHIN_SECONDS = 60.0
-NOTICES_WITHIN_SECONDS = 30.0
+"""Commits per second of each client behind a proxy."""
+STABLE_SECONDS = 3.0
+"""A client counts as recovered once all its commits have been acknowledged for this long."""
+WRITES_TIMEOUT_SECONDS = 60.0
+HAPROXY_TIMEOUT_SECONDS = 30.0
 HANGS_SECONDS = 5.0
-"""An idle connection that has no answer after this time hangs."""
+"""An idle connection counts as hanging if it gets no answer within this time."""
 
 IdleState: TypeAlias = Literal["writes", "error", "hangs"]
 _STATES: dict[IdleState, LazyText] = {
-    "writes": LazyText("writes"), "error": LazyText("error"), "hangs": LazyText("hangs"),
-}  # fmt: skip
+    "writes": LazyText("writes"),
+    "error": LazyText("error"),
+    "hangs": LazyText("hangs"),
+}
 
 
 @dataclass(frozen=True, slots=True)
-class Way:
-    """``port`` on the backup server is the proxy's; None: libpq knows all databases and needs no proxy.
+class Route:
+    """One route from an application to the leader.
 
-    ``published``: medians in seconds of the public bench, by the incident here that is most like its own.
+    Attributes:
+        name: The identifier, which is also part of the names of the route's clients.
+        title: The label in tables.
+        port: The proxy's port on the backup server, or None if libpq is given all PostgreSQL nodes and needs no proxy.
+        published: The median outages of the public benchmark in seconds, by the most similar incident of this lab.
     """
 
     name: str
@@ -63,95 +70,139 @@ class Way:
     published: Mapping[str, float] = field(default_factory=dict)
 
 
-WAYS = (
-    Way("libpq", LazyText("libpq, three hosts"), published={SWITCHOVER: 1.2, "primary-frozen": 21.2}),
-    Way("haproxy", LazyText("HAProxy"), 5000),
-    Way(
+ROUTES = (
+    Route("libpq", LazyText("libpq, three hosts"), published={SWITCHOVER: 1.2, "primary-frozen": 21.2}),
+    Route("haproxy", LazyText("HAProxy"), 5000),
+    Route(
         "haproxy-closes",
         LazyText("HAProxy, closes sessions"),
         5001,
         published={SWITCHOVER: 6.2, "primary-frozen": 29.1},
     ),
-    Way("pgbouncer", LazyText("PgBouncer, then HAProxy"), 6432),
+    Route("pgbouncer", LazyText("PgBouncer, then HAProxy"), 6432),
 )
-"""The medians are those of https://github.com/jlluesma/patroni-routing-bench (135 runs, commit d743fa2): rows 01 and
-06, its ``switchover``, and its ``hard_kill`` beside the freeze, because in both the lease has to run out."""
+"""The routes that are compared.
+
+The medians come from https://github.com/jlluesma/patroni-routing-bench (135 runs, commit d743fa2), rows 01 and 06:
+its ``switchover``, and its ``hard_kill`` for the freeze, because in both cases the lease has to expire.
+"""
 
 
 class RoutingExperiment:
-    """One recording with a client on each way, and one idle connection on each. Create it with :func:`start`."""
+    """A recording with one busy client and one idle connection on each route. Create it with ``start``.
+
+    Args:
+        lab: The lab whose proxies are used.
+        session: The running recording, with a client on each route.
+        idle: The open idle connections, by route name.
+
+    Attributes:
+        answers: The result of the write over each idle connection, by route name. Empty until ``write_again`` has run.
+    """
 
     def __init__(self, lab: Lab, session: Session, idle: Mapping[str, Writer]) -> None:
         self.lab, self.session, self._idle = lab, session, idle
         self.answers: dict[str, Attempt] = {}
 
-    def client_of(self, way: Way) -> str:
-        """The name of the way's client in the recording. The first client is the ordinary one, which uses libpq."""
+    def client_of(self, route: Route) -> str:
+        """Return the name of a route's client in the recording.
+
+        Args:
+            route: One of ``ROUTES``.
+
+        Returns:
+            The name. For the route without a proxy it is that of the recording's first client, which uses libpq.
+        """
         clients = self.session.clients
-        return next((each.name for each in clients if each.name.startswith(f"{way.name}-at-")), clients[0].name)
+        return next((client.name for client in clients if client.name.startswith(f"{route.name}-at-")), clients[0].name)
 
     def write_again(self) -> Comparison:
-        """Wait until each client writes again, then write one row over each idle connection.
+        """Wait until every client commits again, then write one row over each idle connection and close it.
 
-        Returns what the idle connections got. Raises ``WaitTimeoutError``.
+        Returns:
+            A table with the result of each route's idle connection.
+
+        Raises:
+            WaitTimeoutError: A client does not commit again in time, or HAProxy does not route to the leader.
         """
         experiment.wait_for_writes(self.session)
-        wait_until(self._is_calm, what=tr("a commit on every way"), timeout=WRITES_WITHIN_SECONDS, every=0.5)
+        wait_until(self._all_clients_write, what=tr("a commit on every way"), timeout=WRITES_TIMEOUT_SECONDS, every=0.5)
         _wait_for_haproxy(self.lab)
         with ThreadPoolExecutor(len(self._idle)) as pool:
-            asked = {name: pool.submit(writer.attempt, 1) for name, writer in self._idle.items()}
-        self.answers = {name: answer for name, each in asked.items() if (answer := each.result()) is not None}
+            futures = {name: pool.submit(writer.attempt, 1) for name, writer in self._idle.items()}
+        self.answers = {name: answer for name, future in futures.items() if (answer := future.result()) is not None}
         self._drop_idle()
-        return Comparison([{tr("way"): str(way.title), tr("idle connection"): self._said(way)} for way in WAYS])
+        return Comparison(
+            [{tr("way"): str(route.title), tr("idle connection"): self._idle_result(route)} for route in ROUTES]
+        )
 
     def count(self, state: IdleState) -> int:
-        """How many of the idle connections ended like that."""
+        """Count the idle connections that had a given result in ``write_again``.
+
+        Args:
+            state: ``"writes"``, ``"error"`` or ``"hangs"``.
+
+        Returns:
+            The number of routes with that result.
+        """
         return sum(state_of(answer) == state for answer in self.answers.values())
 
     def stop(self) -> None:
-        """End the recording. May be called twice."""
+        """Close the idle connections and stop the recording. A second call is harmless."""
         self._drop_idle()
         self.session.stop()
 
-    def row(self, way: Way) -> dict[str, str]:
-        """The way's row of :func:`compare`."""
+    def row(self, route: Route) -> dict[str, str]:
+        """Return a route's row in the table of ``compare``.
+
+        Args:
+            route: One of ``ROUTES``.
+
+        Returns:
+            The text of each cell, by translated column title.
+        """
         fault = find_fault(self.session.recording)
-        outage = self.session.outage(client=self.client_of(way))
-        published = way.published.get(fault.what) if fault else None
+        outage = self.session.outage(client=self.client_of(route))
+        published = route.published.get(fault.what) if fault else None
         return {
             tr("incident"): title_of_fault(fault) if fault else NOTHING,
             tr("recording"): self.session.name,
-            tr("way"): str(way.title),
+            tr("way"): str(route.title),
             tr("no commit for"): (outage.waited_words if outage else None) or NOTHING,
-            tr("idle connection"): self._said(way),
+            tr("idle connection"): self._idle_result(route),
             tr("public bench"): NOTHING if published is None else seconds(published),
         }
 
-    def _said(self, way: Way) -> str:
-        answer = self.answers.get(way.name)
+    def _idle_result(self, route: Route) -> str:
+        answer = self.answers.get(route.name)
         return NOTHING if answer is None else str(_STATES[state_of(answer)])
 
     def _drop_idle(self) -> None:
         for writer in self._idle.values():
             writer.drop()
 
-    def _is_calm(self) -> bool:
+    def _all_clients_write(self) -> bool:
         self.session.check()
         recording = self.session.recording
-        for way in WAYS:
-            latest = [
-                each for each in recording.attempts_of(self.client_of(way))
-                if each.finished > recording.end - CALM_SECONDS
-            ]  # fmt: skip
-            if not latest or any(each.outcome != "acknowledged" for each in latest):
+        for route in ROUTES:
+            recent_attempts = [
+                attempt
+                for attempt in recording.attempts_of(self.client_of(route))
+                if attempt.finished > recording.end - STABLE_SECONDS
+            ]
+            if not recent_attempts or any(attempt.outcome != "acknowledged" for attempt in recent_attempts):
                 return False
         return True
 
 
 def set_up(lab: Lab) -> None:
-    """Install HAProxy and PgBouncer on the backup server, and wait until they lead to the leader.
+    """Install HAProxy and PgBouncer on the backup server, and wait until HAProxy routes to the leader.
 
-    Raises :class:`LabError`.
+    Args:
+        lab: A lab whose cluster has a leader.
+
+    Raises:
+        LabError: A command fails on the backup server, or HAProxy does not route to the leader in time.
     """
     node = lab.nodes[lab.topology.backup[0]]
     node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
@@ -166,29 +217,43 @@ def set_up(lab: Lab) -> None:
 
 
 def start(lab: Lab, name: str) -> RoutingExperiment:
-    """Open an idle connection on each way, then start a recording with a client on each.
+    """Open an idle connection on each route, then start a recording with a client on each route.
 
-    Raises :class:`LabError` without a connection, ``WaitTimeoutError`` while HAProxy does not know the leader,
-    and what ``experiment.start`` raises.
+    The errors of ``experiment.start`` are passed on.
+
+    Args:
+        lab: A lab on which ``set_up`` has run.
+        name: The recording's name, such as ``"17-freeze"``.
+
+    Returns:
+        The running experiment.
+
+    Raises:
+        LabError: An idle connection cannot be opened.
+        WaitTimeoutError: HAProxy does not route to the leader in time.
     """
     _wait_for_haproxy(lab)
     proxy = lab.topology.backup[0]
     idle: dict[str, Writer] = {}
     specs = []
     with ExitStack() as on_failure:
-        for way in WAYS:
-            through = (proxy, way.port) if way.port else None
-            client = Client(lab, name=f"idle-{way.name}", statement_timeout_seconds=HANGS_SECONDS, proxy=through)
-            idle[way.name] = Writer(client.settings, lambda attempt: None, threading.Event())
-            on_failure.callback(idle[way.name].drop)
-            if through:
-                specs.append(ClientSpec(name=f"{way.name}-at", rate=RATE, proxy=through))
+        for route in ROUTES:
+            endpoint = (proxy, route.port) if route.port else None
+            client = Client(lab, name=f"idle-{route.name}", statement_timeout_seconds=HANGS_SECONDS, proxy=endpoint)
+            idle[route.name] = Writer(client.settings, lambda attempt: None, threading.Event())
+            on_failure.callback(idle[route.name].drop)
+            if endpoint:
+                specs.append(ClientSpec(name=f"{route.name}-at", rate=RATE, proxy=endpoint))
             try:
-                idle[way.name].connect()
+                idle[route.name].connect()
             except psycopg.Error as error:
                 reason = " ".join(str(error).split())
                 raise LabError(
-                    tr("{way}: no connection ({reason}). Find out why: %check 17.haproxy", way=way.title, reason=reason)
+                    tr(
+                        "{way}: no connection ({reason}). Find out why: %check 17.haproxy",
+                        way=route.title,
+                        reason=reason,
+                    )
                 ) from error
         session = experiment.start(lab, name, others=specs)
         on_failure.pop_all()
@@ -196,24 +261,41 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
 
 
 def _wait_for_haproxy(lab: Lab) -> None:
-    """Wait until HAProxy has noticed who leads. Before that, it also opens connections to the former leader."""
-    what = tr("HAProxy to lead to the leader only (%check 17.haproxy)")
-    wait_until(lambda: haproxy.run(lab).passed, what=what, timeout=NOTICES_WITHIN_SECONDS, every=1.0)
+    """Wait until HAProxy routes only to the leader. Until then, it also connects to the former leader."""
+    description = tr("HAProxy to lead to the leader only (%check 17.haproxy)")
+    wait_until(lambda: haproxy.run(lab).passed, what=description, timeout=HAPROXY_TIMEOUT_SECONDS, every=1.0)
 
 
 def state_of(answer: Attempt) -> IdleState:
-    """What an idle connection did when it was used again."""
+    """Classify the result of using an idle connection again.
+
+    Args:
+        answer: The attempt to write over the connection.
+
+    Returns:
+        ``"writes"`` if the commit was acknowledged, ``"hangs"`` if the attempt failed after ``HANGS_SECONDS`` or more,
+        and ``"error"`` if it failed sooner.
+    """
     if answer.outcome == "acknowledged":
         return "writes"
     return "hangs" if answer.seconds >= HANGS_SECONDS else "error"
 
 
-def compare(*trials: RoutingExperiment) -> Comparison:
-    """One row for each fault and way: the client's outage, what the idle connection got, and the public bench's median
-    where it has one. An empty column is left out. Raises :class:`UsageError`."""
-    if not trials:
+def compare(*experiments: RoutingExperiment) -> Comparison:
+    """Tabulate the client's outage, the idle connection's result and the public benchmark's median, if any.
+
+    Args:
+        *experiments: The experiments to compare, each with one incident.
+
+    Returns:
+        A table with one row for each experiment and route. Empty columns are omitted.
+
+    Raises:
+        UsageError: No experiment was given.
+    """
+    if not experiments:
         raise nothing_to_compare("client_routing.compare(switchover, freeze)")
-    table = pd.DataFrame([trial.row(way) for trial in trials for way in WAYS])
-    if table[tr("incident")].nunique() == len(trials):
+    table = pd.DataFrame([run.row(route) for run in experiments for route in ROUTES])
+    if table[tr("incident")].nunique() == len(experiments):
         table = table.drop(columns=tr("recording"))
     return Comparison(table[[column for column in table.columns if any(table[column] != NOTHING)]])

@@ -1,4 +1,4 @@
-"""Chapter 23: none of the faults that a green list hides is in the cluster."""
+"""Declares chapter 23, on monitoring and alerting: it checks for faults that leave every member looking healthy."""
 
 from __future__ import annotations
 
@@ -26,6 +26,7 @@ _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_m
 
 @check("23.candidates", title=LazyText("Every member may become leader"))
 def candidates(lab: Lab) -> Iterator[Finding]:
+    """Check that no member has a tag that excludes it from failover."""
     for member in lab.patroni.cluster().members:
         if not member.may_lead:
             yield Finding(
@@ -41,6 +42,7 @@ def candidates(lab: Lab) -> Iterator[Finding]:
 
 @check("23.replay", title=LazyText("No replica delays its replay"))
 def replay(lab: Lab) -> Iterator[Finding]:
+    """Check that ``recovery_min_apply_delay`` is 0 on every PostgreSQL node."""
     for node, delay in selected(lab, lab.topology.postgres, _DELAY):
         yield Finding(
             "replay-delayed",

@@ -1,4 +1,4 @@
-"""Chapter 24: each logical slot would survive a change of leader."""
+"""Declares chapter 24, on logical slot failover: each logical slot must survive a change of leader."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ _OFF = (
 
 @check("24.slots", title=LazyText("Each logical slot is copied to the replicas"))
 def slots(lab: Lab) -> Iterator[Finding]:
+    """Check that each logical slot is a permanent or a failover slot, and that the replicas copy failover slots."""
     leader, permanent = leader_or_first(lab), lab.patroni.config().get("slots") or {}
     for _, slot in selected(lab, [leader], f"{_LOGICAL} and not failover"):
         if slot not in permanent:
@@ -58,10 +59,11 @@ def slots(lab: Lab) -> Iterator[Finding]:
             )
 
 
-def _logical_slot(failover: str, copying: str) -> tuple[Script, ...]:
-    """The slot of a consumer that reads now and then."""
+def _logical_slot(failover: str, sync_value: str) -> tuple[Script, ...]:
+    """Return the scripts that create the logical slot of a consumer that reads only occasionally."""
     return (
-        edit_config("postgresql.parameters.wal_level=logical", "'ignore_slots=[{name: parcels}]'", *_copying(copying)),
+        edit_config("postgresql.parameters.wal_level=logical", "'ignore_slots=[{name: parcels}]'",
+                    *_slot_sync_settings(sync_value)),
         Script("leader", """\
 patronictl show-config | grep 'all replicator' || patronictl show-config |
   sed '/pg_hba:/a\\  - host all replicator samenet scram-sha-256' | patronictl edit-config --replace - --force
@@ -75,7 +77,7 @@ patronictl show-config | grep 'all replicator' || patronictl show-config |
     )  # fmt: skip
 
 
-def _copying(value: str) -> list[str]:
+def _slot_sync_settings(value: str) -> list[str]:
     return [f"postgresql.parameters.{name}={value}" for name in ("sync_replication_slots", "hot_standby_feedback")]
 
 
@@ -96,24 +98,26 @@ SLOT_NOT_COPIED = RepairableFault(
     cause="configuration",
     draws={"off": ("off", "false", "null")},
     wrong=_logical_slot("true", "$off"),
-    repair=(edit_config(*_copying("on")),),
+    repair=(edit_config(*_slot_sync_settings("on")),),
 )
 
 
-def _each_has_the_slot(lab: Lab) -> None:
+def _wait_for_slot_copies(lab: Lab) -> None:
     leader, title = lab.patroni.wait_for_leader(), str(SLOT_COPIES.title)
     replicas = lab.topology.replicas(leader)
-    # A copy lasts only once the consumer has read past the place where the replica began it.
-    read = "select pg_log_standby_snapshot(), count(*) from pg_logical_slot_get_changes('parcels', null, null)"
-    copy = "select 1 from pg_replication_slots where slot_name = 'parcels' and synced and not temporary"
+    # A copy becomes persistent only once the consumer has read past the position at which the replica created it.
+    consume_sql = "select pg_log_standby_snapshot(), count(*) from pg_logical_slot_get_changes('parcels', null, null)"
+    copy_sql = "select 1 from pg_replication_slots where slot_name = 'parcels' and synced and not temporary"
 
     def copied() -> bool:
-        return any(selected(lab, [leader], read)) and len(list(selected(lab, replicas, copy))) == len(replicas)
+        return any(selected(lab, [leader], consume_sql)) and len(list(selected(lab, replicas, copy_sql))) == len(
+            replicas
+        )
 
     wait_until(copied, what=title, timeout=WELL_SECONDS, every=2.0)
 
 
-SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _each_has_the_slot)
+SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)
 
 CHAPTER = ChapterSpec(
     "24",

@@ -1,6 +1,7 @@
-"""The features of the kernel that the lab uses, and what each missing one costs.
+"""Lists the kernel features that the lab uses, and the incidents that fail without each of them.
 
-``try-kernel.sh`` tries them: neither the system's name nor the kernel's version tells. Standard library only.
+``try-kernel.sh`` tests the features, because neither the system's name nor the kernel's version shows whether they
+work. This module needs only Python's standard library.
 """
 
 from __future__ import annotations
@@ -10,12 +11,18 @@ from dataclasses import dataclass
 from pathlib import Path
 
 TRY = Path(__file__).with_name("try-kernel.sh")
-"""Run as root, with ``STATE``."""
+"""The script that tests the features. It must run as root, with ``STATE`` in its environment."""
 
 
 @dataclass(frozen=True, slots=True)
 class Feature:
-    """``remedy``: the command that may bring it. ``incidents``: those that need it; none named: the whole lab does."""
+    """A kernel feature that the lab uses.
+
+    Attributes:
+        title: Its name in messages.
+        remedy: The command that may enable it.
+        incidents: The incidents that need it; empty if the whole lab does.
+    """
 
     title: str
     remedy: str
@@ -38,11 +45,18 @@ FEATURES = {
     ),
     "slow-link": Feature("tc tbf", "sudo modprobe sch_tbf", ("replica-slow-link",)),
 }  # fmt: skip
-"""By the names that ``try-kernel.sh`` prints."""
+"""The features, by the names that ``try-kernel.sh`` prints."""
 
 
-def missing(said: str) -> Iterator[tuple[Feature, str]]:
-    """The features that ``try-kernel.sh`` did not find, each with what the kernel or the tool said."""
-    for line in said.splitlines():
+def missing(output: str) -> Iterator[tuple[Feature, str]]:
+    """Parse the output of ``try-kernel.sh``.
+
+    Args:
+        output: One line for each missing feature: its name, a tab, and the reason.
+
+    Yields:
+        Each missing feature, with the error message of the kernel or the tool.
+    """
+    for line in output.splitlines():
         name, _, reason = line.partition("\t")
         yield FEATURES[name], reason

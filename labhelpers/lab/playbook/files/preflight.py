@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Checks whether anything on this machine conflicts with the lab, and says what to do. It changes nothing; exit status
-1 means that the lab can't be built.
+"""Checks whether anything on this machine conflicts with the lab, and prints the remedy.
+
+It changes nothing; exit status 1 means that the lab can't be built.
 
 Reads the lab's settings from the environment (lab.env). Standard library only: Debian's own Ansible runs it too.
 With ``firewall open``, it prints the rules that the lab needs in other programs' chains, for ``nft -f``; with
@@ -26,16 +27,16 @@ from labhelpers.common.i18n import tr
 from labhelpers.lab.playbook.files import kernel
 
 IMAGE_MEGABYTES = 1100
-"""For the image, if this machine has none yet."""
+"""The disk space for the image, if this machine has none yet."""
 
 COURSE_MEGABYTES = 3900
-"""For seven nodes through the whole course and some saves: see the README's requirements."""
+"""The disk space for seven nodes through the whole course, and some snapshots: see the README's requirements."""
 
 SNAPSHOT_MEGABYTES = 850
-"""For a save of a cluster with some data; small ones take 350."""
+"""The disk space for a snapshot of a cluster with some data; small ones take 350."""
 
 FURTHER_LAB_MEGABYTES = 300
-"""For a second lab, such as the one that chapter 02 builds: new nodes are nearly empty."""
+"""The disk space for a second lab, such as the one that chapter 02 builds: new nodes are nearly empty."""
 
 NETWORK_DEVICES = Path("/sys/class/net")
 
@@ -47,6 +48,7 @@ WIDE = 16
 
 
 def connected_networks() -> list[tuple[str, ipaddress.IPv4Network]]:
+    """Return each IPv4 network that this machine has an address in, as (interface, network)."""
     listing = subprocess.run(["ip", "-json", "-4", "addr"], capture_output=True, text=True, check=True).stdout
     return [
         (link["ifname"], ipaddress.IPv4Network(f"{address['local']}/{address['prefixlen']}", strict=False))
@@ -56,7 +58,15 @@ def connected_networks() -> list[tuple[str, ipaddress.IPv4Network]]:
 
 
 def megabytes_needed(state: Path, lab: str) -> int:
-    """The disk space needed to build ``lab``; 0 if it already exists."""
+    """Estimate the disk space needed to build a lab.
+
+    Args:
+        state: The workshop's state directory.
+        lab: The lab's name.
+
+    Returns:
+        Megabytes, including the image if there is none yet; 0 if the lab already exists.
+    """
     labs = {description.parent.name for description in state.glob("labs/*/lab.json")}
     if lab in labs:
         return 0
@@ -65,17 +75,39 @@ def megabytes_needed(state: Path, lab: str) -> int:
 
 
 def megabytes_free(state: Path) -> int:
-    """The free disk space for the lab's files."""
+    """Measure the free disk space for the lab's files.
+
+    Args:
+        state: The workshop's state directory, which need not exist.
+
+    Returns:
+        Megabytes free on its file system.
+    """
     return shutil.disk_usage(existing(state)).free // 1_000_000
 
 
 def existing(path: Path) -> Path:
-    """The path, or the nearest directory above it that exists."""
-    return next(each for each in (path, *path.parents) if each.exists())
+    """Find the nearest existing part of a path.
+
+    Args:
+        path: A path that need not exist.
+
+    Returns:
+        The path itself, or its nearest ancestor that exists.
+    """
+    return next(candidate for candidate in (path, *path.parents) if candidate.exists())
 
 
 def other_lab(env: dict[str, str], devices: Path = NETWORK_DEVICES) -> str | None:
-    """The other lab that uses this one's network: two names may lead to the same network."""
+    """Find another lab that uses this lab's network: two names may lead to the same network.
+
+    Args:
+        env: The lab's settings (lab.env).
+        devices: The directory that lists this machine's network devices.
+
+    Returns:
+        The other lab's name, or None.
+    """
     alias = devices / env["BRIDGE"] / "ifalias"
     mark = alias.read_text().strip() if alias.exists() else ""
     if mark.startswith(MARK) and mark != MARK + env["LAB"]:
@@ -87,7 +119,14 @@ def other_lab(env: dict[str, str], devices: Path = NETWORK_DEVICES) -> str | Non
 
 
 def network_of(description: Path) -> str | None:
-    """The lab's network; None if its file is damaged, which the next `up` of that lab repairs."""
+    """Read a lab's network from its ``lab.json``.
+
+    Args:
+        description: The path of that file.
+
+    Returns:
+        The network's first three numbers, or None if the file is damaged; the lab's next ``up`` repairs it.
+    """
     try:
         return str(json.loads(description.read_bytes())["network"])
     except (OSError, ValueError, TypeError, LookupError, RecursionError):
@@ -98,39 +137,65 @@ LIST_RULES = ("nft", "-j", "list", "ruleset")
 
 
 def ruleset() -> list[dict[str, dict[str, Any]]]:
-    """The nftables rules of this machine; empty if nft is not installed. Needs root."""
+    """Return the nftables ruleset of this machine; empty if nft is not installed. This needs root."""
     if not shutil.which("nft"):
         return []
     return rules_in(subprocess.run(LIST_RULES, capture_output=True, text=True, check=False).stdout)
 
 
 def rules_in(listing: str) -> list[dict[str, dict[str, Any]]]:
+    """Parse an nftables ruleset.
+
+    Args:
+        listing: The output of ``nft -j list ruleset``; may be empty.
+
+    Returns:
+        Its items, such as tables, chains and rules.
+    """
     items: list[dict[str, dict[str, Any]]] = json.loads(listing)["nftables"] if listing else []
     return items
 
 
 def dropping_chains(items: list[dict[str, dict[str, Any]]], lab: str) -> list[tuple[str, str, str]]:
-    """Other programs' chains that drop packets by default and lack the lab's rules: family, table, name.
+    """Find other programs' forward chains that drop packets by default and lack the lab's rules.
 
     Traffic between nodes passes them too, although it stays on one bridge (br_netfilter). A chain of the lab's own that
     accepts it would not help, because each chain decides separately. ``FORWARD`` of ``ip filter`` is iptables'.
+
+    Args:
+        items: The nftables ruleset.
+        lab: The lab's name, which marks its rules.
+
+    Returns:
+        The family, table and name of each chain.
     """
-    kept = {(rule["family"], rule["table"], rule["chain"]) for rule in _ours(items, lab)}
+    open_chains = {(rule["family"], rule["table"], rule["chain"]) for rule in _lab_rules(items, lab)}
     return [
         place
         for chain in (item["chain"] for item in items if "chain" in item)
-        if chain.get("hook") == "forward" and chain.get("policy") == "drop" and chain["family"] in ("ip", "inet")
-        and (place := (chain["family"], chain["table"], chain["name"])) not in kept
+        if chain.get("hook") == "forward"
+        and chain.get("policy") == "drop"
+        and chain["family"] in ("ip", "inet")
+        and (place := (chain["family"], chain["table"], chain["name"])) not in open_chains
         and not (place == ("ip", "filter", "FORWARD") and shutil.which("iptables"))
-    ]  # fmt: skip
+    ]
 
 
-def _ours(items: list[dict[str, dict[str, Any]]], lab: str) -> list[dict[str, Any]]:
+def _lab_rules(items: list[dict[str, dict[str, Any]]], lab: str) -> list[dict[str, Any]]:
     return [item["rule"] for item in items if item.get("rule", {}).get("comment") == MARK + lab]
 
 
 def accept_rules(place: tuple[str, str, str], bridge: str, lab: str) -> list[list[str]]:
-    """The commands that let packets from and to the lab's bridge through a chain."""
+    """Return the commands that let packets from and to the lab's bridge through a chain.
+
+    Args:
+        place: The chain's family, table and name.
+        bridge: The name of the lab's bridge.
+        lab: The lab's name, which marks the rules.
+
+    Returns:
+        Two ``nft`` command lines, one for each direction.
+    """
     comment = f'"{MARK}{lab}"'
     return [
         ["nft", "insert", "rule", *place, side, bridge, "accept", "comment", comment] for side in ("iifname", "oifname")
@@ -138,32 +203,47 @@ def accept_rules(place: tuple[str, str, str], bridge: str, lab: str) -> list[lis
 
 
 def shut(env: dict[str, str]) -> list[str]:
-    """The chains that would separate the nodes and to which the lab can't add rules, such as firewalld's."""
-    found = []
+    """Find the chains that would separate the nodes and to which the lab can't add rules, such as firewalld's.
+
+    Args:
+        env: The lab's settings (lab.env).
+
+    Returns:
+        One message for each chain, with the rules to add by hand.
+    """
+    messages = []
     for place in dropping_chains(ruleset(), env["LAB"]):
         first, second = accept_rules(place, env["BRIDGE"], env["LAB"])
-        tried = subprocess.run([first[0], "--check", *first[1:]], capture_output=True, text=True, check=False)
-        if tried.returncode:
-            where, rules = " ".join(place), " ; ".join(" ".join(rule[6:]) for rule in (first, second))
-            found.append(
+        dry_run = subprocess.run([first[0], "--check", *first[1:]], capture_output=True, text=True, check=False)
+        if dry_run.returncode:
+            chain, rules = " ".join(place), " ; ".join(" ".join(rule[6:]) for rule in (first, second))
+            messages.append(
                 tr(
                     "the firewall's chain {where} drops the traffic between the nodes, and the lab can't add a "
                     "rule to it ({reason}). Add these two rules there yourself: {rules}",
-                    where=where,
-                    reason=tried.stderr.strip().splitlines()[0],
+                    where=chain,
+                    reason=dry_run.stderr.strip().splitlines()[0],
                     rules=rules,
                 )
             )
-    return found
+    return messages
 
 
 def problems(env: dict[str, str]) -> list[str]:
+    """Check this machine's networks, containers, kernel, firewall and disk space.
+
+    Args:
+        env: The lab's settings (lab.env).
+
+    Returns:
+        One message, with its remedy, for each reason why the lab can't be built.
+    """
     lab, bridge = env["LAB"], env["BRIDGE"]
     subnet = ipaddress.IPv4Network(f"{env['NETWORK']}.0/24")
-    found = []
+    messages = []
     other = other_lab(env)
     if other is not None:
-        found.append(
+        messages.append(
             tr(
                 "the lab {other} already uses the network {subnet}, which the lab {lab} would use too; choose "
                 "another name to get another network: --lab NAME",
@@ -174,7 +254,7 @@ def problems(env: dict[str, str]) -> list[str]:
         )
     for interface, network in connected_networks():
         if interface != bridge and network.overlaps(subnet) and network.prefixlen >= WIDE:
-            found.append(
+            messages.append(
                 tr(
                     "the interface {interface} already has {network}, which the lab {lab} would use; choose "
                     "another name to get another network: --lab NAME",
@@ -184,7 +264,7 @@ def problems(env: dict[str, str]) -> list[str]:
                 )
             )
         if interface == bridge and f"{env['NETWORK']}.0/24" != str(network):
-            found.append(
+            messages.append(
                 tr(
                     "the bridge {bridge} exists with {network}, not {subnet}; choose another name to get another "
                     "bridge: --lab NAME",
@@ -196,7 +276,7 @@ def problems(env: dict[str, str]) -> list[str]:
     for node in env["NODES"].split():
         config = Path(env["LXC_PATH"]) / node / "config"
         if config.exists() and f"lxc.group = workshop-{lab}\n" not in config.read_text():
-            found.append(
+            messages.append(
                 tr(
                     "there is a container {node} in {lxc_path} that is not the workshop's; it stays as it is. Use "
                     "another lab: --lab NAME",
@@ -204,10 +284,10 @@ def problems(env: dict[str, str]) -> list[str]:
                     lxc_path=env["LXC_PATH"],
                 )
             )
-    tried = subprocess.run([kernel.TRY], env=env, capture_output=True, text=True, check=False).stdout
-    for feature, reason in kernel.missing(tried):
+    kernel_output = subprocess.run([kernel.TRY], env=env, capture_output=True, text=True, check=False).stdout
+    for feature, reason in kernel.missing(kernel_output):
         if not feature.incidents:
-            found.append(
+            messages.append(
                 tr(
                     "the kernel lacks {feature}, and no lab runs without it ({reason}); try: {remedy}",
                     feature=feature.title,
@@ -215,11 +295,11 @@ def problems(env: dict[str, str]) -> list[str]:
                     remedy=feature.remedy,
                 )
             )
-    found += shut(env)
+    messages += shut(env)
     state = Path(env["STATE"])
     free, needed = megabytes_free(state), megabytes_needed(state, lab)
     if free < needed:
-        found.append(
+        messages.append(
             tr(
                 "{directory} has {free} MB free and the lab needs {needed} MB; free some room, then try again",
                 directory=existing(state),
@@ -227,19 +307,36 @@ def problems(env: dict[str, str]) -> list[str]:
                 needed=needed,
             )
         )
-    return found
+    return messages
 
 
 def opening(items: list[dict[str, dict[str, Any]]], bridge: str, lab: str) -> list[str]:
-    """The commands that let the lab's packets through the chains that drop them."""
+    """Return the commands that let the lab's packets through the chains that drop them.
+
+    Args:
+        items: The nftables ruleset.
+        bridge: The name of the lab's bridge.
+        lab: The lab's name, which marks the rules.
+
+    Returns:
+        Lines for ``nft -f``.
+    """
     return [" ".join(rule[1:]) for place in dropping_chains(items, lab) for rule in accept_rules(place, bridge, lab)]
 
 
 def closing(items: list[dict[str, dict[str, Any]]], lab: str) -> list[str]:
-    """The commands that remove those rules."""
+    """Return the commands that remove the lab's rules from other programs' chains.
+
+    Args:
+        items: The nftables ruleset.
+        lab: The lab's name, which marks its rules.
+
+    Returns:
+        Lines for ``nft -f``.
+    """
     return [
         f"delete rule {rule['family']} {rule['table']} {rule['chain']} handle {rule['handle']}"
-        for rule in _ours(items, lab)
+        for rule in _lab_rules(items, lab)
     ]
 
 
@@ -250,7 +347,7 @@ if __name__ == "__main__":
     if sys.argv[1:] == ["firewall", "close"]:
         print(*closing(ruleset(), os.environ["LAB"]), sep="\n")
         sys.exit()
-    wrong = problems(dict(os.environ))
-    for sentence in wrong:
+    conflicts = problems(dict(os.environ))
+    for sentence in conflicts:
         print(sentence, file=sys.stderr)
-    sys.exit(1 if wrong else 0)
+    sys.exit(1 if conflicts else 0)

@@ -1,5 +1,7 @@
-"""The entry point of the program that root runs.   python -m labhelpers.lifecycle.snapshots.disks VERB <
-document.json"""
+"""The entry point of the helper program that works on the nodes' disks as root.
+
+python -m labhelpers.lifecycle.snapshots.disks VERB < document.json
+"""
 
 from __future__ import annotations
 
@@ -26,6 +28,7 @@ VERBS: dict[str, Callable[[Any], object]] = {
 
 
 def main() -> None:
+    """Run the verb in ``sys.argv`` on the JSON document from stdin, under the lock, and print the result as JSON."""
     document = json.load(sys.stdin)
     try:
         # A command that was killed may have left this program running.
@@ -39,8 +42,8 @@ def main() -> None:
                 reason=error.strerror,
             )
         )
-    except (LabError, OSError) as problem:
-        sys.exit(str(problem))
+    except (LabError, OSError) as error:
+        sys.exit(str(error))
 
 
 if __name__ == "__main__":

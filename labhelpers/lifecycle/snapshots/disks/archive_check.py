@@ -1,7 +1,7 @@
-"""Checks an unpacked save from somebody else. The files on the disk are checked, not the tar, which two programs may
-read differently.
+"""Checks the unpacked files of an imported snapshot, which is not trusted.
 
-Until then they are in a directory that no other user of this machine can enter.
+The files on the disk are checked, not the tar, which two programs may read differently. Until they pass, they are in a
+directory that no other user of this machine can enter.
 """
 
 from __future__ import annotations
@@ -17,52 +17,68 @@ from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_
 from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT, is_redirect
 from labhelpers.lifecycle.snapshots.errors import DiskError
 
-OF_A_NODE = ("user.", "system.posix_acl_", "security.capability")
+NODE_ATTRIBUTE_PREFIXES = ("user.", "system.posix_acl_", "security.capability")
 """The prefixes of the extended attributes that a node's files may have."""
 
-OF_THE_OVERLAY = frozenset(f"trusted.overlay.{name}" for name in ("origin", "impure", "uuid"))
-"""The overlay's notes for itself, besides :data:`.overlay.OPAQUE` and :data:`.overlay.REDIRECT`. Others, such as
-``metacopy``, it only writes with options that a lab does not use, and then shows another file's data."""
+OVERLAY_ATTRIBUTES = frozenset(f"trusted.overlay.{name}" for name in ("origin", "impure", "uuid"))
+"""The overlay's own attributes that are allowed, besides ``OPAQUE`` and ``REDIRECT``.
+
+The overlay writes others, such as ``metacopy``, only with options that a lab does not use, and then shows another
+file's data.
+"""
 
 REVISION_WITH_ROOT = 3
-"""The revision of capabilities that apply to one container's root only. Older ones apply to every root, including this
-machine's (https://man7.org/linux/man-pages/man7/capabilities.7.html, "File capability versioning")."""
+"""The revision of capabilities that apply to one container's root only.
+
+Older ones apply to every root, including this machine's (https://man7.org/linux/man-pages/man7/capabilities.7.html,
+"File capability versioning").
+"""
 
 
 def judge(document: dict[str, Any]) -> dict[str, Any]:
-    """Raises :class:`DiskError` if ``saves/PART`` contains anything but files of ``nodes`` in ``layers``, owned by
-    users from ``base`` on."""
+    """Check that an unpacked archive contains only layers of nodes, with files that the nodes' users own.
+
+    Args:
+        document: ``lab_dir``; ``part``, the directory's name in ``saves``; the allowed ``layers`` and ``nodes``;
+            ``base``, the first id of the nodes' users.
+
+    Returns:
+        An empty dict.
+
+    Raises:
+        DiskError: A file is not allowed; the message names it and the reason.
+    """
     part = Path(document["lab_dir"]) / "saves" / document["part"]
-    names: Counter[int] = Counter()
-    linked: dict[int, tuple[str, int]] = {}
+    name_counts: Counter[int] = Counter()
+    hard_links: dict[int, tuple[str, int]] = {}
     for parent, folders, files in os.walk(part):
         for path in (Path(parent, name) for name in (*folders, *files)):
-            name, about = str(path.relative_to(part)), path.lstat()
-            why = _why_not(path, Path(name).parts, about, document)
-            if why:
-                raise DiskError(f"{name}: {why}")
-            if about.st_nlink > 1 and not stat.S_ISDIR(about.st_mode):
-                names[about.st_ino] += 1
-                linked[about.st_ino] = (name, about.st_nlink)
-    for inode, (name, links) in linked.items():
-        if names[inode] != links:
+            name, status = str(path.relative_to(part)), path.lstat()
+            reason = _why_not(path, Path(name).parts, status, document)
+            if reason:
+                raise DiskError(f"{name}: {reason}")
+            if status.st_nlink > 1 and not stat.S_ISDIR(status.st_mode):
+                name_counts[status.st_ino] += 1
+                hard_links[status.st_ino] = (name, status.st_nlink)
+    for inode, (name, links) in hard_links.items():
+        if name_counts[inode] != links:
             raise DiskError(f"{name}: " + tr("a link that leads out of the snapshot"))
     return {}
 
 
-def _why_not(path: Path, parts: tuple[str, ...], about: os.stat_result, wanted: dict[str, Any]) -> str | None:
-    allowed = (("save.json", "layers"), wanted["layers"], wanted["nodes"])
+def _why_not(path: Path, parts: tuple[str, ...], status: os.stat_result, document: dict[str, Any]) -> str | None:
+    allowed = (("save.json", "layers"), document["layers"], document["nodes"])
     if len(parts) <= len(allowed) and parts[-1] not in allowed[len(parts) - 1]:
         return tr("outside the snapshot's layers")
-    if len(parts) <= len(allowed) and parts != ("save.json",) and not stat.S_ISDIR(about.st_mode):
+    if len(parts) <= len(allowed) and parts != ("save.json",) and not stat.S_ISDIR(status.st_mode):
         return tr("not a directory")
-    if stat.S_ISBLK(about.st_mode) or (stat.S_ISCHR(about.st_mode) and about.st_rdev != 0):
+    if stat.S_ISBLK(status.st_mode) or (stat.S_ISCHR(status.st_mode) and status.st_rdev != 0):
         return tr("a device")
-    base = wanted["base"]
-    of_a_node = all(_is_of(number, base) for number in (about.st_uid, about.st_gid))
+    base = document["base"]
+    is_owned_by_node = all(_is_node_id(number, base) for number in (status.st_uid, status.st_gid))
     # The overlay's own marks belong to root; an empty file is harmless.
-    if not of_a_node and len(parts) >= len(allowed) and not stat.S_ISCHR(about.st_mode):
-        owner = f"{about.st_uid}:{about.st_gid}"
+    if not is_owned_by_node and len(parts) >= len(allowed) and not stat.S_ISCHR(status.st_mode):
+        owner = f"{status.st_uid}:{status.st_gid}"
         return tr("owned by {owner}, which is not a user of a node", owner=owner)
     for attribute in os.listxattr(path, follow_symlinks=False):
         if not _is_harmless(attribute, os.getxattr(path, attribute, follow_symlinks=False), base):
@@ -70,7 +86,7 @@ def _why_not(path: Path, parts: tuple[str, ...], about: os.stat_result, wanted: 
     return None
 
 
-def _is_of(number: int, base: int) -> bool:
+def _is_node_id(number: int, base: int) -> bool:
     return bool(base <= number < base + ID_RANGE)
 
 
@@ -82,4 +98,4 @@ def _is_harmless(name: str, value: bytes, base: int) -> bool:
         return value == b"y"
     if name == REDIRECT:
         return is_redirect(value)
-    return name in OF_THE_OVERLAY or name.startswith(OF_A_NODE)
+    return name in OVERLAY_ATTRIBUTES or name.startswith(NODE_ATTRIBUTE_PREFIXES)

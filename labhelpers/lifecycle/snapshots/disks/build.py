@@ -23,7 +23,20 @@ HOST_KEY = "etc/ssh/ssh_host_ed25519_key"
 
 
 class Order(TypedDict):
-    """The generation to build, from the save ``name``."""
+    """The description of the generation to build.
+
+    Attributes:
+        lab_dir: The lab's directory.
+        generation: The new generation's id.
+        name: The name of the snapshot at which it begins.
+        layers: That snapshot's layers, the uppermost first.
+        secrets: That snapshot's secrets, by name.
+        image_root: The root directory of the image below the layers.
+        id_base: The id of the nodes' root user on this machine.
+        nodes: The address of each node, by name.
+        merge: Whether to merge all layers into one.
+        new_layers: For the layer of a new snapshot, the id of the generation whose disks become that layer.
+    """
 
     lab_dir: str
     generation: str
@@ -33,21 +46,29 @@ class Order(TypedDict):
     image_root: str
     id_base: int
     nodes: dict[str, str]
-    """The address of each."""
     merge: bool
-    """Whether to make one layer of all."""
     new_layers: dict[str, str]
-    """For the layer of a new save, the generation whose disks it is."""
 
 
 def build(order: Order) -> dict[str, Any]:
-    """Give each node an empty disk above the layers. Raises :class:`DiskError` and ``OSError``."""
+    """Give each node an empty disk above the layers.
+
+    Args:
+        order: The generation to build.
+
+    Returns:
+        An empty dict.
+
+    Raises:
+        DiskError: The record or a host key is damaged, a layer is missing, or hard links could not be copied.
+        OSError: A file could not be read or written.
+    """
     lab = Path(order["lab_dir"])
     generation, disks = lab / "generations" / order["generation"], lab / "saves" / "disks" / order["generation"]
     os.umask(0o022)
     (lab / "saves" / "layers").mkdir(exist_ok=True)
-    for layer, saved in order["new_layers"].items():
-        (lab / "saves" / "layers" / layer).symlink_to(f"../disks/{saved}")
+    for layer, saved_generation in order["new_layers"].items():
+        (lab / "saves" / "layers" / layer).symlink_to(f"../disks/{saved_generation}")
     layers = _checked_layers(order)
     _take_over_keys(order, layers, generation / "keys")
     for node in order["nodes"]:
@@ -58,8 +79,8 @@ def build(order: Order) -> dict[str, Any]:
         for name, (content, mode) in _own_files(order, node, [layer / node for layer in layers]).items():
             _write_own_file(order, upper, name, content, mode)
         _give_to_node(order, upper, 0o755)
-    listed = [*(_merged(order, layers) if order["merge"] else layers), order["image_root"]]
-    write_text(generation / "layers", "".join(f"{layer}\n" for layer in listed))
+    lower_directories = [*(_merged(order, layers) if order["merge"] else layers), order["image_root"]]
+    write_text(generation / "layers", "".join(f"{layer}\n" for layer in lower_directories))
     owner = lab.stat()  # root may be working on a person's lab
     for path in (generation, *generation.rglob("*")):
         os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)
@@ -84,20 +105,23 @@ def _checked_layers(order: Order) -> list[Path]:
 
 
 def _merged(order: Order, layers: list[Path]) -> list[Path]:
-    """One layer that shows the same. If a node has made too deep directories for that, they stay as they are."""
-    into = layers[0].with_name(order["generation"])
-    into.mkdir()
+    """Return one layer with the same content, or the given layers if a node's directories are too deep to merge."""
+    target = layers[0].with_name(order["generation"])
+    target.mkdir()
     try:
         for node in order["nodes"]:
-            merge([layer / node for layer in layers], Path(order["image_root"]), into / node)
+            merge([layer / node for layer in layers], Path(order["image_root"]), target / node)
     except (OSError, RecursionError):
         return layers
-    return [into]
+    return [target]
 
 
 def _own_files(order: Order, node: str, layers: list[Path]) -> dict[str, tuple[bytes, int]]:
-    """Files this node needs on top of its layers: all identity files when fresh; key and resolver for an imported save;
-    a host key if OpenSSH can't use theirs. Raises ``OSError`` if the lab itself lacks one of these."""
+    """Return the files that a node needs on top of its layers, each with its content and mode.
+
+    These are all identity files when fresh; key and resolver for an imported snapshot; a host key if OpenSSH can't use
+    the one in the layers. An ``OSError`` means that the lab itself lacks one of these.
+    """
     lab = Path(order["lab_dir"])
     key = (lab / "keys" / "id_ed25519.pub").read_bytes()
     if not order["layers"]:
@@ -111,16 +135,18 @@ def _own_files(order: Order, node: str, layers: list[Path]) -> dict[str, tuple[b
             AUTHORIZED: (key, 0o600),
             **own_host_key(lab, node),
         }
-    found = shown(layers, HOST_KEY)
-    unusable = found is not None and key_of(lab / "keys", node, found) is None
-    own = own_host_key(lab, node) if unusable else {}
-    written = shown(layers, AUTHORIZED) or b""
+    private_key = shown(layers, HOST_KEY)
+    is_unusable = private_key is not None and key_of(lab / "keys", node, private_key) is None
+    host_key_files = own_host_key(lab, node) if is_unusable else {}
+    authorized_keys = shown(layers, AUTHORIZED) or b""
     words = key.split()
-    if len(words) > 1 and words[1] in written:
-        return own
-    kept = written if written.endswith(b"\n") or not written else written + b"\n"
+    if len(words) > 1 and words[1] in authorized_keys:
+        return host_key_files
+    existing_lines = (
+        authorized_keys if authorized_keys.endswith(b"\n") or not authorized_keys else authorized_keys + b"\n"
+    )
     resolver = (lab / "resolv.conf").read_bytes()
-    return {AUTHORIZED: (kept + key, 0o600), "etc/resolv.conf": (resolver, 0o644), **own}
+    return {AUTHORIZED: (existing_lines + key, 0o600), "etc/resolv.conf": (resolver, 0o644), **host_key_files}
 
 
 def _write_own_file(order: Order, upper: Path, name: str, content: bytes, mode: int) -> None:
@@ -140,18 +166,18 @@ def _give_to_node(order: Order, path: Path, mode: int) -> None:
 
 
 def _take_over_keys(order: Order, layers: list[Path], keys: Path) -> None:
-    """Take over the host keys and secrets of an imported save, by which the lab knows its nodes and its database.
+    """Adopt the host keys and secrets of an imported snapshot, with which the lab reaches its nodes and PostgreSQL.
 
     A key that OpenSSH can't use is ignored, and the known one stays.
     """
     known_hosts = ""
     for node, address in order["nodes"].items():
-        found = shown([layer / node for layer in layers], HOST_KEY)
-        public = key_of(keys, node, found)
-        if found and public and found != (keys / "host" / node).read_bytes():
-            write_text(keys / "host" / node, found, mode=0o600)
+        private_key = shown([layer / node for layer in layers], HOST_KEY)
+        public = key_of(keys, node, private_key)
+        if private_key and public and private_key != (keys / "host" / node).read_bytes():
+            write_text(keys / "host" / node, private_key, mode=0o600)
             write_text(keys / "host" / f"{node}.pub", f"{public}\n")
-        if not (known := key_of(keys, node, None)):
+        if not (lab_public_key := key_of(keys, node, None)):
             raise DiskError(
                 tr(
                     "The lab's own SSH host key of {node} is damaged: {lab}/keys/host/{node}. Nothing was changed.",
@@ -159,37 +185,55 @@ def _take_over_keys(order: Order, layers: list[Path], keys: Path) -> None:
                     lab=order["lab_dir"],
                 )
             )
-        known_hosts += f"{node},{address} {known}\n"
+        known_hosts += f"{node},{address} {lab_public_key}\n"
     write_text(keys / "known_hosts", known_hosts)
     for name, secret in order["secrets"].items():
         write_text(keys / f"{name}.secret", secret, mode=0o600)
 
 
 def own_host_key(lab: Path, node: str) -> dict[str, tuple[bytes, int]]:
-    """The key that the lab created for the node, and its public key."""
-    ours = lab / "keys" / "host" / node
+    """Return the files of the host key that the lab created for a node.
+
+    Args:
+        lab: The lab's directory.
+        node: The name of the node.
+
+    Returns:
+        The content and the mode of the private and the public key, by their paths on the node.
+    """
+    key_file = lab / "keys" / "host" / node
     return {
-        HOST_KEY: (ours.read_bytes(), 0o600),
+        HOST_KEY: (key_file.read_bytes(), 0o600),
         f"{HOST_KEY}.pub": (f"{key_of(lab / 'keys', node, None)}\n".encode(), 0o644),
     }
 
 
-def key_of(keys: Path, node: str, found: bytes | None) -> str | None:
-    """The public key of the node whose disk has the private key ``found``, or of the lab's own if it has none.
+def key_of(keys: Path, node: str, private_key: bytes | None) -> str | None:
+    """Return the public host key of a node.
 
-    None if OpenSSH can't use that private key.
+    Args:
+        keys: The lab's directory of keys.
+        node: The name of the node.
+        private_key: The private key on the node's disk; None to use the lab's own for that node.
+
+    Returns:
+        The key's type and base64 text; None if OpenSSH can't use the private key.
     """
-    ours, twin = keys / "host" / node, keys / "host" / f"{node}.pub"
-    if found is None or found == ours.read_bytes():
-        written = twin.read_text(errors="replace") if twin.exists() else ""
-        return " ".join(written.split()[:2]) if _is_public_key(written) else public_key(ours.read_bytes())
-    return public_key(found)
+    key_file, public_file = keys / "host" / node, keys / "host" / f"{node}.pub"
+    if private_key is None or private_key == key_file.read_bytes():
+        text = public_file.read_text(errors="replace") if public_file.exists() else ""
+        return " ".join(text.split()[:2]) if _is_public_key(text) else public_key(key_file.read_bytes())
+    return public_key(private_key)
 
 
 def public_key(private: bytes) -> str | None:
-    """``ssh-ed25519 AAAA…``, the public key of this private key; None if OpenSSH can't use it.
+    """Derive the public key from a private key. The separate file with the public key is ignored, as sshd does.
 
-    The separate file with the public key is ignored, as sshd does.
+    Args:
+        private: The content of an Ed25519 private key file; it is not trusted.
+
+    Returns:
+        ``ssh-ed25519 AAAA…``, or None if OpenSSH can't use the key.
     """
     import paramiko  # imported here because it is only needed for keys that are not the lab's own
 

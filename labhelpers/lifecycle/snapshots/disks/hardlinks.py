@@ -1,4 +1,4 @@
-"""Keeps the names of a file together when another layer is laid over it.
+"""Preserves hard links when another layer is put above the layer that has them.
 
 When a node writes to a file of a lower layer, the overlay copies it, and only the name by which it was opened leads to
 the copy. The file's other names would keep the old content. So a file with several names is copied beforehand, with all
@@ -19,24 +19,31 @@ ATTRIBUTES = ["--xattrs", "--xattrs-include=*", "--xattrs-exclude=trusted.overla
 
 
 def keep_together(layer: Path, upper: Path) -> None:
-    """Copy the files that have several names in ``layer``, and the directories on the way, into the empty directory
-    ``upper``. Raises :class:`DiskError`, for example if there is no room."""
-    linked = ["find", ".", "-type", "f,l", "-links", "+1", "-printf", r"%i %p\0"]
-    listed = subprocess.run(linked, cwd=layer, stdout=subprocess.PIPE, check=True).stdout
+    """Copy the files that have several names in a layer, with their parent directories, to the layer above it.
+
+    Args:
+        layer: One node's directory in the uppermost read-only layer.
+        upper: The node's new, empty writable layer.
+
+    Raises:
+        DiskError: Copying failed, for example because the disk is full.
+    """
+    find_argv = ["find", ".", "-type", "f,l", "-links", "+1", "-printf", r"%i %p\0"]
+    listing = subprocess.run(find_argv, cwd=layer, stdout=subprocess.PIPE, check=True).stdout
     names: dict[bytes, list[bytes]] = defaultdict(list)
-    for line in listed.split(b"\0")[:-1]:
+    for line in listing.split(b"\0")[:-1]:
         inode, _, name = line.partition(b" ")
         names[inode].append(name)  # a merged layer's files have names in other layers too
-    several = [name for together in names.values() if len(together) > 1 for name in together]
-    if not several:
+    linked_names = [name for aliases in names.values() if len(aliases) > 1 for name in aliases]
+    if not linked_names:
         return
-    above = {name[:end] for name in several for end, letter in enumerate(name) if letter == ord("/")}
+    parents = {name[:end] for name in linked_names for end, letter in enumerate(name) if letter == ord("/")}
     pack = ["tar", *ATTRIBUTES, "--sparse", "--format=posix", "--no-recursion", "--null", "-cf", "-", "-T", "-"]
     unpack = ["tar", *ATTRIBUTES, "-xpf", "-", "-C", str(upper)]
     copy = ["bash", "-o", "pipefail", "-c", f"{shlex.join(pack)} | {shlex.join(unpack)}"]
-    done = subprocess.run(
-        copy, cwd=layer, input=b"\0".join([*sorted(above), *several]), capture_output=True, check=False
+    result = subprocess.run(
+        copy, cwd=layer, input=b"\0".join([*sorted(parents), *linked_names]), capture_output=True, check=False
     )
-    if done.returncode:
-        reason = done.stderr.decode(errors="replace").strip().splitlines()[0]
+    if result.returncode:
+        reason = result.stderr.decode(errors="replace").strip().splitlines()[0]
         raise DiskError(tr("Files with several names could not be copied ({reason}).", reason=reason))

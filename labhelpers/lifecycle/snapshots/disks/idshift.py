@@ -16,7 +16,7 @@ from typing import Any
 ID_RANGE = 65536
 """The number of user ids of a node."""
 
-Moved = Callable[[int], int]
+IdMap = Callable[[int], int]
 
 ACL_HEADER, ACL_ENTRY = struct.Struct("<I"), struct.Struct("<HHI")
 ACL_NAMED = (0x02, 0x08)
@@ -28,45 +28,81 @@ CAPABILITY_ROOT = struct.Struct("<I")
 
 
 def shift(document: dict[str, Any]) -> dict[str, Any]:
-    """Change the ids in ``saves/PART`` from the range that begins at ``old`` to the one at ``new``."""
+    """Change the owners of an unpacked archive from one range of ids to another.
+
+    Args:
+        document: ``lab_dir``; ``part``, the directory's name in ``saves``; ``old`` and ``new``, the first ids of the
+            two ranges.
+
+    Returns:
+        An empty dict.
+    """
     directory = Path(document["lab_dir"]) / "saves" / document["part"]
     old, new = document["old"], document["new"]
 
-    def moved(number: int) -> int:
+    def map_id(number: int) -> int:
         return number - old + new if old <= number < old + ID_RANGE else number
 
-    seen = set()
+    changed_inodes = set()
     for parent, folders, files in os.walk(directory):
         for path in (Path(parent, name) for name in (*folders, *files)):
-            about = path.lstat()
-            if about.st_ino not in seen:  # a file with two names is changed once
-                seen.add(about.st_ino)
-                move(path, about, moved)
+            status = path.lstat()
+            if status.st_ino not in changed_inodes:  # a file with two names is changed once
+                changed_inodes.add(status.st_ino)
+                move(path, status, map_id)
     return {}
 
 
-def move(path: Path, about: os.stat_result, moved: Moved) -> None:
+def move(path: Path, status: os.stat_result, map_id: IdMap) -> None:
+    """Change the ids of one file, keeping its mode and its extended attributes.
+
+    Args:
+        path: The file; a symbolic link is not followed.
+        status: The result of ``lstat`` for the file.
+        map_id: Returns the new id for an old one.
+    """
     names = set(os.listxattr(path, follow_symlinks=False)) & WITH_IDS.keys()
     attributes = {name: os.getxattr(path, name, follow_symlinks=False) for name in names}
-    os.lchown(path, moved(about.st_uid), moved(about.st_gid))
-    if not stat.S_ISLNK(about.st_mode):
-        path.chmod(stat.S_IMODE(about.st_mode))
+    os.lchown(path, map_id(status.st_uid), map_id(status.st_gid))
+    if not stat.S_ISLNK(status.st_mode):
+        path.chmod(stat.S_IMODE(status.st_mode))
     for name, value in attributes.items():
-        os.setxattr(path, name, WITH_IDS[name](value, moved), follow_symlinks=False)
+        os.setxattr(path, name, WITH_IDS[name](value, map_id), follow_symlinks=False)
 
 
-def move_acl(value: bytes, moved: Moved) -> bytes:
+def move_acl(value: bytes, map_id: IdMap) -> bytes:
+    """Return a POSIX access list with the ids of its named users and groups changed.
+
+    Args:
+        value: The raw extended attribute.
+        map_id: Returns the new id for an old one.
+
+    Returns:
+        The new raw value.
+    """
     entries = ACL_ENTRY.iter_unpack(value[ACL_HEADER.size :])
-    new = (ACL_ENTRY.pack(tag, may, moved(number) if tag in ACL_NAMED else number) for tag, may, number in entries)
-    return value[: ACL_HEADER.size] + b"".join(new)
+    new_entries = (
+        ACL_ENTRY.pack(tag, permissions, map_id(number) if tag in ACL_NAMED else number)
+        for tag, permissions, number in entries
+    )
+    return value[: ACL_HEADER.size] + b"".join(new_entries)
 
 
-def move_capability(value: bytes, moved: Moved) -> bytes:
+def move_capability(value: bytes, map_id: IdMap) -> bytes:
+    """Return a file capability with its root id changed, if it has one.
+
+    Args:
+        value: The raw extended attribute.
+        map_id: Returns the new id for an old one.
+
+    Returns:
+        The new raw value.
+    """
     rest = value[CAPABILITY.size :]
-    return value[: CAPABILITY.size] + (CAPABILITY_ROOT.pack(moved(*CAPABILITY_ROOT.unpack(rest))) if rest else b"")
+    return value[: CAPABILITY.size] + (CAPABILITY_ROOT.pack(map_id(*CAPABILITY_ROOT.unpack(rest))) if rest else b"")
 
 
-WITH_IDS: dict[str, Callable[[bytes, Moved], bytes]] = {
+WITH_IDS: dict[str, Callable[[bytes, IdMap], bytes]] = {
     "system.posix_acl_access": move_acl,
     "system.posix_acl_default": move_acl,
     "security.capability": move_capability,

@@ -1,4 +1,4 @@
-"""Reads files in directories that a node or a stranger's save has filled, without following any link.
+"""Reads files in directories that a node or an imported snapshot has filled, without following any link.
 
 Root in a node can change anything on its disk: ``/etc/ssh`` may be a link to a directory of this machine, or become one
 while we read. So each part of a path is opened relative to the one before it, never by the whole path (``O_NOFOLLOW``,
@@ -23,37 +23,69 @@ OWN_FILE_BYTES = 1 << 20
 
 
 def read(directory: Path, path: str) -> bytes | None:
-    """A regular file's content; None if there is none, a link leads to it, or it has more than
-    :data:`OWN_FILE_BYTES`."""
-    *parents, last = path.split("/")
-    with ExitStack() as opened, suppress(OSError):
-        here = None
+    """Read a regular file without following any link.
+
+    Args:
+        directory: The directory at which the lookup begins.
+        path: The file's path, relative to ``directory``.
+
+    Returns:
+        The content; None if there is no such file, a link leads to it, or it has more than ``OWN_FILE_BYTES``.
+    """
+    *parents, basename = path.split("/")
+    with ExitStack() as stack, suppress(OSError):
+        descriptor = None
         for name in (str(directory), *parents):
-            here = os.open(name, DIRECTORY, dir_fd=here)
-            opened.callback(os.close, here)
-        return content(last, here)
+            descriptor = os.open(name, DIRECTORY, dir_fd=descriptor)
+            stack.callback(os.close, descriptor)
+        return content(basename, descriptor)
     return None
 
 
 def content(name: str, directory: int | None) -> bytes | None:
-    """The content of a regular file in an open directory, or None as for :func:`read`. Raises ``OSError`` if it can't
-    be opened, as a link can't."""
+    """Read a regular file in an open directory.
+
+    Args:
+        name: The file's name.
+        directory: The directory's descriptor; None for the working directory.
+
+    Returns:
+        The content; None if the file is not regular, or has more than ``OWN_FILE_BYTES``.
+
+    Raises:
+        OSError: The file can't be opened, for example because it is a link.
+    """
     with os.fdopen(os.open(name, FILE, dir_fd=directory), "rb") as source:
         if not stat.S_ISREG(os.fstat(source.fileno()).st_mode):
             return None
-        found = source.read(OWN_FILE_BYTES + 1)
-    return found if len(found) <= OWN_FILE_BYTES else None
+        data = source.read(OWN_FILE_BYTES + 1)
+    return data if len(data) <= OWN_FILE_BYTES else None
 
 
 def is_directory(path: Path) -> bool:
-    """Whether this is a directory and not a link to one."""
+    """Return whether a path is a directory and not a link to one.
+
+    Args:
+        path: The path, whose last component is not followed.
+
+    Returns:
+        False also if the path can't be examined.
+    """
     with suppress(OSError):
         return stat.S_ISDIR(path.lstat().st_mode)
     return False
 
 
 def has(directory: Path, pattern: str) -> bool:
-    """Whether anything matches a path such as ``var/lib/*/member``, in which parts may have wildcards."""
+    """Return whether anything matches a pattern, without following any link.
+
+    Args:
+        directory: The directory at which the lookup begins.
+        pattern: A relative path whose components may have wildcards, such as ``var/lib/*/member``.
+
+    Returns:
+        False also if the directory can't be read.
+    """
     with suppress(OSError):
         handle = os.open(directory, DIRECTORY)
         try:
@@ -69,17 +101,21 @@ def _has(directory: int, parts: tuple[str, ...]) -> bool:
         if not rest:
             return True
         try:
-            below = os.open(name, DIRECTORY, dir_fd=directory)
+            subdirectory = os.open(name, DIRECTORY, dir_fd=directory)
         except OSError:
             continue
         try:
-            if _has(below, tuple(rest)):
+            if _has(subdirectory, tuple(rest)):
                 return True
         finally:
-            os.close(below)
+            os.close(subdirectory)
     return False
 
 
 def remove(directory: Path) -> None:
-    """Remove a tree of any depth, even if it is too deep for Python."""
+    """Remove a tree of any depth, even if it is too deep for Python.
+
+    Args:
+        directory: The root of the tree. File systems mounted in it are skipped.
+    """
     subprocess.run(["rm", "-rf", "--one-file-system", "--", str(directory)], check=True)

@@ -1,4 +1,4 @@
-"""Finds the nodes' changes, the layers' sizes, and layers that nothing needs any more."""
+"""Finds the nodes' changes and the layers' sizes, and removes layers that nothing needs any more."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from labhelpers.lifecycle.snapshots.generations import current
 Document = dict[str, Any]
 
 LOCK = ".disks.lock"
-"""The program holds it while it works."""
+"""The file in the lab's directory that the helper program locks while it works."""
 
 IMPORT = ".import-"
 """The prefix of the directories in ``saves`` into which imports unpack."""
@@ -46,54 +46,86 @@ DATA = {"postgresql": "var/lib/postgresql/*/*/PG_VERSION", "etcd": "var/lib/etcd
 
 
 def scan(document: Document) -> Document:
-    """For each node: a digest of the files that an untouched node would not write, their names, and the services with
-    data."""
-    lab, found = Path(document["lab_dir"]), {}
+    """Report the files that each node has written, except those that an untouched node writes too.
+
+    Args:
+        document: ``lab_dir``, and ``nodes``, the names of the nodes.
+
+    Returns:
+        For each node: ``digest`` of these files, the first 200 ``names``, the content of its own ``hosts`` file (or
+        None), and the services with ``data``.
+    """
+    lab, scans = Path(document["lab_dir"]), {}
     for node in document["nodes"]:
         upper = lab / "saves" / "disks" / current(lab) / node
-        written: dict[str, str] = {}
-        for name, last, directory in changes(upper):
+        identities: dict[str, str] = {}
+        for name, basename, directory in changes(upper):
             if not NOISE.match(name):
                 with contextlib.suppress(FileNotFoundError):  # it has disappeared meanwhile
-                    written[name] = identity_of(last, directory)
+                    identities[name] = identity_of(basename, directory)
         digest = hashlib.sha256()
-        for name, identity in sorted(written.items()):
+        for name, identity in sorted(identities.items()):
             digest.update(f"{name}\0{identity}\0".encode(errors="surrogateescape"))
         hosts = nofollow.read(upper, "etc/hosts")
-        found[node] = {"digest": digest.hexdigest(), "names": sorted(written)[:200],
-                       "hosts": hosts.decode(errors="replace") if hosts is not None else None,
-                       "data": services_with_data(lab / "nodes" / node / "root")}  # fmt: skip
-    return found
+        scans[node] = {
+            "digest": digest.hexdigest(),
+            "names": sorted(identities)[:200],
+            "hosts": hosts.decode(errors="replace") if hosts is not None else None,
+            "data": services_with_data(lab / "nodes" / node / "root"),
+        }
+    return scans
 
 
 def changes(upper: Path) -> Iterator[tuple[str, str, int]]:
-    """Each file below it, and each directory that hides or renames one of a lower layer: its relative path, its name
-    (``.`` for such a directory), and the open directory.
+    """Yield each file in a node's writable layer, and each directory that hides or renames one of a lower layer.
 
-    That stays open until the next one is requested. Files that disappear meanwhile are skipped.
+    Files that disappear meanwhile are skipped.
+
+    Args:
+        upper: The node's writable layer.
+
+    Yields:
+        The relative path, the name (``.`` for such a directory), and the descriptor of the directory that has this
+        name. The descriptor stays open until the next item is requested.
     """
     for parent, _, names, handle in os.fwalk(upper, follow_symlinks=False):
-        above = Path(parent).relative_to(upper)
+        relative_parent = Path(parent).relative_to(upper)
         if {OPAQUE, REDIRECT} & set(os.listxattr(handle)):
-            yield str(above), ".", handle
+            yield str(relative_parent), ".", handle
         for name in names:
-            yield str(above / name), name, handle
+            yield str(relative_parent / name), name, handle
 
 
 def services_with_data(root: Path) -> list[str]:
-    """The services with data on a running node's disk; the digest ignores their files."""
-    return [service for service, mark in DATA.items() if nofollow.has(root, mark)]
+    """Return the services with data on a running node's disk; the digest ignores their files.
+
+    Args:
+        root: The node's mounted root directory.
+
+    Returns:
+        Keys of ``DATA``.
+    """
+    return [service for service, pattern in DATA.items() if nofollow.has(root, pattern)]
 
 
 def identity_of(name: str, directory: int) -> str:
-    about = os.stat(name, dir_fd=directory, follow_symlinks=False)
-    kind = f"{about.st_mode:o} {about.st_uid} {about.st_gid}"
-    if stat.S_ISLNK(about.st_mode):
+    """Return a text that changes when a file changes. Links are not followed.
+
+    Args:
+        name: The file's name.
+        directory: The descriptor of its directory.
+
+    Returns:
+        The mode and the owner, followed by a link's target, a small file's hash, or a large file's size and time.
+    """
+    status = os.stat(name, dir_fd=directory, follow_symlinks=False)
+    kind = f"{status.st_mode:o} {status.st_uid} {status.st_gid}"
+    if stat.S_ISLNK(status.st_mode):
         return f"{kind} {os.readlink(name, dir_fd=directory)}"
-    if not stat.S_ISREG(about.st_mode):
+    if not stat.S_ISREG(status.st_mode):
         return kind
-    by_size = f"{kind} {about.st_size} {about.st_mtime_ns}"
-    if about.st_size > LARGE_BYTES:
+    by_size = f"{kind} {status.st_size} {status.st_mtime_ns}"
+    if status.st_size > LARGE_BYTES:
         return by_size
     try:
         handle = os.open(name, nofollow.FILE, dir_fd=directory)
@@ -106,50 +138,73 @@ def identity_of(name: str, directory: int) -> str:
 
 
 def sizes(document: Document) -> Document:
-    lab, found = Path(document["lab_dir"]), {}
+    """Measure the disk space of each layer.
+
+    Args:
+        document: ``lab_dir``, the lab's directory.
+
+    Returns:
+        Bytes by layer id.
+    """
+    lab, bytes_by_layer = Path(document["lab_dir"]), {}
     for layer in sorted(lab.glob("saves/layers/*")):
         if layer.resolve() == (lab / "saves" / "disks" / current(lab)).resolve():
-            continue  # left by an interrupted save: the nodes still write there
-        files = ["find", "-H", str(layer), "!", "-type", "d", "-printf", "%i %b\\n"]  # works at any depth
-        listed = subprocess.run(files, capture_output=True, text=True, check=True).stdout.splitlines()
-        blocks = dict(line.split() for line in listed)  # a file with two names counts once
-        found[layer.name] = 512 * sum(map(int, blocks.values()))
-    return found
+            continue  # left by an interrupted snapshot: the nodes still write there
+        argv = ["find", "-H", str(layer), "!", "-type", "d", "-printf", "%i %b\\n"]  # works at any depth
+        lines = subprocess.run(argv, capture_output=True, text=True, check=True).stdout.splitlines()
+        blocks = dict(line.split() for line in lines)  # a file with two names counts once
+        bytes_by_layer[layer.name] = 512 * sum(map(int, blocks.values()))
+    return bytes_by_layer
 
 
 def collect(document: Document) -> Document:
-    """Remove what imports have left, and the layers and disks that no save and no generation needs.
-    The caller holds the lab's lock, as an import does.
+    """Remove what imports have left, and the layers and disks that no snapshot and no generation needs.
 
-    The layers in a damaged record also stay, in case somebody repairs it.
+    The caller holds the lab's lock, as an import does. The layers in a damaged record also stay, in case somebody
+    repairs it.
+
+    Args:
+        document: ``lab_dir``, the lab's directory.
+
+    Returns:
+        The ids of the removed layers, under ``removed``.
     """
     lab = Path(document["lab_dir"])
-    saves = lab / "saves"
-    records = [*saves.glob("*.json"), *set_aside_of(saves / "*.json")]
+    snapshots_dir = lab / "saves"
+    records = [*snapshots_dir.glob("*.json"), *set_aside_of(snapshots_dir / "*.json")]
     lists = [*lab.glob("generations/*/layers"), *lab.glob("nodes/*/layers")]  # the latter before there were generations
-    needing = [*(nofollow.read(saves, record.name) or b"" for record in records),
-               *(layers.read_bytes() for layers in lists)]  # fmt: skip
-    removed, kept = [], []
-    for layer in (saves / "layers").glob("*"):
-        if any(layer.name.encode() in written for written in needing):
-            kept.append(layer.resolve().name)
+    references = [
+        *(nofollow.read(snapshots_dir, record.name) or b"" for record in records),
+        *(layers.read_bytes() for layers in lists),
+    ]
+    removed_layers, used_disks = [], []
+    for layer in (snapshots_dir / "layers").glob("*"):
+        if any(layer.name.encode() in reference for reference in references):
+            used_disks.append(layer.resolve().name)
         else:
             remove(layer)
-            removed.append(layer.name)
-    needed = {*kept, *(generation.name for generation in lab.glob("generations/*"))}
-    unused = [disks for disks in saves.glob("disks/*") if disks.name not in needed]
-    for left in (*unused, *saves.glob(f"{IMPORT}*")):
-        remove(left)
-    if not (lab / "lab.json").exists() and not needed:
-        remove(saves)
+            removed_layers.append(layer.name)
+    needed_disks = {*used_disks, *(generation.name for generation in lab.glob("generations/*"))}
+    unused = [disks for disks in snapshots_dir.glob("disks/*") if disks.name not in needed_disks]
+    for directory in (*unused, *snapshots_dir.glob(f"{IMPORT}*")):
+        remove(directory)
+    if not (lab / "lab.json").exists() and not needed_disks:
+        remove(snapshots_dir)
         (lab / LOCK).unlink(missing_ok=True)  # it is ours: a waiting process creates a new one
         with contextlib.suppress(OSError):  # the directory is not empty
             lab.rmdir()
-    return {"removed": removed}
+    return {"removed": removed_layers}
 
 
 def keep_named(document: Document) -> Document:
-    """Remove everything except the named saves, after the lab's nodes were removed."""
+    """Remove everything except the named snapshots, after the lab's nodes were removed.
+
+    Args:
+        document: ``lab_dir``, the lab's directory.
+
+    Returns:
+        The ids of the removed layers, under ``removed``.
+    """
     lab = Path(document["lab_dir"])
     for path in (lab / "saves").glob("*.json"):
         record = try_read(path, dict)

@@ -1,5 +1,8 @@
-"""As much of ``greenlet`` as the simulation uses. Each gets its stack from WebAssembly's JavaScript Promise
-Integration (https://pyodide.org/en/stable/usage/api/python-api/ffi.html#pyodide.ffi.run_sync)."""
+"""A replacement for the part of ``greenlet`` that the simulation uses, for Pyodide.
+
+Each greenlet gets its stack from WebAssembly's JavaScript Promise Integration
+(https://pyodide.org/en/stable/usage/api/python-api/ffi.html#pyodide.ffi.run_sync).
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,16 @@ _promise = run_js("() => Promise.withResolvers()")
 
 
 class GreenletExit(BaseException):
-    """Ends a greenlet quietly."""
+    """The exception that ends a greenlet quietly."""
 
 
 class greenlet:  # noqa: N801 - the name is the library's
-    """Runs until it switches to another. When it ends, its ``parent`` goes on."""
+    """A coroutine that runs until it switches to another. When it ends, its parent continues.
+
+    Args:
+        run: The function to run at the first switch; None for the main greenlet.
+        parent: The greenlet that continues when ``run`` returns.
+    """
 
     # The real one keeps these outside of its __dict__, which the simulation clears.
     __slots__ = ("_error", "_started", "_target", "_wake", "dead", "parent")
@@ -33,20 +41,26 @@ class greenlet:  # noqa: N801 - the name is the library's
         return self._started and not self.dead
 
     def switch(self) -> None:
+        """Start or resume this greenlet, and suspend the caller until control returns to it."""
         global _current
-        caller, woken = _current, _promise()
-        caller._wake, _current = woken.resolve, self
+        caller, wakeup = _current, _promise()
+        caller._wake, _current = wakeup.resolve, self
         if self._started:
             self._wake(None)
         else:
             self._started = True
             _on_new_stack(create_proxy(self._main))
-        run_sync(woken.promise)
+        run_sync(wakeup.promise)
         error, caller._error = caller._error, None
         if error:
             raise error
 
     def throw(self, error: type[BaseException]) -> None:
+        """Resume this greenlet with an exception.
+
+        Args:
+            error: The class of the exception that is raised in it.
+        """
         self._error = error()
         self.switch()
 
@@ -63,4 +77,5 @@ _current = greenlet()
 
 
 def getcurrent() -> greenlet:
+    """Return the running greenlet."""
     return _current

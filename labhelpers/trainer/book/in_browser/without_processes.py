@@ -1,4 +1,4 @@
-"""Lets the real Patroni be imported, which reads the settings: it gets stand-ins for the modules that Pyodide lacks."""
+"""Installs stubs for the modules that Pyodide lacks, so that the real Patroni can be imported to read settings."""
 
 from __future__ import annotations
 
