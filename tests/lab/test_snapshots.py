@@ -317,7 +317,7 @@ def test_incident_is_over_and_kept_with_its_frozen_node(lab: Lab, two: tuple[str
 
 
 def test_unknown_target_is_told_what_there_is(lab: Lab, two: tuple[str, str]) -> None:
-    with pytest.raises(UnknownSnapshotError, match=r"Saves: a, b"):
+    with pytest.raises(UnknownSnapshotError, match=r"Snapshots: a, b"):
         operations.goto(lab, "nothing")
     done = workshop("goto", "--lab", LAB, "77")
     assert done.returncode == 2

@@ -209,6 +209,7 @@ def test_patronis_files_say_where_and_how(
 
 
 @pytest.mark.parametrize("text", ["", "a: [", "- 1", "[" * 5000, "a: 2026-99-99", "\0"])
+@pytest.mark.slow
 def test_file_that_is_no_configuration_says_nothing(text: str) -> None:
     assert rest_api([text], "17-main", "10.0.3.9", files) is None
 

@@ -60,6 +60,7 @@ def edition(book: Book, number: str, language: str = "en") -> Edition:
 # --- What a page is made from
 
 
+@pytest.mark.slow
 def test_newest_whole_run_stands_for_the_chapter(course: Path, runs: Path, tmp_path: Path) -> None:
     executed_course.execute(course, runs / "two", "05_switchover", "en", at="2026-11-25T03:00:00")
     executed_course.execute(course, runs / "three", "05_switchover", "en", at="2026-11-26T03:00:00", stop=True)
@@ -117,6 +118,7 @@ def test_command_exits_with_2_where_nothing_was_executed(tmp_path: Path, capsys:
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"cells": 3, "nbformat": 4, "nbformat_minor": 5, "metadata": {}}'])
+@pytest.mark.slow
 def test_what_is_no_notebook_is_passed_over_and_told(course: Path, runs: Path, tmp_path: Path, text: str) -> None:
     (runs / "broken.ipynb").write_text(text, encoding="utf-8")
     made = build_book([runs], tmp_path / "book", notebooks=course)
@@ -156,6 +158,7 @@ def test_impossible_name_is_told_in_one_sentence(course: Path, runs: Path, tmp_p
         build_book([runs], tmp_path / ("x" * 300), notebooks=course)
 
 
+@pytest.mark.slow
 def test_earlier_book_is_replaced_and_an_empty_directory_is_taken(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "book").mkdir()
     build_book([runs], tmp_path / "book", notebooks=course)
@@ -165,6 +168,7 @@ def test_earlier_book_is_replaced_and_an_empty_directory_is_taken(course: Path, 
     assert sorted(path.name for path in tmp_path.iterdir()) == ["book", "runs"]
 
 
+@pytest.mark.slow
 def test_interruption_leaves_the_earlier_book(course: Path, runs: Path, tmp_path: Path) -> None:
     def interrupt(edition: Edition, position: int, total: int) -> None:
         if position == total:
@@ -187,6 +191,7 @@ def test_interruption_at_the_last_moment_leaves_the_earlier_book(book: Book, tmp
     assert (tmp_path / "book" / "index.html").exists()
 
 
+@pytest.mark.slow
 def test_same_input_gives_the_same_bytes(course: Path, runs: Path, book: Book, tmp_path: Path) -> None:
     books = [build_book([runs], tmp_path / name, notebooks=course).directory for name in ("one", "two")]
     files = [{path.relative_to(at): path.read_bytes() for path in at.rglob("*") if path.is_file()} for at in books]

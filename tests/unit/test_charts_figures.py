@@ -220,6 +220,7 @@ def test_frozen_figure_has_three_forms_and_is_small(recording: Recording, outage
     assert parser.open == []
 
 
+@pytest.mark.slow
 def test_frozen_figure_of_an_hour_is_small_too() -> None:
     recording = Recording(hour())
     forms = bundle(incident_figure(recording), "an hour")
@@ -281,6 +282,7 @@ def bytecodes(call: Callable[[], object]) -> int:
     return count
 
 
+@pytest.mark.slow
 def test_live_figure_does_not_grow_slower_in_an_hour(recording: Recording) -> None:
     live = LiveFigure(None, scenes.MEMBERS)
     costs: list[int] = []

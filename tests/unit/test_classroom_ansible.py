@@ -48,6 +48,7 @@ def test_seats_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path)
     assert classroom.directory == tmp_path / "class"
 
 
+@pytest.mark.slow
 def test_templates_of_the_inventory_are_filled_in(tmp_path: Path) -> None:
     hosts = "{ada: {language: fr}, bob: {ansible_port: '{{ 2200 + 1 }}'}, eve: {ansible_host: 10.9.0.3}}"
     common = "{domain: example.org, ansible_host: '{{ inventory_hostname }}.{{ domain }}'}"
@@ -68,6 +69,7 @@ def test_templates_of_the_inventory_are_filled_in(tmp_path: Path) -> None:
         ("all: {hosts: [", "class.yml"),
     ],
 )
+@pytest.mark.slow
 def test_an_unusable_inventory_is_refused_in_one_sentence(tmp_path: Path, text: str, named: str) -> None:
     with pytest.raises(UsageError, match=named) as refused:
         read_class(inventory(tmp_path, text))
@@ -99,6 +101,7 @@ def test_only_the_word_all_means_the_whole_class(given: str, said: str) -> None:
     assert said in CliRunner().invoke(chosen, [given]).output
 
 
+@pytest.mark.slow
 def test_a_machine_that_answers_and_one_that_does_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """``there`` is this machine itself; at the other address nobody listens. The trainer is far from Greenwich."""
     monkeypatch.setenv("TZ", "Asia/Kolkata")
@@ -114,6 +117,7 @@ def test_a_machine_that_answers_and_one_that_does_not(tmp_path: Path, monkeypatc
     assert ("there", "look") in steps and ("gone", "") in steps
 
 
+@pytest.mark.slow
 def test_the_course_is_the_users_even_if_the_inventory_says_become(tmp_path: Path) -> None:
     (tmp_path / "who.yml").write_text("- {hosts: all, gather_facts: false, tasks: [{raw: id -un}]}", encoding="utf-8")
     here = "{ansible_connection: local, ansible_become: true, ansible_become_user: nobody}"
@@ -121,6 +125,7 @@ def test_the_course_is_the_users_even_if_the_inventory_says_become(tmp_path: Pat
     assert answers["here"].text == getpass.getuser()
 
 
+@pytest.mark.slow
 def test_what_ansible_did_not_finish_is_no_success(tmp_path: Path) -> None:
     """The second step kills the process of Ansible's that runs it."""
     playbook = tmp_path / "killed.yml"

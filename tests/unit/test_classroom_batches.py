@@ -133,6 +133,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.mark.parametrize("runs", [1, 2])
+@pytest.mark.slow
 def test_a_batch_goes_on_until_every_run_has_its_result(machine: Path, runs: int) -> None:
     """Its last process ended with 1: a chapter had failed, or the disk was full in the middle."""
     for number in range(1, runs + 1):
@@ -164,6 +165,7 @@ def packed(file: Path, **contents: str) -> Path:
 
 
 @pytest.mark.parametrize(("file", "option"), [("class.yml", ""), ("my monday.yml", " --inventory 'my monday.yml'")])
+@pytest.mark.slow
 def test_next_command_is_for_the_same_class(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str, option: str
 ) -> None:
@@ -260,6 +262,7 @@ def test_a_returned_lab_is_still_its_trainees_after_a_save_that_merged_its_layer
 
 
 @pytest.mark.parametrize("arrived", [False, True])
+@pytest.mark.slow
 def test_fetch_does_not_blame_the_trainee_for_a_lab_of_the_trainers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arrived: bool
 ) -> None:

@@ -128,6 +128,7 @@ def test_another_users_file_says_whose_lab_is_to_be_taken_over(path: str, wanted
     assert _not_permitted(PermissionError(13, "Permission denied", f"{STATE}/{path}")).endswith(f": {wanted}")
 
 
+@pytest.mark.slow
 def test_no_message_writes_a_command_by_hand() -> None:
     """``./workshop`` by hand is for those who sit in the clone for certain: under sudo, before anything is set up."""
     by_hand = re.compile(rf"(?<!\./)\bworkshop ({'|'.join(COMMANDS)})\b")

@@ -72,6 +72,7 @@ def prose() -> list[str]:
     return [cell.text for chapter in read_course() for cell in chapter.cells_in("fr") if cell.lang == "fr"]
 
 
+@pytest.mark.slow
 def test_course_changes_in_spaces_only_and_no_code_tag_or_address_changes() -> None:
     from nbconvert.filters import markdown2html
 

@@ -274,6 +274,7 @@ def calls() -> list[tuple[Path, ast.Call]]:
     ]
 
 
+@pytest.mark.slow
 def test_every_kind_that_the_package_reads_is_damaged_here() -> None:
     kinds = {
         call.args[1].id
@@ -285,6 +286,7 @@ def test_every_kind_that_the_package_reads_is_damaged_here() -> None:
     assert kinds - {"dict", "kind"} == {kind.__name__ for kind in here}
 
 
+@pytest.mark.slow
 def test_files_of_state_have_one_reader() -> None:
     """Others' files are read otherwise: a notebook, and what Debian's own Python reads before there is a lab."""
     found = {

@@ -64,6 +64,7 @@ def test_card_names_the_target_of_now_and_the_prediction(engine: Engine) -> None
     assert card.button == "Freeze pg-1" and "pg-2 or pg-3 leads after 23–33 s" in card.note
 
 
+@pytest.mark.slow
 def test_card_promises_no_new_leader_where_no_replica_is_left(engine: Engine, driver: ScriptedDriver) -> None:
     for node in ("pg-2", "pg-3"):
         driver.containers[node] = "frozen"
@@ -153,6 +154,7 @@ def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
     assert following is not None and following.counts
 
 
+@pytest.mark.slow
 def test_clock_promises_nothing_that_the_card_did_not(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = replace(HEALTHY, paused=True)
     told = engine.inject("primary-frozen").prediction

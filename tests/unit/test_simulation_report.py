@@ -133,6 +133,7 @@ def test_a_damaged_file_is_refused_without_quoting_it(tmp_path: Path, line: str)
     assert SECRET not in str(refused.value)
 
 
+@pytest.mark.slow
 def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file, page = written(tmp_path, MEMBER), tmp_path / "page.html"
     exited, said = answer(capfd, file, *ONE_RUN, "--html", str(page))
@@ -212,6 +213,7 @@ for name in ("SIGKILL", "SIGHUP", "SIGUSR1", "SIGALRM", "SIGSTOP", "SIGCONT"):
 """What Windows lacks, and what a lab needs."""
 
 
+@pytest.mark.slow
 def test_it_needs_neither_linux_nor_a_lab(tmp_path: Path) -> None:
     written(tmp_path, ELSEWHERE, "sitecustomize.py")  # in each process that is started, also those that simulate
     page = str(tmp_path / "page.html")

@@ -130,7 +130,7 @@ def test_unknown_target_lists_chapters_and_saves() -> None:
 
 def test_unknown_save_lists_saves_and_proposes_the_nearest() -> None:
     said = str(UnknownSnapshotError("min", ["mine", "other"]))
-    assert "Saves: mine, other." in said
+    assert "Snapshots: mine, other." in said
     assert said.count("mine") == 2
     assert UnknownSnapshotError("x", []).exit_code == 2
 
