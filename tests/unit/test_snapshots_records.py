@@ -75,7 +75,7 @@ def test_bad_name_is_refused(name: str) -> None:
         ("fresh", "my-fresh"),
         ("Après midi", "apres-midi"),
         ("07", "my-07"),
-        ("", "my-save"),
+        ("", "my-snapshot"),
         ("é" * 60, "e" * 40),
     ],
 )

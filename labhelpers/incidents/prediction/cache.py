@@ -123,7 +123,7 @@ class BackgroundPredictor:
         by_key = {query.key: query for query in queries if query is not None}
         if by_key.keys() != self._queries.keys():
             self._queries = by_key
-            threading.Thread(target=self._work, args=(by_key,), name="foresight", daemon=True).start()
+            threading.Thread(target=self._work, args=(by_key,), name="predictions", daemon=True).start()
 
     def so_far(self, query: SimQuery | None) -> Prediction | None:
         """Return the best prediction that is available now.

@@ -261,7 +261,7 @@ class CourseMagics(WorkshopMagics):
 
     @no_var_expand
     @magic_arguments.magic_arguments()
-    @magic_arguments.argument("target", metavar="CHAPTER|SAVE", help="a chapter's number, or the name of a save")
+    @magic_arguments.argument("target", metavar="CHAPTER|SNAPSHOT", help="a chapter's number, or a snapshot's name")
     @line_magic
     def goto(self, line: str) -> None:
         """Put the lab in the state that a chapter starts from, or back to a snapshot.

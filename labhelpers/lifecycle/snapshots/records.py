@@ -277,7 +277,7 @@ def _proposed(name: str) -> str:
     plain = re.sub(r"[^a-z0-9._-]+", "-", letters.lower()).strip("-._")
     if not NAME.fullmatch(plain[:LONGEST_NAME]) or plain.startswith(RESERVED):
         plain = f"my-{plain}".rstrip("-")
-    return "my-save" if plain == "my" else plain[:LONGEST_NAME]
+    return "my-snapshot" if plain == "my" else plain[:LONGEST_NAME]
 
 
 def outdated(snapshots: Iterable[Snapshot], stands_at: str | None = None) -> list[Snapshot]:
