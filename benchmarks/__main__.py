@@ -67,17 +67,17 @@ class Section:
 
 def measure(benchmark: Benchmark) -> Section:
     """Run it; what it could not measure is its text. An interrupt goes through."""
-    began = time.monotonic()
+    started_at = time.monotonic()
     table = io.StringIO()
-    trouble = ""
+    failure = ""
     status = 1
     try:
         with contextlib.redirect_stdout(table):
             status = benchmark.run()
     except (Exception, SystemExit) as problem:  # whatever it is, the others still run, and the report tells of it
-        trouble = f"✗ {problem if isinstance(problem, LabError | SystemExit) else repr(problem)}"
-    text = "\n\n".join(part for part in (table.getvalue().strip(), trouble) if part)
-    return Section(benchmark, text or "✗ nothing was measured", status == 0, time.monotonic() - began)
+        failure = f"✗ {problem if isinstance(problem, LabError | SystemExit) else repr(problem)}"
+    text = "\n\n".join(part for part in (table.getvalue().strip(), failure) if part)
+    return Section(benchmark, text or "✗ nothing was measured", status == 0, time.monotonic() - started_at)
 
 
 def report(sections: Sequence[Section]) -> str:

@@ -46,21 +46,21 @@ def main(arguments: Sequence[str]) -> int:
                 f"| {name} | {first:.1f} s | {second:.1f} s | {first_whole:.1f} s | {second_whole:.1f} s |", flush=True
             )
         lookout.close()
-        for seat in classroom.hosts:
-            subprocess.run([*_ssh(seat, directory), "-O", "exit", seat.address], capture_output=True, check=True)
+        for host in classroom.hosts:
+            subprocess.run([*_ssh(host, directory), "-O", "exit", host.address], capture_output=True, check=True)
     return 0
 
 
 def _measured(look: Callable[[], None]) -> tuple[float, float]:
     """The processor time of this process and its children, and the whole time, both in seconds."""
-    before, began = _processor_seconds(), time.monotonic()
+    before, started_at = _processor_seconds(), time.monotonic()
     look()
-    return _processor_seconds() - before, time.monotonic() - began
+    return _processor_seconds() - before, time.monotonic() - started_at
 
 
 def _processor_seconds() -> float:
-    used = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
-    return sum(each.ru_utime + each.ru_stime for each in used)
+    usages = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
+    return sum(usage.ru_utime + usage.ru_stime for usage in usages)
 
 
 def _by_ansible(classroom: Classroom, directory: Path) -> None:
@@ -72,7 +72,7 @@ def _by_ansible(classroom: Classroom, directory: Path) -> None:
     )  # fmt: skip
 
 
-def _ssh(seat: TraineeHost, directory: str) -> list[str]:
+def _ssh(host: TraineeHost, directory: str) -> list[str]:
     settings = [
         "StrictHostKeyChecking=accept-new",
         "ControlMaster=auto",
@@ -80,15 +80,15 @@ def _ssh(seat: TraineeHost, directory: str) -> list[str]:
         f"ControlPath={directory}/%C",
         "BatchMode=yes",
     ]
-    identity = ["-i", seat.key] if seat.key else []
-    user = ["-l", seat.user] if seat.user else []
+    identity = ["-i", host.key] if host.key else []
+    user = ["-l", host.user] if host.user else []
     ssh = shutil.which("ssh") or "ssh"
-    return [ssh, *(word for setting in settings for word in ("-o", setting)), *identity, *user, "-p", str(seat.port)]
+    return [ssh, *(word for setting in settings for word in ("-o", setting)), *identity, *user, "-p", str(host.port)]
 
 
 def _by_openssh(classroom: Classroom, directory: str) -> None:
-    def look(seat: TraineeHost) -> None:
-        subprocess.run([*_ssh(seat, directory), seat.address, "true"], stdin=subprocess.DEVNULL, check=True)
+    def look(host: TraineeHost) -> None:
+        subprocess.run([*_ssh(host, directory), host.address, "true"], stdin=subprocess.DEVNULL, check=True)
 
     with ThreadPoolExecutor(FORKS) as pool:
         list(pool.map(look, classroom.hosts))
@@ -97,10 +97,10 @@ def _by_openssh(classroom: Classroom, directory: str) -> None:
 def _by_lookout(lookout: Lookout) -> None:
     """Until all have answered: one machine under a hundred names can't accept so many logins within the time limit."""
     for _ in range(ATTEMPTS):
-        failed = [seat.name for seat, result in lookout.ask("true").items() if isinstance(result, BaseException)]
-        if not failed:
+        failed_hosts = [host.name for host, result in lookout.ask("true").items() if isinstance(result, BaseException)]
+        if not failed_hosts:
             return
-    raise SystemExit(f"no answer from {', '.join(failed)}")
+    raise SystemExit(f"no answer from {', '.join(failed_hosts)}")
 
 
 if __name__ == "__main__":

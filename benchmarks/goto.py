@@ -43,17 +43,17 @@ OTHERS = ("04", "10", "11")
 
 
 @dataclass
-class Measured:
-    """Seconds."""
+class Timings:
+    """The measured times, in seconds."""
 
     chapters: float
     """The chapters before it, as a whole."""
     first: dict[str, float]
     """By chapter, the first ``goto``."""
-    saved: float = 0.0
+    snapshot: float = 0.0
     resets: list[float] = field(default_factory=list)
-    kept: list[float] = field(default_factory=list)
-    """Those of the resets that made an automatic save first."""
+    resets_with_snapshot: list[float] = field(default_factory=list)
+    """The times of the resets that took an automatic snapshot first."""
 
     @property
     def worst(self) -> float:
@@ -67,8 +67,8 @@ class Measured:
 def streaming(lab: Lab) -> int:
     """The replicas that the leader itself sees."""
     leader = lab.patroni.wait_for_leader()
-    asked = "psql -XAtc \"select count(*) from pg_stat_replication where state = 'streaming'\""
-    return int(lab.nodes[leader].run(asked, user="postgres").stdout)
+    query = "psql -XAtc \"select count(*) from pg_stat_replication where state = 'streaming'\""
+    return int(lab.nodes[leader].run(query, user="postgres").stdout)
 
 
 def change(lab: Lab, number: int) -> None:
@@ -76,15 +76,15 @@ def change(lab: Lab, number: int) -> None:
     lab.nodes[leader].run(f'psql -Xc "create table t{number} as select generate_series(1, 100000)"', user="postgres")
 
 
-def timed(what: str, name: str, act: Callable[[Lab], object]) -> tuple[Lab, float]:
-    """A new lab after the act, and the seconds that it took."""
+def timed(title: str, name: str, action: Callable[[Lab], object]) -> tuple[Lab, float]:
+    """A new lab after the action, and the seconds that it took."""
     destroy(name)
     ensure_up(name)
     lab = open_lab(name)
-    say(what)
-    began = time.monotonic()
-    act(lab)
-    seconds = time.monotonic() - began
+    say(title)
+    started_at = time.monotonic()
+    action(lab)
+    seconds = time.monotonic() - started_at
     say(f"  {seconds:.0f} s")
     return lab, seconds
 
@@ -95,50 +95,50 @@ def execute_chapters(lab: Lab) -> None:
     with tempfile.TemporaryDirectory() as directory:
         for file in choose(["03", "04", "05"], chapter_files()):
             executed = Path(directory, f"{file.name}.ipynb")
-            done = execute_notebook(file.notebook("en"), executed, lab=lab.name, language="en")
-            if done.outcome != "passed":
-                raise RuntimeError(f"chapter {file.number}: {done.reason}")
+            record = execute_notebook(file.notebook("en"), executed, lab=lab.name, language="en")
+            if record.outcome != "passed":
+                raise RuntimeError(f"chapter {file.number}: {record.reason}")
 
 
-def build(name: str) -> tuple[Lab, Measured]:
+def build(name: str) -> tuple[Lab, Timings]:
     """The lab at the start of the chapter, and how long all that took."""
     lab, chapters = timed("chapters 03 to 05", name, execute_chapters)
     first = {}
     for chapter in (*OTHERS, CHAPTER):
         lab.close()
         lab, first[chapter] = timed(f"goto {chapter}", name, partial(start_states.goto, target=chapter))
-    return lab, Measured(chapters, first)
+    return lab, Timings(chapters, first)
 
 
-def go_back(lab: Lab, times: int, measured: Measured) -> bool:
-    """Whether each return was as it should be."""
+def go_back(lab: Lab, times: int, timings: Timings) -> bool:
+    """Return to the chapter repeatedly; return whether the lab was as expected each time."""
     for number in range(times):
         changed = number % 2 == 0  # every other one keeps what was there
         if changed:
             change(lab, number)
         arrival = start_states.goto(lab, CHAPTER)
-        measured.resets.append(arrival.ready_seconds)
+        timings.resets.append(arrival.ready_seconds)
         if changed:
-            measured.kept.append(arrival.ready_seconds)
-        seen = streaming(lab)
-        say(f"{number + 1:3}  {arrival.ready_seconds:5.1f} s  {seen} streaming  {arrival.parts}")
-        if seen != 2 or (arrival.automatic is not None) != changed:
+            timings.resets_with_snapshot.append(arrival.ready_seconds)
+        replica_count = streaming(lab)
+        say(f"{number + 1:3}  {arrival.ready_seconds:5.1f} s  {replica_count} streaming  {arrival.parts}")
+        if replica_count != 2 or (arrival.automatic is not None) != changed:
             say("not as it should be")
             return False
     return True
 
 
-def table(measured: Measured) -> str:
-    median = statistics.median(measured.resets)
+def table(timings: Timings) -> str:
+    median = statistics.median(timings.resets)
     rows = [
-        *((f"The first `goto {chapter}`", f"{seconds:.0f} s") for chapter, seconds in measured.first.items()),
-        (f"Chapters 03 to 05, which lead to {CHAPTER} too", f"{measured.chapters:.0f} s"),
-        (f"… against the first `goto {CHAPTER}`", f"{measured.factor:.1f} ×"),
-        (f"Going back, median of {len(measured.resets)}", f"{median:.1f} s"),
-        ("Going back, 95th percentile", f"{measured.worst:.1f} s"),
-        ("Going back, slowest", f"{max(measured.resets):.1f} s"),
-        ("… of these with an automatic save, median", f"{statistics.median(measured.kept):.1f} s"),
-        ("Saving the state under a name, until healthy again", f"{measured.saved:.1f} s"),
+        *((f"The first `goto {chapter}`", f"{seconds:.0f} s") for chapter, seconds in timings.first.items()),
+        (f"Chapters 03 to 05, which lead to {CHAPTER} too", f"{timings.chapters:.0f} s"),
+        (f"… against the first `goto {CHAPTER}`", f"{timings.factor:.1f} ×"),
+        (f"Going back, median of {len(timings.resets)}", f"{median:.1f} s"),
+        ("Going back, 95th percentile", f"{timings.worst:.1f} s"),
+        ("Going back, slowest", f"{max(timings.resets):.1f} s"),
+        ("… of these with an automatic snapshot, median", f"{statistics.median(timings.resets_with_snapshot):.1f} s"),
+        ("Taking a named snapshot, until healthy again", f"{timings.snapshot:.1f} s"),
     ]
     width = max(len(name) for name, _ in rows)
     lines = [f"| {'What':{width}} | Time |", f"|{'-' * (width + 2)}|-----:|"]
@@ -155,18 +155,18 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--lab", type=lab_to_break, default="test-bench")
     parser.add_argument("--resets", type=int, default=20)
     options = parser.parse_args(arguments)
-    lab, measured = build(options.lab)
+    lab, timings = build(options.lab)
     try:
-        if not go_back(lab, options.resets, measured):
+        if not go_back(lab, options.resets, timings):
             return 1
-        measured.saved = operations.save(lab, "benchmark").ready_seconds
+        timings.snapshot = operations.save(lab, "benchmark").ready_seconds
         operations.delete(options.lab, "benchmark")
     finally:
         lab.close()
         destroy(options.lab)
-    print(table(measured))
-    in_time = measured.worst <= TARGET_SECONDS and max(measured.first.values()) <= TARGET_FIRST_SECONDS
-    return 0 if in_time and measured.factor >= TARGET_FACTOR else 1
+    print(table(timings))
+    in_time = timings.worst <= TARGET_SECONDS and max(timings.first.values()) <= TARGET_FIRST_SECONDS
+    return 0 if in_time and timings.factor >= TARGET_FACTOR else 1
 
 
 if __name__ == "__main__":

@@ -36,7 +36,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         size = course.compressed_megabytes()
     first, stop, later = (statistics.median(column) for column in zip(*times, strict=True))
     reached = (first <= FIRST_SECONDS, later <= LATER_SECONDS, size <= MEGABYTES)
-    marks = ["✓" if each else "✗" for each in reached]
+    marks = ["✓" if is_reached else "✗" for is_reached in reached]
     print("| what | measured | goal |\n|---|--:|---|")
     print(f"| first start, with an empty volume and no network | {first:.0f} s | ≤ {FIRST_SECONDS} s {marks[0]} |")
     print(f"| later starts | {later:.0f} s | ≤ {LATER_SECONDS} s {marks[1]} |")

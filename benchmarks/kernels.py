@@ -23,7 +23,7 @@ from labhelpers.course.execution.execute import execute_notebook
 from labhelpers.course.execution.kernels import ensure_kernels
 from labhelpers.trainer.batch.statistics import nearest_rank
 
-TELL_EVERY = 10
+REPORT_EVERY = 10
 
 
 def write_notebook(directory: Path) -> Path:
@@ -42,9 +42,9 @@ def start_once(job: tuple[Path, int]) -> tuple[float, str | None]:
     """Seconds of one execution, and why it failed."""
     source, number = job
     output = source.with_name(f"executed-{number}.ipynb")
-    began = time.monotonic()
+    started_at = time.monotonic()
     record = execute_notebook(source, output, lab="test-none", language="en")
-    seconds = time.monotonic() - began
+    seconds = time.monotonic() - started_at
     answered = output.exists() and '"42"' in output.read_text(encoding="utf-8")
     output.unlink(missing_ok=True)
     if record.outcome == "passed" and not answered:
@@ -60,7 +60,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--together", type=int, default=2, help="how many at a time (default: 2)")
     options = parser.parse_args(arguments)
     ensure_kernels()
-    began = time.monotonic()
+    started_at = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="workshop-kernels-") as directory:
         source = write_notebook(Path(directory))
         jobs = [(source, number) for number in range(options.starts)]
@@ -69,19 +69,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
             results = []
             for result in pool.imap_unordered(start_once, jobs):
                 results.append(result)
-                if len(results) % TELL_EVERY == 0 or len(results) == len(jobs):
+                if len(results) % REPORT_EVERY == 0 or len(results) == len(jobs):
                     say(f"{len(results)} of {len(jobs)} kernels")
-    whole = time.monotonic() - began
-    seconds = [taken for taken, _ in results]
-    failures = [why for _, why in results if why]
+    total_seconds = time.monotonic() - started_at
+    seconds = [duration for duration, _ in results]
+    failures = [reason for _, reason in results if reason]
     print("| kernels started | at a time | failures | median | 95 % | slowest | in all |")
     print("|---|---|---|---|---|---|---|")
     print(
         f"| {len(results)} | {options.together} | {len(failures)} | {statistics.median(seconds):.1f} s "
-        f"| {nearest_rank(seconds, 95):.1f} s | {max(seconds):.1f} s | {whole:.0f} s |"
+        f"| {nearest_rank(seconds, 95):.1f} s | {max(seconds):.1f} s | {total_seconds:.0f} s |"
     )
-    for why in failures:
-        print(f"- {why}")
+    for reason in failures:
+        print(f"- {reason}")
     return 1 if failures else 0
 
 

@@ -41,7 +41,7 @@ RELEASE = "bookworm"
 class Row:
     """One line of the table. ``reached`` is judged by the caller, who knows the unit."""
 
-    what: str
+    title: str
     ours: str
     other: str
     ratio: str
@@ -50,9 +50,9 @@ class Row:
 
 
 def seconds(call: Callable[[], object]) -> float:
-    started = time.perf_counter()
+    started_at = time.perf_counter()
     call()
-    return time.perf_counter() - started
+    return time.perf_counter() - started_at
 
 
 def quietly(argv: list[str], timeout: float = LONGEST_SECONDS, environment: Mapping[str, str] | None = None) -> None:
@@ -86,7 +86,7 @@ def commands(runs: int) -> list[Row]:
     lab = open_lab(LAB)
     paths, topology = LabPaths(LAB), load_topology(LAB)
     loop = f"for node in {' '.join(THREE)}; do ssh -F {paths.ssh_config} $node true; done"
-    tuned = {
+    tuning = {
         "ANSIBLE_PIPELINING": "1", "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=60s",
         "ANSIBLE_GATHERING": "explicit",
     }  # fmt: skip
@@ -95,13 +95,13 @@ def commands(runs: int) -> list[Row]:
         "-a", "true", "-f", "3", "-e", f"lab={LAB}", "-e", f"network={topology.network}",
     ]  # fmt: skip
     lab.nodes.run(THREE, "true")
-    quietly(raw, environment=tuned)
+    quietly(raw, environment=tuning)
     ours, shell, ansible = [], [], []
     for run in range(1, runs + 1):
         say(f"commands on three nodes, three ways, {run} of {runs}")
         ours += [seconds(lambda: lab.nodes.run(THREE, "true")) for _ in range(20)]
         shell.append(seconds(lambda: quietly(["bash", "-c", loop])))
-        ansible.append(seconds(lambda: quietly(raw, environment=tuned)))
+        ansible.append(seconds(lambda: quietly(raw, environment=tuning)))
     lab.close()
     destroy(LAB)
     mine, by_ssh, by_ansible = (statistics.median(times) for times in (ours, shell, ansible))
@@ -185,7 +185,7 @@ def table(rows: list[Row]) -> str:
     """The rows as Markdown."""
     lines = ["| what | ours | the other way | ratio | target | |", "|---|---|---|---|---|---|"]
     lines += [
-        f"| {row.what} | {row.ours} | {row.other} | {row.ratio} | {row.target} | {'✓' if row.reached else '✗'} |"
+        f"| {row.title} | {row.ours} | {row.other} | {row.ratio} | {row.target} | {'✓' if row.reached else '✗'} |"
         for row in rows
     ]
     return "\n".join(lines)

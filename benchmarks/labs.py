@@ -51,13 +51,13 @@ def measure(count: int) -> Together:
         destroy(name)
     try:
         with ThreadPoolExecutor(count) as pool:
-            began = time.monotonic()
+            started_at = time.monotonic()
             list(pool.map(ensure_up, names))
-            took = time.monotonic() - began
+            seconds = time.monotonic() - started_at
         memory = [memory_of(name) for name in names]
-        known = [held for held in memory if held is not None]
+        known_sizes = [size for size in memory if size is not None]
         return Together(
-            count, took, statistics.mean(known) if len(known) == count else None,
+            count, seconds, statistics.mean(known_sizes) if len(known_sizes) == count else None,
             statistics.mean(disk_of(name) for name in names),
         )  # fmt: skip
     finally:
@@ -78,9 +78,9 @@ def memory_of(lab: str) -> int | None:
 
 def held_bytes(memory_stat: str) -> int:
     """Anonymous and shared memory, from a ``memory.stat`` of either version of cgroups."""
-    counted = dict(line.split(" ", 1) for line in memory_stat.splitlines())
-    names = ("total_rss", "total_shmem") if "total_rss" in counted else ("anon", "shmem")
-    return sum(int(counted[name]) for name in names)
+    counters = dict(line.split(" ", 1) for line in memory_stat.splitlines())
+    names = ("total_rss", "total_shmem") if "total_rss" in counters else ("anon", "shmem")
+    return sum(int(counters[name]) for name in names)
 
 
 def disk_of(lab: str) -> int:
@@ -115,16 +115,16 @@ def sentence(rows: Sequence[Together]) -> str:
     return f"From {few.labs} to {many.labs} labs: {'; '.join(parts)}."
 
 
-def _growth(what: str, few: Together, many: Together, before: float, after: float) -> str:
+def _growth(resource: str, few: Together, many: Together, before: float, after: float) -> str:
     """By how much all labs together need more than the fewest did."""
-    straight, grew = many.labs / few.labs, after / before
-    if grew > straight * NEARLY:
+    linear_growth, growth = many.labs / few.labs, after / before
+    if growth > linear_growth * NEARLY:
         verdict = "more than linear"
-    elif grew < straight / NEARLY:
+    elif growth < linear_growth / NEARLY:
         verdict = "less than linear"
     else:
         verdict = "linear"
-    return f"{what} × {grew:.1f} ({verdict})"
+    return f"{resource} × {growth:.1f} ({verdict})"
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -132,27 +132,27 @@ def main(arguments: Sequence[str] | None = None) -> int:
         prog="benchmarks.labs", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--side-by-side", type=int, nargs="+", default=[1, 2, 4], metavar="N")
-    wanted = sorted(set(parser.parse_args(arguments).side_by_side))
-    if wanted[0] < 1:
+    counts = sorted(set(parser.parse_args(arguments).side_by_side))
+    if counts[0] < 1:
         parser.error("at least one lab")
     say("looking for the image")
     warm_up()
     rows: list[Together] = []
-    failed = ""
-    for count in wanted:
+    failure = ""
+    for count in counts:
         say(f"{count} labs at once" if count > 1 else "one lab")
         try:
             rows.append(measure(count))
         except HostError as problem:
-            failed = f"{count} labs at once did not come up: {problem}"
+            failure = f"{count} labs at once did not come up: {problem}"
             break
         say(f"  up after {rows[-1].up_seconds:.1f} s")
     if rows:
         print(table(rows))
         print(f"\n{sentence(rows)} {os.cpu_count()} cores, load {os.getloadavg()[0]:.1f} at the end.")
-    if failed:
-        print(f"✗ {failed}")
-    return 1 if failed else 0
+    if failure:
+        print(f"✗ {failure}")
+    return 1 if failure else 0
 
 
 if __name__ == "__main__":

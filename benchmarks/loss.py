@@ -39,9 +39,9 @@ CLIENTS = 6
 RATE = 200.0
 """Commits a second that each client tries: more than a small machine can do, so that some are always under way."""
 CUT_OFF_SECONDS = 2.0
-WRITING_WITHIN_SECONDS = 300.0
-WRITES_BACK_WITHIN_SECONDS = 90.0
-HEALED_WITHIN_SECONDS = 240.0
+WRITING_TIMEOUT_SECONDS = 300.0
+FAILOVER_TIMEOUT_SECONDS = 90.0
+HEAL_TIMEOUT_SECONDS = 240.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,8 +75,8 @@ class Row:
     failovers: list[Failover] = field(default_factory=list)
     seconds: float = 0.0
 
-    def total(self, what: str) -> int:
-        return sum(getattr(failover, what) for failover in self.failovers)
+    def total(self, attribute: str) -> int:
+        return sum(getattr(failover, attribute) for failover in self.failovers)
 
     def to_markdown(self) -> str:
         outages = [failover.outage_seconds for failover in self.failovers]
@@ -100,7 +100,7 @@ def set_up(lab: Lab, mode: Mode) -> None:
 
 def has_synchronous_standby(lab: Lab) -> bool:
     """By the leader's own PostgreSQL: commits wait for somebody."""
-    leader = lab.patroni.wait_for_healthy(timeout=HEALED_WITHIN_SECONDS).leader
+    leader = lab.patroni.wait_for_healthy(timeout=HEAL_TIMEOUT_SECONDS).leader
     assert leader is not None
     _, rows = lab.postgres.query(leader.name, "select count(*) from pg_stat_replication where sync_state = 'sync'")
     return bool(rows[0][0])
@@ -114,13 +114,13 @@ def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory
     with recording.Session(lab, "loss", clients, directory=directory).start() as session:
         wait_until(
             lambda: acknowledged(session) >= commits, what=f"{commits} acknowledged commits",
-            timeout=WRITING_WITHIN_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",
+            timeout=WRITING_TIMEOUT_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",
         )  # fmt: skip
         let_time_pass(dice.uniform(0, SETTINGS["loop_wait"]))
-        with cut_power(lab, leader, cut_off=mode.cut_off) as cut:
+        with cut_power(lab, leader, cut_off=mode.cut_off) as incident:
             wait_until(
-                lambda: writes_elsewhere(session, leader, cut.since_monotonic),
-                what="commits on another leader", timeout=WRITES_BACK_WITHIN_SECONDS, every=0.5,
+                lambda: writes_elsewhere(session, leader, incident.since_monotonic),
+                what="commits on another leader", timeout=FAILOVER_TIMEOUT_SECONDS, every=0.5,
             )  # fmt: skip
             session.stop()
             outage = session.outage()
@@ -140,13 +140,13 @@ def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory
 @contextmanager
 def cut_power(lab: Lab, leader: str, *, cut_off: bool) -> Iterator[incidents.Incident]:
     """The power cut, two seconds after the replicas were cut off where that is wanted."""
-    driver, cut = incidents.engine(lab).driver, Partition(((leader,), tuple(lab.topology.replicas(leader))))
-    with ExitStack() as undone:
+    driver, partition = incidents.engine(lab).driver, Partition(((leader,), tuple(lab.topology.replicas(leader))))
+    with ExitStack() as cleanup:
         if cut_off:
-            undone.callback(cut.undo, driver, "loss-control")
-            cut.inject(driver, "loss-control")
+            cleanup.callback(partition.undo, driver, "loss-control")
+            partition.inject(driver, "loss-control")
             let_time_pass(CUT_OFF_SECONDS)
-        yield undone.enter_context(incidents.incident(lab, "primary-power-cut", leader))
+        yield cleanup.enter_context(incidents.incident(lab, "primary-power-cut", leader))
 
 
 def let_time_pass(seconds: float) -> None:
@@ -162,12 +162,12 @@ def acknowledged(session: recording.Session) -> int:
 def writes_elsewhere(session: recording.Session, old_leader: str, since: float) -> bool:
     """Every client has a commit that another node acknowledged after the fault."""
     session.check()
-    back = {
+    writing_clients = {
         attempt.client
         for attempt in session.recording.attempts
         if attempt.outcome == "acknowledged" and attempt.finished > since and attempt.node != old_leader
     }
-    return len(back) == CLIENTS
+    return len(writing_clients) == CLIENTS
 
 
 def heal(lab: Lab) -> None:
@@ -176,26 +176,26 @@ def heal(lab: Lab) -> None:
     if not report.ok:
         report = incidents.heal(lab)
     if not report.ok:
-        raise WaitTimeoutError("a healthy lab", HEALED_WITHIN_SECONDS, " ".join(report.sentences))
+        raise WaitTimeoutError("a healthy lab", HEAL_TIMEOUT_SECONDS, " ".join(report.sentences))
 
 
 def run_mode(lab: Lab, mode: Mode, count: int, commits: int, seed: int, directory: Path) -> Row:
     """``count`` failovers; the same moments for every mode, by the seed."""
     dice = random.Random(seed)
     row = Row(mode)
-    began = time.monotonic()
+    started_at = time.monotonic()
     for number in range(1, count + 1):
         failover = fail_over(lab, mode, commits, dice, directory)
         row.failovers.append(failover)
-        row.seconds = time.monotonic() - began
+        row.seconds = time.monotonic() - started_at
         print(f"{mode.name} {number}/{count}: {failover}", file=sys.stderr, flush=True)
         for path in directory.glob("*.jsonl"):
             path.unlink()
     return row
 
 
-def verdict(rows: Sequence[Row], wanted: int) -> list[str]:
-    """What is not as it must be; nothing where all is well."""
+def verdict(rows: Sequence[Row], minimum_commits: int) -> list[str]:
+    """Return a sentence for each missed target."""
     problems = []
     for row in rows:
         lost, name = row.total("lost"), row.mode.name
@@ -203,36 +203,36 @@ def verdict(rows: Sequence[Row], wanted: int) -> list[str]:
             problems.append(f"{name} lost {lost} commits")
         if row.mode is CONTROL and not lost:
             problems.append("the control lost nothing: a loss would not be seen")
-        if not row.mode.cut_off and row.total("acknowledged") < wanted:
-            problems.append(f"{name}: only {row.total('acknowledged')} acknowledged commits of {wanted}")
+        if not row.mode.cut_off and row.total("acknowledged") < minimum_commits:
+            problems.append(f"{name}: only {row.total('acknowledged')} acknowledged commits of {minimum_commits}")
     return problems
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    options = argparse.ArgumentParser(prog="benchmarks.loss", description=__doc__.splitlines()[0] if __doc__ else None)
-    options.add_argument(
+    parser = argparse.ArgumentParser(prog="benchmarks.loss", description=__doc__.splitlines()[0] if __doc__ else None)
+    parser.add_argument(
         "--lab", type=lab_to_break, default="test-los", help="a lab for tests; a cluster is built in it where none is"
     )
-    options.add_argument("--failovers", type=int, default=20, help="in each mode")
-    options.add_argument("--controls", type=int, default=3, help="failovers of each control")
-    options.add_argument("--commits", type=int, default=100_000, help="acknowledged in each mode, at least")
-    options.add_argument("--seed", type=int, default=20261124)
-    chosen = options.parse_args(arguments)
-    lab = cluster_lab(chosen.lab)
+    parser.add_argument("--failovers", type=int, default=20, help="in each mode")
+    parser.add_argument("--controls", type=int, default=3, help="failovers of each control")
+    parser.add_argument("--commits", type=int, default=100_000, help="acknowledged in each mode, at least")
+    parser.add_argument("--seed", type=int, default=20261124)
+    options = parser.parse_args(arguments)
+    lab = cluster_lab(options.lab)
     incidents.heal(lab)
     ensure_app(lab)
-    each = math.ceil(chosen.commits / chosen.failovers)
-    plan = [(CONTROL, chosen.controls), (ASYNCHRONOUS, chosen.failovers), (SYNCHRONOUS, chosen.failovers),
-            (SYNCHRONOUS_CONTROL, chosen.controls)]  # fmt: skip
+    commits_per_failover = math.ceil(options.commits / options.failovers)
+    plan = [(CONTROL, options.controls), (ASYNCHRONOUS, options.failovers), (SYNCHRONOUS, options.failovers),
+            (SYNCHRONOUS_CONTROL, options.controls)]  # fmt: skip
     with tempfile.TemporaryDirectory(prefix="loss-") as directory:
-        rows = [run_mode(lab, mode, count, each, chosen.seed, Path(directory)) for mode, count in plan]
+        rows = [run_mode(lab, mode, count, commits_per_failover, options.seed, Path(directory)) for mode, count in plan]
     print("| replication | failovers | acknowledged | lost | unknown | outage, median | 95 % | took |")
     print("|---|--:|--:|--:|--:|--:|--:|--:|")
     for row in rows:
         print(row.to_markdown())
     settings = ", ".join(f"{name} {value} s" for name, value in SETTINGS.items())
-    print(f"\nSeed {chosen.seed}; {CLIENTS} clients; {settings} (Patroni takes no shorter ttl; the course has 30 s).")
-    problems = verdict(rows, chosen.commits)
+    print(f"\nSeed {options.seed}; {CLIENTS} clients; {settings} (Patroni takes no shorter ttl; the course has 30 s).")
+    problems = verdict(rows, options.commits)
     for problem in problems:
         print(f"✗ {problem}")
     return 1 if problems else 0

@@ -4,7 +4,7 @@ It adds up reading, the machine, and exercises. The words of the page and of its
 what a cell prints is looked at for 20 seconds. The machine's time is that of an executed run
 (``--report runs/…/report.json``), or else 2.9 seconds a cell, the mean of the whole course (two busy cores,
 2026-12-17). A task takes a minute, and half a minute for each line of its solution, five minutes at most. A question
-takes one: predictions, and those at the chapter's end. A commission is extra. The sum is rounded to five minutes.
+takes one: predictions, and those at the chapter's end. A case study is extra. The sum is rounded to five minutes.
 
 By the same clock: when the first task comes, and the longest time without one, up to the chapter's summary. These are
 estimates from the text. No reader was timed.
@@ -66,8 +66,8 @@ class Pace:
     @property
     def agrees(self) -> bool:
         """With what the chapter's header says; a text without exercises or cells, such as a glossary, has none."""
-        stated = self.chapter.minutes
-        return stated is None or abs(self.minutes - stated) <= STEP_MINUTES
+        stated_minutes = self.chapter.minutes
+        return stated_minutes is None or abs(self.minutes - stated_minutes) <= STEP_MINUTES
 
 
 def pace_of(chapter: Chapter, machine_seconds: float | None = None) -> Pace:
@@ -103,7 +103,7 @@ def _is_run(cell: Cell) -> bool:
 
 
 def _words(cell: Cell) -> int:
-    """Those that are read: of a task's solution none, which its own minutes are for."""
+    """Count the words that are read. A task and its solution have none: their time is counted separately."""
     return 0 if _tags(cell) & {"exercise", "solution"} else len(WORD.findall(SAME_AGAIN.sub("", cell.text)))
 
 
@@ -127,10 +127,10 @@ def to_markdown(course: Sequence[Pace]) -> str:
 
 def _row(pace: Pace) -> str:
     parts = [f"{part:.0f}" for part in (pace.reading, pace.looking, pace.machine, pace.exercises)]
-    stated, mark = str(pace.chapter.minutes or ""), "✓" if pace.agrees else "✗"
-    idle = [max(pair) for pair in zip(*(idle_minutes(pace.chapter, each) for each in LANGUAGES), strict=True)]
+    stated_minutes, mark = str(pace.chapter.minutes or ""), "✓" if pace.agrees else "✗"
+    idle = [max(pair) for pair in zip(*(idle_minutes(pace.chapter, language) for language in LANGUAGES), strict=True)]
     tasks = [str(len(idle) - 1), f"{idle[0]:.1f}", f"{max(idle):.1f}"]
-    return f"| {' | '.join([pace.chapter.number, *parts, str(pace.minutes), stated, mark, *tasks])} |"
+    return f"| {' | '.join([pace.chapter.number, *parts, str(pace.minutes), stated_minutes, mark, *tasks])} |"
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -138,8 +138,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     parser.add_argument("--report", type=Path, metavar="FILE", help="report.json of an executed run")
     options = parser.parse_args(argv)
     record = read(options.report, RunRecord) if options.report else None
-    measured = {each.number: each.seconds for each in record.chapters if each.outcome == "passed"} if record else {}
-    course = [pace_of(chapter, measured.get(chapter.number)) for chapter in read_course()]
+    machine_seconds = (
+        {result.number: result.seconds for result in record.chapters if result.outcome == "passed"} if record else {}
+    )
+    course = [pace_of(chapter, machine_seconds.get(chapter.number)) for chapter in read_course()]
     print(to_markdown(course))
     return 0 if all(pace.agrees for pace in course) else 1
 

@@ -35,14 +35,14 @@ def wait_for_course(suite: str, commit: str) -> float:
         machine.clone(clone_root(), COURSE)
         machine.run(f"git checkout -q {commit}", cwd=COURSE)
         say(f"./workshop start, as of {commit}")
-        began = time.monotonic()
-        done = machine.run(OPEN, cwd=COURSE, timeout=LONGEST_SECONDS)
-        took = time.monotonic() - began
-        said = machine.run("cat ~/said").stdout
-        print("\n".join(line for line in said.splitlines() if " … " in line), file=sys.stderr)
-        if done.returncode:
-            raise RuntimeError(said[-2000:])
-        return took
+        started_at = time.monotonic()
+        process = machine.run(OPEN, cwd=COURSE, timeout=LONGEST_SECONDS)
+        seconds = time.monotonic() - started_at
+        output = machine.run("cat ~/said").stdout
+        print("\n".join(line for line in output.splitlines() if " … " in line), file=sys.stderr)
+        if process.returncode:
+            raise RuntimeError(output[-2000:])
+        return seconds
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

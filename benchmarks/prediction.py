@@ -21,16 +21,16 @@ TARGET_SECONDS = 2.0
 
 def measured(ttl: int) -> tuple[float, float]:
     """The seconds until every card has an answer, and until each is from all runs."""
-    situation, foresight = in_health(load_topology("main"), {"ttl": ttl}), BackgroundPredictor()
-    began = time.monotonic()
+    situation, predictor = in_health(load_topology("main"), {"ttl": ttl}), BackgroundPredictor()
+    started_at = time.monotonic()
     questions = [card.question for card in panel_state(situation).cards]
-    foresight.want(questions)
+    predictor.want(questions)
 
     def until_all(answer: Callable[[SimQuery | None], object]) -> float:
         wait_until(lambda: all(map(answer, questions)), what="the predictions", timeout=600, every=0.05)
-        return time.monotonic() - began
+        return time.monotonic() - started_at
 
-    return until_all(foresight.so_far), until_all(cached_prediction)
+    return until_all(predictor.so_far), until_all(cached_prediction)
 
 
 def main() -> int:

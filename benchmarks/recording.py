@@ -49,23 +49,23 @@ def sampler_share(lab: Lab, seconds: float) -> tuple[float, float]:
     """The sampler's share of one core, and of the looks that were due the share that was made."""
     session = recording.Session(lab, "cost", []).start()
     time.sleep(2)  # connections are open by then
-    begin, used = time.monotonic(), sum(os.times()[:2])
+    begin, cpu_seconds = time.monotonic(), sum(os.times()[:2])
     time.sleep(seconds)
-    share = (sum(os.times()[:2]) - used) / (time.monotonic() - begin)
+    share = (sum(os.times()[:2]) - cpu_seconds) / (time.monotonic() - begin)
     end = time.monotonic()
-    recorded = session.stop()
-    made = sum(begin <= sample.at <= end for sample in recorded.samples)
-    return share, made / (4 * (end - begin) * len(lab.topology.postgres))
+    result = session.stop()
+    sample_count = sum(begin <= sample.at <= end for sample in result.samples)
+    return share, sample_count / (4 * (end - begin) * len(lab.topology.postgres))
 
 
 def pgbench_latency(lab: Lab, leader: str, seconds: float) -> float:
     """pgbench's average latency in milliseconds, at a fixed rate."""
     command = f"/usr/lib/postgresql/*/bin/pgbench -n -R {RATE} -c {CLIENTS} -T {seconds:.0f} bench"
     result = lab.nodes[leader].run(command, user="postgres", timeout=seconds + 60)
-    found = re.search(r"latency average = ([0-9.]+) ms", result.stdout)
-    if found is None:
+    match = re.search(r"latency average = ([0-9.]+) ms", result.stdout)
+    if match is None:
         raise SystemExit(f"pgbench said nothing about its latency:\n{result.stdout}")
-    return float(found[1])
+    return float(match[1])
 
 
 def prepare(lab: Lab, leader: str) -> None:
@@ -98,23 +98,23 @@ def pairs(lab: Lab, leader: str, count: int, seconds: float) -> tuple[list[float
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    options = argparse.ArgumentParser(
+    parser = argparse.ArgumentParser(
         prog="benchmarks.recording", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    options.add_argument("--lab", type=lab_name, default="test-bench")
-    options.add_argument("--pairs", type=int, default=6)
-    options.add_argument("--seconds", type=float, default=15)
-    chosen = options.parse_args(arguments)
-    was_there = LabPaths(chosen.lab).exists
-    say(f"a cluster in {chosen.lab}")
-    lab = cluster_lab(chosen.lab)
+    parser.add_argument("--lab", type=lab_name, default="test-bench")
+    parser.add_argument("--pairs", type=int, default=6)
+    parser.add_argument("--seconds", type=float, default=15)
+    options = parser.parse_args(arguments)
+    was_there = LabPaths(options.lab).exists
+    say(f"a cluster in {options.lab}")
+    lab = cluster_lab(options.lab)
     try:
         ensure_app(lab)
-        return measure(lab, chosen.pairs, chosen.seconds)
+        return measure(lab, options.pairs, options.seconds)
     finally:
         lab.close()
         if not was_there:
-            destroy(chosen.lab)
+            destroy(options.lab)
 
 
 def measure(lab: Lab, count: int, seconds: float) -> int:
@@ -122,13 +122,13 @@ def measure(lab: Lab, count: int, seconds: float) -> int:
     leader = lab.patroni.wait_for_healthy(timeout=60).leader
     assert leader is not None
     say("the sampler's share of a core")
-    share, made = sampler_share(lab, 4 * seconds)
+    share, sampled_share = sampler_share(lab, 4 * seconds)
     prepare(lab, leader.name)
     watched, alone = pairs(lab, leader.name, count, seconds)
     mean, half = interval([a - b for a, b in zip(watched, alone, strict=True)])
     load = os.getloadavg()[0]
     print("| what | measured | target |\n|---|---|---|")
-    print(f"| sampler, share of one core | {share:.1%} ({made:.0%} of the looks that were due) | ≤ 5 % |")
+    print(f"| sampler, share of one core | {share:.1%} ({sampled_share:.0%} of the looks that were due) | ≤ 5 % |")
     print(
         f"| pgbench at {RATE}/s, average latency with − without the sampler, {count} pairs "
         f"| {mean:+.2f} ms ± {half:.2f} ms (95 %), of {statistics.mean(alone):.2f} ms | — |"

@@ -1,8 +1,8 @@
 """When a fault has its effect on the lab: ``python -m benchmarks.times``. It takes some 45 minutes.
 
-Each recorded trial and cut that has a time is made again, and measured with the care that a comparison of seconds
-needs. The members can log in at their leader, as they can from chapter 07 on. Chance decides which arbiter leads, and
-where in Patroni's round the fault strikes. Keep the machine free of other work meanwhile.
+Each recorded trial and network partition that has a time is repeated, and measured precisely enough to compare
+seconds. The members can log in at their leader, as they can from chapter 07 on. Chance decides which etcd member leads,
+and when in Patroni's HA loop cycle the fault occurs. Keep the machine free of other work meanwhile.
 
 Each result is added to ``times.csv`` in ``--folder``, from which the same command continues. The tests compare
 predictions with the copy in ``tests/simulation``. Exit status 1 if some runs could not be made.
@@ -41,18 +41,18 @@ from tests.trials.outcomes import Writers, seen
 from tests.trials.predictions import settings, wait_until_in_force
 
 COLUMNS = ("settings", "what", "etcd_leader", "kind", "seconds")
-UNSET = dict.fromkeys(name for each in records.SETTINGS.values() for name in each)
+UNSET = dict.fromkeys(name for values in records.SETTINGS.values() for name in values)
 """A run that was killed may have left any of these."""
 
 
-def to_be_done(done: Sequence[Record]) -> list[list[Record]]:
+def to_be_done(results: Sequence[Record]) -> list[list[Record]]:
     """The timed records that are not among these, in groups with the same settings; the largest group first."""
-    counted = Counter(map(str, done))
+    counts = Counter(map(str, results))
     groups = defaultdict(list)
     for record in (*records.read("trials"), *records.read("cuts")):
         if record.seconds:
-            counted[str(record)] -= 1
-            if counted[str(record)] < 0:
+            counts[str(record)] -= 1
+            if counts[str(record)] < 0:
                 groups[record.settings].append(record)
     return sorted(groups.values(), key=len, reverse=True)
 
@@ -64,31 +64,31 @@ def measure(lab: Lab, record: Record) -> Record:
     old = lab.patroni.wait_for_leader(timeout=60)
     with Writers(lab) as writers:
         wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", timeout=30)
-        time.sleep(random.uniform(0, timing.loop_wait_seconds))  # healing ends at much the same point of a round
+        time.sleep(random.uniform(0, timing.loop_wait_seconds))  # healing always ends at about the same phase
         etcd_leader = lab.etcd.leader()
-        *_, running = _inject(lab, record)
-        fault = running.acted_monotonic or running.since_monotonic
-        lasts = max(1.5 * (record.seconds or 0), timing.taken_over_seconds + 2 * timing.loop_wait_seconds)
+        *_, incident = _inject(lab, record)
+        fault = incident.acted_monotonic or incident.since_monotonic
+        duration = max(1.5 * (record.seconds or 0), timing.taken_over_seconds + 2 * timing.loop_wait_seconds)
 
         def is_certain() -> bool:
             now = time.monotonic()
-            found = seen(old, writers.acknowledged, fault, now)
-            has_resumed = found.kind == "resumed" and now - fault - (found.seconds or 0) > SETTLE_SECONDS
-            return now >= fault + lasts or has_resumed or is_taken_over(writers.acknowledged, old, now)
+            result = seen(old, writers.acknowledged, fault, now)
+            has_resumed = result.kind == "resumed" and now - fault - (result.seconds or 0) > SETTLE_SECONDS
+            return now >= fault + duration or has_resumed or is_taken_over(writers.acknowledged, old, now)
 
-        wait_until(is_certain, what="the effect", timeout=lasts + 5, every=0.5)
-        found = seen(old, writers.acknowledged, fault, time.monotonic())
-    seconds = None if found.seconds is None or found.kind == "nobody" else round(found.seconds, 1)
-    return replace(record, kind=found.kind, seconds=seconds, etcd_leader=etcd_leader)
+        wait_until(is_certain, what="the effect", timeout=duration + 5, every=0.5)
+        result = seen(old, writers.acknowledged, fault, time.monotonic())
+    seconds = None if result.seconds is None or result.kind == "nobody" else round(result.seconds, 1)
+    return replace(record, kind=result.kind, seconds=seconds, etcd_leader=etcd_leader)
 
 
-def _let_lead(lab: Lab, arbiter: str) -> None:
+def _let_lead(lab: Lab, member: str) -> None:
     def leads() -> bool:
-        if (leader := lab.etcd.leader()) not in (None, arbiter):  # this fails while the arbiter is catching up
-            lab.nodes[leader].try_run(f"etcdctl move-leader {lab.etcd.status(arbiter).member_id}")
-        return leader == arbiter
+        if (leader := lab.etcd.leader()) not in (None, member):  # this fails while the member is catching up
+            lab.nodes[leader].try_run(f"etcdctl move-leader {lab.etcd.status(member).member_id}")
+        return leader == member
 
-    wait_until(leads, what=f"{arbiter} to be etcd's leader", timeout=60, every=0.5)
+    wait_until(leads, what=f"{member} to be etcd's leader", timeout=60, every=0.5)
 
 
 def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:
@@ -97,20 +97,20 @@ def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:
         sides = sides_of(lab.topology, cluster, *re.split(r" [|→] ", record.what))
         return [incidents.inject(lab, "one-way-partition" if "→" in record.what else "partition", *sides)]
     other, standby = sorted(cluster.replicas, key=lambda member: member.is_synchronous)
-    named = {"standby-frozen": ("replica-frozen", standby.node), "replica-frozen": ("replica-frozen", other.node)}
-    return [incidents.inject(lab, *named.get(kind, (kind,))) for kind in record.what.split(" + ")]
+    aliases = {"standby-frozen": ("replica-frozen", standby.node), "replica-frozen": ("replica-frozen", other.node)}
+    return [incidents.inject(lab, *aliases.get(kind, (kind,))) for kind in record.what.split(" + ")]
 
 
 def measure_group(lab: Lab, group: Sequence[Record], results: Path, stop: Event) -> None:
     """Measure records that have the same settings, and write each down. Raises :class:`LabError`."""
-    wanted = {**UNSET, **group[0].dynamic, "tags": [group[0].tags] * 2}
-    with settings(lab, wanted):
+    target_settings = {**UNSET, **group[0].dynamic, "tags": [group[0].tags] * 2}
+    with settings(lab, target_settings):
         for record in takewhile(lambda _: not stop.is_set(), group):
-            found = measure(lab, record)
-            _write(results, [getattr(found, column) for column in COLUMNS])
-            say(f"{found}: {found.kind}, {found.seconds} s")
+            result = measure(lab, record)
+            _write(results, [getattr(result, column) for column in COLUMNS])
+            say(f"{result}: {result.kind}, {result.seconds} s")
             incidents.heal(lab)
-            wait_until_in_force(lab, wanted)
+            wait_until_in_force(lab, target_settings)
 
 
 def _write(results: Path, row: Sequence[object]) -> None:
@@ -152,8 +152,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
             say("Interrupted. The runs that have begun are finished first.")
         finally:
             stop.set()
-    if left := sum(map(len, to_be_done(records.read("times", options.folder)))):
-        say(f"{left} runs are still to be done. Give the same command again.")
+    if remaining_count := sum(map(len, to_be_done(records.read("times", options.folder)))):
+        say(f"{remaining_count} runs are still to be done. Give the same command again.")
         return 1
     for name in names:
         destroy(name)

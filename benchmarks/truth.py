@@ -1,12 +1,12 @@
-"""Who can write after each cut of the network: ``python -m benchmarks.truth [--live]``.
+"""Who can write after each network partition: ``python -m benchmarks.truth [--live]``.
 
-All ways to cut the cluster in two, and cuts of single links, each with ``failsafe_mode`` off and on and with the four
-kinds of replication. The simulation fills the table in some minutes, beside what was recorded on the lab.
+All ways to split the cluster in two, and failures of single links, each with ``failsafe_mode`` off and on and with the
+four kinds of replication. The simulation fills the table in some minutes, beside what was recorded on the lab.
 
-``--live`` checks it anew, which takes a night. Each cut begins with the same leader and both replicas streaming, lasts
-until its effect is certain, and is healed; a cluster that does not recover is replaced by its save. One client goes
-wherever it can write, one stays at each node, and afterwards every acknowledged commit is looked for. ``--results`` has
-a line for each cut that is done, from which the same command continues.
+``--live`` checks it anew, which takes a night. Each partition begins with the same leader and both replicas streaming,
+lasts until its effect is certain, and is healed; a cluster that does not recover is restored from its snapshot. One
+client goes wherever it can write, one stays at each node, and afterwards every acknowledged commit is looked for.
+``--results`` has a line for each partition that is done, from which the same command continues.
 
 Prints a Markdown table; exit status 1 if it is not whole or a prediction was wrong.
 """
@@ -45,7 +45,7 @@ from tests.trials.outcomes import EVERY_SECONDS, PAUSE_SECONDS, judge
 from tests.trials.predictions import QUICK, Result, passed, settings
 
 START = "before-each-cut"
-"""The save to return to: the first node is the leader, both replicas stream, and the lease is the shortest that
+"""The snapshot to return to: the first node is the leader, both replicas stream, and the lease is the shortest that
 Patroni takes."""
 SYNCHRONOUS: Mapping[str, Mapping[str, Any]] = {
     "off": {},
@@ -63,8 +63,8 @@ SETTLE_SECONDS = PAUSE_SECONDS + 1
 
 @dataclass(frozen=True, slots=True)
 class Cut:
-    """A cut, as chapter 13's explorer takes it. ``sides``: nodes, groups and roles (``replica``: the synchronous
-    standby, if there is one)."""
+    """A network partition, as chapter 13's explorer takes it. ``sides``: nodes, groups and roles (``replica``: the
+    synchronous standby, if there is one)."""
 
     sides: tuple[str, ...]
     kind: str = "partition"
@@ -95,16 +95,16 @@ class Line(Result):
     predicted to be safe."""
 
     outage_seconds: float | None
-    """How long the client could not write; 0: it noticed nothing, None: until the cut was healed."""
+    """How long the client could not write; 0: it noticed nothing, None: until the partition was healed."""
     lost: int
     """Acknowledged commits that are not on the leader afterwards."""
     twice_seconds: float
     """For how long two nodes acknowledged commits at the same time."""
 
 
-def cuts(arbiters: Sequence[str]) -> Iterator[Cut]:
-    """Single links first, then each way to divide the cluster in two. Of cuts that differ only in equal nodes, one."""
-    one, *others = arbiters
+def cuts(etcd_members: Sequence[str]) -> Iterator[Cut]:
+    """Single links first, then each way to divide the cluster in two. Equivalent partitions appear once."""
+    first_member, *others = etcd_members
     yield Cut(("leader", "etcd"))
     yield Cut(("leader", "replicas"))
     yield Cut(("leader", "clients"), "primary-cut-from-client")
@@ -113,25 +113,25 @@ def cuts(arbiters: Sequence[str]) -> Iterator[Cut]:
     yield Cut(("leader", "replicas"), "one-way-partition")
     yield Cut(("replicas", "leader"), "one-way-partition")
     yield Cut(("leader", "replica"))
-    yield Cut(("leader", one))
+    yield Cut(("leader", first_member))
     yield Cut(("leader", ",".join(others)))
     yield Cut(("replica", "etcd"))
     yield Cut(("replicas", "etcd"))
-    yield Cut((f"leader,{one}", f"replica,{others[0]}", "rest"))
-    for count in range(len(arbiters) + 1):
-        here, there = arbiters[:count], arbiters[count:]
-        yield Cut((",".join(["leader", *here]), "rest"))
-        yield Cut((",".join(["leader", "replica", *here]), "rest"))
-        yield Cut((OTHER_REPLICA, ",".join(["replica", *there])))
-        if there:
-            yield Cut((",".join(["leader", "replicas", *here]), "rest"))
+    yield Cut((f"leader,{first_member}", f"replica,{others[0]}", "rest"))
+    for count in range(len(etcd_members) + 1):
+        near_side, far_side = etcd_members[:count], etcd_members[count:]
+        yield Cut((",".join(["leader", *near_side]), "rest"))
+        yield Cut((",".join(["leader", "replica", *near_side]), "rest"))
+        yield Cut((OTHER_REPLICA, ",".join(["replica", *far_side])))
+        if far_side:
+            yield Cut((",".join(["leader", "replicas", *near_side]), "rest"))
 
 
-def cases(arbiters: Sequence[str]) -> list[Case]:
-    """Each cut under all settings, then the next one: so what a short night has done can be compared."""
+def cases(etcd_members: Sequence[str]) -> list[Case]:
+    """Each partition under all settings, then the next one, so that partial results can be compared."""
     return [
         Case(cut, failsafe, synchronous)
-        for cut in cuts(arbiters)
+        for cut in cuts(etcd_members)
         for synchronous in SYNCHRONOUS
         for failsafe in (False, True)
         if synchronous in NAMED or cut.sides[0] != OTHER_REPLICA
@@ -139,7 +139,7 @@ def cases(arbiters: Sequence[str]) -> list[Case]:
 
 
 def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
-    """Make the cut on a healthy cluster that has the settings already. It is healed at the end; the cluster may still
+    """Partition a healthy cluster that has the settings already. It is healed at the end; the cluster may still
     be recovering."""
     probes = [
         recording.ClientSpec(pinned_to=node, rate=1 / EVERY_SECONDS, own_network=True) for node in lab.topology.postgres
@@ -150,17 +150,17 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         old = before.leader
         wait_until(lambda: _acknowledged(session)[old], what=f"commits on {old}", timeout=60)
         groups = () if "clients" in case.cut.sides else sides_of(lab.topology, before.cluster, *case.cut.sides)
-        with incidents.incident(lab, case.cut.kind, *groups) as running:
-            fault = running.acted_monotonic or running.since_monotonic
-            lasts = certain_after_seconds(running.prediction, session.settings.timing)
+        with incidents.incident(lab, case.cut.kind, *groups) as incident:
+            fault = incident.acted_monotonic or incident.since_monotonic
+            duration = certain_after_seconds(incident.prediction, session.settings.timing)
 
             def is_certain() -> bool:
                 now = time.monotonic()
-                return now >= fault + lasts or is_taken_over(_acknowledged(session), old, now)
+                return now >= fault + duration or is_taken_over(_acknowledged(session), old, now)
 
-            wait_until(is_certain, what="the effect", timeout=lasts + 5, every=0.5)
+            wait_until(is_certain, what="the effect", timeout=duration + 5, every=0.5)
             end = time.monotonic()
-            verdict = judge(running.prediction, old, _acknowledged(session, end), fault, end)
+            verdict = judge(incident.prediction, old, _acknowledged(session, end), fault, end)
             outage = session.outage()
         incidents.heal(lab)  # without rewind, strict mode takes no commits until a member that diverged is rebuilt
         experiment.wait_for_writes(session)
@@ -168,20 +168,20 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         lost = sum(len(account.lost) for account in session.account(nodes=[]))
     assert outage is not None
     return Line(
-        number, str(case), running.prediction.mechanism, running.prediction.short(), verdict.seen,
-        verdict.right and (running.prediction.loses or not lost), verdict.inside,
+        number, str(case), incident.prediction.mechanism, incident.prediction.short(), verdict.seen,
+        verdict.right and (incident.prediction.loses or not lost), verdict.inside,
         outage.waited_seconds, lost, dual_acknowledgement(session.recording.attempts),
     )  # fmt: skip
 
 
 def certain_after_seconds(prediction: Prediction, timing: Timing) -> float:
-    """How long a cut must last: also where nobody is to take over, somebody could until the lease has run out. A busy
+    """Return how long a partition must last: even an unexpected failover can occur until the lease expires. A busy
     machine takes longer to promote."""
     return max(prediction.high_seconds, timing.taken_over_seconds) + SETTLE_SECONDS * timeout_factor()
 
 
 def is_taken_over(acknowledged: Mapping[str, Sequence[float]], old: str, now: float) -> bool:
-    """Whether another node writes, and the old leader no longer does: while the cut lasts, nothing changes that."""
+    """Return whether another node writes and the old leader has stopped, which is final during a partition."""
     others = [stamps[0] for node, stamps in acknowledged.items() if node != old and stamps]
     return bool(others) and now - max([min(others), *acknowledged[old][-1:]]) > SETTLE_SECONDS
 
@@ -200,13 +200,13 @@ def _acknowledged(session: recording.Session, until: float = float("inf")) -> di
     }
 
 
-def table(lines: Sequence[Line], whole: int) -> str:
+def table(lines: Sequence[Line], total: int) -> str:
     """The lines as Markdown; the first sentence says whether they are all."""
     timed = [line for line in lines if line.inside is not None]
     right, inside = sum(line.right for line in lines), sum(bool(line.inside) for line in timed)
-    done = f"All {whole} cuts" if len(lines) == whole else f"**Partial**: {len(lines)} of {whole} cuts"
+    heading = f"All {total} cuts" if len(lines) == total else f"**Partial**: {len(lines)} of {total} cuts"
     rows = [
-        f"{done}. The prediction was right in {right}; inside its interval in {inside} of {len(timed)}.", "",
+        f"{heading}. The prediction was right in {right}; inside its interval in {inside} of {len(timed)}.", "",
         "| cut | `failsafe_mode` | `synchronous_mode` | what happened | outage | lost | two at once | predicted | |",
         "|---|---|---|---|--:|--:|--:|---|---|",
     ]  # fmt: skip
@@ -231,15 +231,15 @@ def _mark(line: Line) -> str:
 
 def read(results: Path) -> dict[str, Line]:
     """What is done, by its case."""
-    written = results.read_text(encoding="utf-8").splitlines() if results.exists() else []
-    return {line.trial: line for line in (Line(**json.loads(each)) for each in written)}
+    lines = results.read_text(encoding="utf-8").splitlines() if results.exists() else []
+    return {line.trial: line for line in (Line(**json.loads(text)) for text in lines)}
 
 
 def opened(name: str) -> Lab:
-    """The lab with the save from which each cut begins; both are made if necessary."""
+    """The lab with the snapshot from which each partition begins; both are made if necessary."""
     ensure_up(name)
     lab = open_lab(name)
-    if START in (save.name for save in read_snapshots(lab.paths)):
+    if START in (snapshot.name for snapshot in read_snapshots(lab.paths)):
         return lab
     lab.close()
     lab = trial_lab(name)
@@ -249,12 +249,12 @@ def opened(name: str) -> Lab:
     return lab
 
 
-def run(lab: Lab, wanted: Sequence[tuple[int, Case]], results: Path, minutes: float) -> None:
+def run(lab: Lab, plan: Sequence[tuple[int, Case]], results: Path, minutes: float) -> None:
     """Try them one after another, none after that time. One that can't be tried is told, and stays to be done."""
     until = time.monotonic() + 60 * minutes
     operations.goto(lab, START)
     with tempfile.TemporaryDirectory(prefix="truth-") as directory:
-        for number, case in wanted:
+        for number, case in plan:
             if time.monotonic() > until:
                 break
             try:
@@ -271,15 +271,18 @@ def run(lab: Lab, wanted: Sequence[tuple[int, Case]], results: Path, minutes: fl
 
 def print_simulated(only: str) -> bool:
     """The table from the simulation, line by line; whether it agrees with all that was recorded."""
-    recorded, wrong = [record for record in records.read("cuts") if only in str(record)], 0
+    observed_records, mismatches = [record for record in records.read("cuts") if only in str(record)], 0
     print("| cut | settings | simulated | on the lab | |\n|---|---|---|---|---|")
     with Pool() as pool:
-        for record, told in zip(recorded, pool.imap(records.predicted, recorded), strict=True):
-            right, cut = record.agrees_with(told), record.what.replace("|", "\\|")
-            seen = f"{record.kind} {_seconds(record.seconds or 0)}".strip()
-            print(f"| {cut} | {record.settings} | {told.short()} | {seen} | {'✓' if right else '✗'} |", flush=True)
-            wrong += not right
-    return not wrong
+        for record, prediction in zip(observed_records, pool.imap(records.predicted, observed_records), strict=True):
+            right, cut = record.agrees_with(prediction), record.what.replace("|", "\\|")
+            observation = f"{record.kind} {_seconds(record.seconds or 0)}".strip()
+            print(
+                f"| {cut} | {record.settings} | {prediction.short()} | {observation} | {'✓' if right else '✗'} |",
+                flush=True,
+            )
+            mismatches += not right
+    return not mismatches
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -290,22 +293,24 @@ def main(arguments: Sequence[str] | None = None) -> int:
         "--lab", type=lab_to_break, default="test-truth", help="a cluster is built in it where there is none"
     )
     parser.add_argument("--results", type=Path, default=Path("truth.jsonl"), help="what is done, and goes on")
-    parser.add_argument("--minutes", type=float, default=float("inf"), help="begin no cut after so many (default: all)")
+    parser.add_argument("--minutes", type=float, default=float("inf"), help="begin no partition after so many")
     parser.add_argument(
-        "--only", default="", metavar="TEXT", help="try only cuts whose settings and sides have this text"
+        "--only", default="", metavar="TEXT", help="try only partitions whose settings and sides have this text"
     )
-    parser.add_argument("--live", action="store_true", help="make the cuts on a lab")
+    parser.add_argument("--live", action="store_true", help="make the partitions on a lab")
     options = parser.parse_args(arguments)
     if not options.live:
         return 0 if print_simulated(options.only) else 1
     plan = list(enumerate(cases(load_topology(options.lab).etcd), 1))
-    done = read(options.results)
-    if left := [(number, case) for number, case in plan if str(case) not in done and options.only in str(case)]:
+    results = read(options.results)
+    if remaining_cases := [
+        (number, case) for number, case in plan if str(case) not in results and options.only in str(case)
+    ]:
         lab = opened(options.lab)
-        run(lab, left, options.results, options.minutes)
+        run(lab, remaining_cases, options.results, options.minutes)
         lab.close()
-        done = read(options.results)
-    lines = [done[str(case)] for _, case in plan if str(case) in done]
+        results = read(options.results)
+    lines = [results[str(case)] for _, case in plan if str(case) in results]
     print(table(lines, len(plan)))
     return 0 if len(lines) == len(plan) and passed(lines) else 1
 

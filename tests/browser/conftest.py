@@ -49,8 +49,8 @@ def lab() -> Iterator[Lab]:
 
 @pytest.fixture(scope="session")
 def jupyterlab(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JupyterLab]:
-    with serving(tmp_path_factory.mktemp("jupyterlab"), lab.name) as served:
-        yield served
+    with serving(tmp_path_factory.mktemp("jupyterlab"), lab.name) as server:
+        yield server
 
 
 @pytest.fixture(scope="session")

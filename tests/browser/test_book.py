@@ -30,8 +30,8 @@ def book(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def page(browser: Browser, book: Path) -> Iterator[Page]:
-    with reading(browser, f"{book.as_uri()}/{CHAPTER}") as opened:
-        yield opened
+    with reading(browser, f"{book.as_uri()}/{CHAPTER}") as page:
+        yield page
 
 
 def draw_chart(page: Page) -> None:
@@ -110,15 +110,15 @@ def test_theme_follows_the_system_until_it_is_chosen_and_the_chart_follows_too(b
 
 def ground_of(page: Page) -> int:
     """The darkest of the page's background, from 0 to 255."""
-    found: int = page.evaluate(
+    brightness: int = page.evaluate(
         "Math.min(...getComputedStyle(document.body).backgroundColor.match(/[0-9]+/g).slice(0, 3))"
     )
-    return found
+    return brightness
 
 
 def label_of(page: Page) -> str:
-    found: str = page.evaluate("getComputedStyle(document.querySelector('.xtick text')).fill")
-    return found
+    colour: str = page.evaluate("getComputedStyle(document.querySelector('.xtick text')).fill")
+    return colour
 
 
 def test_copied_cell_is_what_was_typed(browser: Browser, book: Path) -> None:

@@ -75,10 +75,10 @@ def test_stop_button_leaves_node_and_kernel_usable(page: Page, lab: Lab) -> None
 
 def test_live_view_changes_in_place(page: Page) -> None:
     cell = run_cell(page, WATCH)
-    shown = cell.locator(".jp-OutputArea-output pre")
-    expect(shown).to_have_count(1)
-    expect(shown).not_to_have_text(shown.inner_text())
-    expect(shown).to_have_count(1)
+    view = cell.locator(".jp-OutputArea-output pre")
+    expect(view).to_have_count(1)
+    expect(view).not_to_have_text(view.inner_text())
+    expect(view).to_have_count(1)
     ran(cell)
     expect(cell.locator(".jp-OutputArea-output")).to_have_count(1)
 
@@ -124,7 +124,7 @@ def test_a_task_notices_what_was_done_elsewhere_and_gives_hints_until_then(page:
 
 def test_a_question_takes_the_right_answer_only(page: Page) -> None:
     card = run_cell(page, QUESTION)
-    for answer, said in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Find")):
+    for answer, feedback in (("bookworm", "it is not bookworm"), (" Trixie", "✓ Find")):
         card.get_by_placeholder("Your answer").fill(answer)
         page.keyboard.press("Enter")
-        expect(card).to_contain_text(said)
+        expect(card).to_contain_text(feedback)

@@ -65,14 +65,14 @@ def nothing_runs(lab: Lab) -> None:
 
 
 def test_button_breaks_once_is_seen_and_heal_brings_back(lab: Lab, page: Page) -> None:
-    one = button(page, "Lose one etcd node")
-    one.dblclick()
+    incident_button = button(page, "Lose one etcd node")
+    incident_button.dblclick()
     wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", timeout=30)
-    [running] = incidents.active(lab)
-    [node] = running.nodes
+    [incident] = incidents.active(lab)
+    [node] = incident.nodes
     wait_until(lambda: lxc_state(lab, node) == "FROZEN", what=f"{node} frozen", timeout=10)
     expect(tile(page, node)).to_have_class("workshop-tile frozen")
-    expect(one).to_have_text(f"Thaw {node}")
+    expect(incident_button).to_have_text(f"Thaw {node}")
     expect(page.locator(".workshop-log")).to_contain_text(node)
     expect(page.locator(".workshop-panel button.workshop-heal")).to_be_in_viewport()
 
@@ -118,9 +118,9 @@ def test_panel_has_no_serious_barrier(page: Page, theme: str) -> None:
     more.click()
     expect(button(page, "Freeze a replica")).to_be_visible()
     with dark(page, theme == "dark"):
-        found = settled(lambda: serious_findings(page, ".workshop-panel"), [])
+        findings = settled(lambda: serious_findings(page, ".workshop-panel"), [])
     more.click()
-    assert found == []
+    assert findings == []
 
 
 def is_wide_enough(button: Locator) -> bool:
@@ -133,8 +133,8 @@ def test_panel_fits_narrow_windows(page: Page, width: int) -> None:
     try:
         assert settled(lambda: sideways(page, ".workshop-panel"), []) == []
         expect(page.locator("button.workshop-heal")).to_be_in_viewport()
-        for each in page.locator(".workshop-panel button:visible").all():
-            assert settled(partial(is_wide_enough, each), True)
+        for panel_button in page.locator(".workshop-panel button:visible").all():
+            assert settled(partial(is_wide_enough, panel_button), True)
     finally:
         page.set_viewport_size({"width": 1600, "height": 1000})
 

@@ -1,4 +1,4 @@
-"""The partition explorer used with the mouse: the prediction, the cut, and what was measured."""
+"""The partition explorer used with the mouse: the prediction, the network partition, and what was measured."""
 
 from __future__ import annotations
 
@@ -16,27 +16,27 @@ MAP = """\
 from labhelpers.lab.lab import open_lab
 from labhelpers.jupyter.widgets import partition
 partition.Explorer(open_lab()).show()"""
-CUT_MILLISECONDS = 180_000 * timeout_factor()
+PARTITION_MILLISECONDS = 180_000 * timeout_factor()
 
 
-def test_drawn_cut_is_predicted_made_and_compared(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
+def test_drawn_partition_is_predicted_made_and_compared(lab: Lab, page: Page, jupyterlab: JupyterLab) -> None:
     open_notebook(page, jupyterlab, jupyterlab.write_notebook("partition", MAP))
     page.set_viewport_size({"width": 1280, "height": 800})
-    shown = run_cell(page, MAP).locator(".jp-OutputArea")
-    cut = shown.get_by_role("button", name="Partition and compare")
-    expect(cut).to_be_disabled()
+    output = run_cell(page, MAP).locator(".jp-OutputArea")
+    partition_button = output.get_by_role("button", name="Partition and compare")
+    expect(partition_button).to_be_disabled()
 
     leader = lab.patroni.leader()
-    expect(shown).to_contain_text(f"Leader: {leader}")
+    expect(output).to_contain_text(f"Leader: {leader}")
     replica = lab.topology.replicas(leader)[0]
-    shown.get_by_role("button", name=replica).click()
+    output.get_by_role("button", name=replica).click()
     for _ in range(2):
-        shown.get_by_role("button", name="e3").click()
-    expect(shown.get_by_role("button", name="e3 · B")).to_be_visible()
-    expect(shown).to_contain_text("Writes go on.", timeout=CUT_MILLISECONDS)
+        output.get_by_role("button", name="e3").click()
+    expect(output.get_by_role("button", name="e3 · B")).to_be_visible()
+    expect(output).to_contain_text("Writes go on.", timeout=PARTITION_MILLISECONDS)
 
-    cut.click()
-    expect(shown).to_contain_text("✓ as predicted", timeout=CUT_MILLISECONDS)
-    expect(cut).to_be_enabled()
+    partition_button.click()
+    expect(output).to_contain_text("✓ as predicted", timeout=PARTITION_MILLISECONDS)
+    expect(partition_button).to_be_enabled()
     assert not incidents.active(lab)
     assert settled(lambda: sideways(page, ".jp-OutputArea .widget-vbox"), []) == []

@@ -32,9 +32,9 @@ OVERFLOWING = """() => [...document.querySelectorAll('.page')].flatMap((page, nu
 def decks(tmp_path_factory: pytest.TempPathFactory) -> Decks:
     directory = tmp_path_factory.mktemp("slides")
     runs = write_runs(notebooks_directory(), directory / "runs")
-    made = make_decks([], [runs], directory / "my slides")
-    assert made.without_outputs == ()
-    return made
+    decks = make_decks([], [runs], directory / "my slides")
+    assert decks.without_outputs == ()
+    return decks
 
 
 def address(decks: Decks, language: Language, chapter: str) -> str:
@@ -43,18 +43,18 @@ def address(decks: Decks, language: Language, chapter: str) -> str:
 
 def overflowing(page: Page) -> list[str]:
     page.locator(".pdf-page footer").first.wait_for()
-    found: list[str] = page.evaluate(OVERFLOWING)
-    return found
+    parts: list[str] = page.evaluate(OVERFLOWING)
+    return parts
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_nothing_overflows_a_slide(browser: Browser, decks: Decks, language: Language) -> None:
-    found = {}
+    parts_by_chapter = {}
     for deck in decks.editions:
         if deck.language == language:
             with reading(browser, f"{address(decks, language, deck.chapter.name)}?print-pdf", viewport=SLIDE) as page:
-                found[deck.chapter.number] = overflowing(page)
-    assert {number: parts for number, parts in found.items() if parts} == {}
+                parts_by_chapter[deck.chapter.number] = overflowing(page)
+    assert {number: parts for number, parts in parts_by_chapter.items() if parts} == {}
 
 
 def test_too_long_a_text_is_found(browser: Browser, decks: Decks) -> None:
@@ -69,9 +69,9 @@ def test_speaker_turns_the_pages_and_reads_the_prose(browser: Browser, decks: De
         expect(page.get_by_role("heading", name="07 · Loss of the primary")).to_be_in_viewport()
         page.keyboard.press("ArrowRight")
         expect(page.locator(".question p").first).to_be_in_viewport()
-        with page.expect_popup() as opened:
+        with page.expect_popup() as popup:
             page.keyboard.press("s")
-        expect(opened.value.locator(".speaker-controls-notes")).to_contain_text("That is the nastiest way to fail")
+        expect(popup.value.locator(".speaker-controls-notes")).to_contain_text("That is the nastiest way to fail")
 
 
 @pytest.mark.parametrize("slide", [0, 1, 5, 7, 10])

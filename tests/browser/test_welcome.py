@@ -53,8 +53,8 @@ def test_terminal_knows_the_lab(lab: Lab, page: Page) -> None:
     terminal.click()
     expect(terminal.locator("textarea")).to_be_focused()
     page.keyboard.type("clear; workshop status | head -n 1; ssh pg-1 hostname; echo e''nd\n")
-    for said in (f"Lab {lab.name}", "pg-1", "end"):
-        await_in_page(page, TERMINAL_SAYS, said)
+    for line in (f"Lab {lab.name}", "pg-1", "end"):
+        await_in_page(page, TERMINAL_SAYS, line)
 
 
 TERMINAL_SAYS = """said => {
@@ -90,8 +90,8 @@ def test_click_leads_to_the_same_place_in_the_other_language(page: Page) -> None
 
 
 def follow_to_french(page: Page) -> None:
-    here = page.locator(f"{FRONT} .jp-MarkdownCell", has=page.locator("h2", has_text="Three jobs"))
-    link = here.get_by_role("link", name="Français")
+    cell = page.locator(f"{FRONT} .jp-MarkdownCell", has=page.locator("h2", has_text="Three jobs"))
+    link = cell.get_by_role("link", name="Français")
     # JupyterLab makes the link its own, and then writes where the file lies; before, the browser would leave the page.
     expect(link).to_have_attribute("href", re.compile("/files/"))
     link.click()

@@ -14,10 +14,10 @@ COURSE = "/home/trainee/my course"
 
 
 def typed(machine: FreshMachine, command: str, timeout: float = 900, cwd: str = COURSE) -> str:
-    """What a command in the course's directory prints. It must succeed."""
-    done = machine.run(command, cwd=cwd, timeout=timeout)
-    assert done.returncode == 0, f"{command}\n{done.stdout[-6000:]}"
-    return done.stdout
+    """Run a command in the course's directory and return its output. It must succeed."""
+    process = machine.run(command, cwd=cwd, timeout=timeout)
+    assert process.returncode == 0, f"{command}\n{process.stdout[-6000:]}"
+    return process.stdout
 
 
 @pytest.fixture(scope="package")

@@ -41,11 +41,11 @@ def test_debians_own_ansible_builds_and_destroys(machine: FreshMachine) -> None:
     typed(machine, "sudo apt-get -y -qq install ansible-core")
     in_playbook(machine, "sudo ./warmup.sh")
     in_playbook(machine, f"sudo ansible-playbook -f 7 -i inventory.yml setup.yml {LAB}")
-    listed = typed(machine, "sudo lxc-ls -f -P /var/lib/patroni-workshop/labs/byhand/lxc")
-    assert listed.count("RUNNING") == 7 and all(address in listed for address in ADDRESSES)
+    listing = typed(machine, "sudo lxc-ls -f -P /var/lib/patroni-workshop/labs/byhand/lxc")
+    assert listing.count("RUNNING") == 7 and all(address in listing for address in ADDRESSES)
     key = "/var/lib/patroni-workshop/labs/byhand/keys/id_ed25519"
-    said = typed(machine, f"sudo ssh -i {key} -o StrictHostKeyChecking=accept-new root@10.0.7.201 hostname")
-    assert said.strip().endswith("pg-1")
+    output = typed(machine, f"sudo ssh -i {key} -o StrictHostKeyChecking=accept-new root@10.0.7.201 hostname")
+    assert output.strip().endswith("pg-1")
     in_playbook(machine, f"sudo ansible-playbook -i inventory.yml teardown.yml {LAB}")
     assert "byhand" not in typed(machine, "ls /var/lib/patroni-workshop/labs; sudo nft list tables; ip -br link")
 

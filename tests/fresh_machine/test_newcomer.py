@@ -39,8 +39,8 @@ def machine(newcomer: FreshMachine) -> FreshMachine:
 
 
 def traces(machine: FreshMachine) -> set[str]:
-    """Those of ``TRACES`` that the lab has now."""
-    return {name for name, (command, shown) in TRACES.items() if re.search(shown, machine.run(command).stdout)}
+    """Return the names of the ``TRACES`` that the machine shows now."""
+    return {name for name, (command, pattern) in TRACES.items() if re.search(pattern, machine.run(command).stdout)}
 
 
 @pytest.fixture
@@ -58,9 +58,9 @@ def test_a_bare_machine_answers_and_stays_bare(machine: FreshMachine) -> None:
     assert "./workshop test" in typed(machine, "./workshop test --help")
     assert "missing: lxc" in machine.run("./workshop doctor", cwd=COURSE).stdout
     machine.let_sudo(f"{USER} ALL=(ALL) ALL")
-    refused = machine.run("./workshop up", cwd=COURSE)
+    process = machine.run("./workshop up", cwd=COURSE)
     machine.let_sudo(f"{USER} ALL=(ALL) NOPASSWD: ALL")
-    assert "sudo rm /etc/sudoers.d/workshop" in refused.stdout, "how to take back what is asked for"
+    assert "sudo rm /etc/sudoers.d/workshop" in process.stdout, "how to take back what is asked for"
     assert machine.run("command -v lxc-start || ls -d .venv", cwd=COURSE).returncode != 0
 
 
@@ -82,37 +82,37 @@ def test_the_first_chapters_run_there(machine: FreshMachine, chapters: str) -> N
 
 
 @pytest.mark.long
-def test_long_chain_of_saves_starts_and_is_returned_to(machine: FreshMachine) -> None:
-    """Each save is one more layer of the nodes' disks, and one mount names them all."""
-    saved = []
+def test_long_chain_of_snapshots_starts_and_is_returned_to(machine: FreshMachine) -> None:
+    """Each snapshot is one more layer of the nodes' disks, and one mount names them all."""
+    snapshots = []
     while (layers := layers_of_pg_1(machine)) < LONG_CHAIN:
         typed(machine, f"./workshop ssh pg-1 'echo {layers} >/root/mark'")
-        saved.append(f"on-{layers}")
-        typed(machine, f"./workshop snapshot {saved[-1]}")
+        snapshots.append(f"on-{layers}")
+        typed(machine, f"./workshop snapshot {snapshots[-1]}")
     typed(machine, "./workshop goto 04")
     assert layers_of_pg_1(machine) < LONG_CHAIN
-    typed(machine, f"./workshop goto {saved[-1]}")
+    typed(machine, f"./workshop goto {snapshots[-1]}")
     assert layers_of_pg_1(machine) == LONG_CHAIN
     assert typed(machine, "./workshop ssh pg-1 cat /root/mark").strip() == str(LONG_CHAIN - 1)
     document = json.loads(typed(machine, "./workshop status --json"))
     assert sorted(member["state"] for member in document["cluster"]["members"]) == ["running", "streaming", "streaming"]
     assert (document["troubles"], document["unfinished"]) == ([], None)
-    for name in saved:  # they would outlive the lab
+    for name in snapshots:  # they would outlive the lab
         typed(machine, f"./workshop snapshots --delete {name}")
 
 
 def layers_of_pg_1(machine: FreshMachine) -> int:
-    """The saves' layers below what the node writes now, as the kernel has mounted them; the last one is the image."""
-    mounted = re.search(r"^workshop-pg-1-.*lowerdir=([^, ]+)", typed(machine, "cat /proc/mounts"), re.MULTILINE)
-    assert mounted
-    return mounted[1].count(":")
+    """Count the snapshots' layers that the kernel has mounted for pg-1; the lowest layer, the image, is left out."""
+    mount = re.search(r"^workshop-pg-1-.*lowerdir=([^, ]+)", typed(machine, "cat /proc/mounts"), re.MULTILINE)
+    assert mount
+    return mount[1].count(":")
 
 
 def test_what_is_there_costs_little(machine: FreshMachine) -> None:
     """What ``./workshop`` adds to the command it hands over to, when all is there; the least of some runs in turns,
     since other tests keep the processors busy."""
-    turn = "for each in ./workshop .venv/bin/workshop; do time $each --help >/dev/null; done"
-    runs = f"TIMEFORMAT=%R; for i in 1 2 3 4 5 6 7; do {turn}; done"
+    pair = "for each in ./workshop .venv/bin/workshop; do time $each --help >/dev/null; done"
+    runs = f"TIMEFORMAT=%R; for i in 1 2 3 4 5 6 7; do {pair}; done"
     seconds = [float(line) for line in typed(machine, f"bash -c '{runs}' 2>&1").splitlines()]
     assert min(seconds[::2]) - min(seconds[1::2]) < 0.3
 
@@ -123,13 +123,13 @@ def test_no_network_is_needed_when_all_is_there(machine: FreshMachine) -> None:
 
 def test_start_opens_the_course_on_this_machine_alone(machine: FreshMachine) -> None:
     typed(machine, "{ nohup ./workshop start --no-browser >~/start.log 2>&1 & echo $! >~/start.pid; }")
-    said = wait_until(
+    address = wait_until(
         lambda: re.search(r"(http://localhost:\d+)/workshop(\?token=\w+)", typed(machine, "cat ~/start.log")),
         what="the course's address", timeout=180, every=1, seen=lambda: typed(machine, "cat ~/start.log"),
     )  # fmt: skip
     fetch = "python3 -c 'import sys, urllib.request as u; print(u.urlopen(sys.argv[1], timeout=30).status)'"
-    assert typed(machine, f"{fetch} '{said[1]}/api/contents{said[2]}'").strip() == "200"
-    assert "403" in machine.run(f"{fetch} '{said[1]}/api/contents'").stdout
+    assert typed(machine, f"{fetch} '{address[1]}/api/contents{address[2]}'").strip() == "200"
+    assert "403" in machine.run(f"{fetch} '{address[1]}/api/contents'").stdout
     typed(machine, "kill $(cat ~/start.pid)")
     wait_until(
         lambda: machine.run("kill -0 $(cat ~/start.pid)").returncode != 0, what="JupyterLab's end", timeout=60, every=1
@@ -141,11 +141,11 @@ def test_a_lab_that_root_began_from_a_clone_that_is_gone_becomes_the_users(machi
     machine.clone(REPOSITORY, "/opt/elsewhere")
     as_root = "sudo env PYTHONPATH=/opt/elsewhere .venv/bin/python"
     typed(machine, f"{as_root} -m labhelpers.cli up --lab taken")
-    watched = (
+    script = (
         "from labhelpers import incidents, open_lab; taken = open_lab('taken'); "
         "incidents.auto_undo.ensure(taken, kernel_pid=1); incidents.auto_undo.ensure_running(taken)"
     )
-    typed(machine, f'{as_root} -c "{watched}"')
+    typed(machine, f'{as_root} -c "{script}"')
     typed(machine, "sudo install -d /var/lib/patroni-workshop/labs/taken/jupyter/workspaces; sudo rm -r /opt/elsewhere")
     assert machine.run("./workshop ssh --lab taken pg-1 hostname", cwd=COURSE).returncode != 0
     wait_until(
@@ -165,18 +165,18 @@ def test_a_lab_that_root_began_from_a_clone_that_is_gone_becomes_the_users(machi
 
 def test_sudo_that_asks_for_a_password_is_said_with_its_remedy(machine: FreshMachine) -> None:
     remedy = f"{USER} ALL=(ALL) NOPASSWD: ALL"
-    mended = machine.root / "etc/sudoers.d/workshop"
+    sudoers_file = machine.root / "etc/sudoers.d/workshop"
     machine.let_sudo(f"{USER} ALL=(ALL) ALL")
     try:
         for command in ("up --lab other", "warmup", "start --no-browser", "doctor"):
-            refused = machine.run(f"LANG=C.UTF-8 ./workshop {command}", cwd=COURSE)
-            assert refused.returncode == 1, command
-            assert f"echo '{remedy}' | sudo tee {Path('/') / mended.relative_to(machine.root)}" in refused.stdout
-        assert refused.stdout.count("→") == 1, refused.stdout
-        mended.write_text(f"{remedy}\n")
+            process = machine.run(f"LANG=C.UTF-8 ./workshop {command}", cwd=COURSE)
+            assert process.returncode == 1, command
+            assert f"echo '{remedy}' | sudo tee {Path('/') / sudoers_file.relative_to(machine.root)}" in process.stdout
+        assert process.stdout.count("→") == 1, process.stdout
+        sudoers_file.write_text(f"{remedy}\n")
         typed(machine, "./workshop doctor")
     finally:
-        mended.unlink(missing_ok=True)
+        sudoers_file.unlink(missing_ok=True)
         machine.let_sudo(remedy)
 
 

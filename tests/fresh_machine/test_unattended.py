@@ -13,7 +13,7 @@ from tests.support.fresh_machine import FreshMachine
 PORT = 8000
 SEED = "var/lib/cloud/seed/nocloud"
 """https://cloudinit.readthedocs.io/en/latest/reference/datasources/nocloud.html"""
-FINISHED = "var/lib/cloud/instances/seat-1/boot-finished"
+FINISHED = "var/lib/cloud/instances/trainee-1/boot-finished"
 
 pytestmark = [pytest.mark.live, pytest.mark.fresh_machine, pytest.mark.long]
 
@@ -23,18 +23,18 @@ def test_machine_builds_its_lab_when_it_first_boots(newcomer: FreshMachine) -> N
     typed(newcomer, f"sudo systemd-run -q --unit=served python3 -m http.server -d '{COURSE}/.git' {PORT}")
     repository = f"http://{newcomer.address}:{PORT}/"
     data = typed(newcomer, f"./workshop class cloud-init --repository {repository} --key ~/key.pub --user ada")
-    with FreshMachine("trixie", 3) as seat:
+    with FreshMachine("trixie", 3) as machine:
         install = "sudo DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends cloud-init"
-        typed(seat, f"sudo apt-get -q update && {install}", cwd="/")
-        (seat.root / SEED).mkdir(parents=True)
-        (seat.root / SEED / "user-data").write_text(data[data.index("#cloud-config") :])
-        (seat.root / SEED / "meta-data").write_text("instance-id: seat-1\n")
-        seat.run("sudo systemctl reboot")
-        wait_until((seat.root / FINISHED).exists, what="the end of the first boot", timeout=900, every=2)
-        typed(seat, "cloud-init status --wait --long", cwd="/")
-        status = json.loads(typed(seat, "sudo -iu ada patroni-workshop/workshop status --json", cwd="/"))
+        typed(machine, f"sudo apt-get -q update && {install}", cwd="/")
+        (machine.root / SEED).mkdir(parents=True)
+        (machine.root / SEED / "user-data").write_text(data[data.index("#cloud-config") :])
+        (machine.root / SEED / "meta-data").write_text("instance-id: trainee-1\n")
+        machine.run("sudo systemctl reboot")
+        wait_until((machine.root / FINISHED).exists, what="the end of the first boot", timeout=900, every=2)
+        typed(machine, "cloud-init status --wait --long", cwd="/")
+        status = json.loads(typed(machine, "sudo -iu ada patroni-workshop/workshop status --json", cwd="/"))
         assert {node["state"] for node in status["nodes"]} == {"running"}
         options = "-i ~/key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null"
-        login = f"ssh {options} ada@{seat.address} patroni-workshop/workshop ssh pg-1"
+        login = f"ssh {options} ada@{machine.address} patroni-workshop/workshop ssh pg-1"
         assert "pg-1" in typed(newcomer, f"{login} hostname")
     typed(newcomer, "sudo systemctl stop served")

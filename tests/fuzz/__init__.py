@@ -1,4 +1,6 @@
-"""Hostile input to every command, magic and public function: one clear sentence, no traceback, nothing changed.
+"""Fuzzes every command, magic and public function: each must give one clear error and change nothing.
 
-python -m tests.fuzz --cases 300
+No input may cause a traceback. Run it with::
+
+    python -m tests.fuzz --cases 300
 """

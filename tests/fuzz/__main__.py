@@ -1,4 +1,7 @@
-"""``python -m tests.fuzz [PART…] [--cases 300]``: a table; exit status 0 if nothing broke and nothing changed."""
+"""The fuzzer's command line: ``python -m tests.fuzz [PART…] [--cases 300]``.
+
+It prints a table, and exits with status 0 if no case failed and no file changed.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ Judge = Callable[[Any], None]
 
 @dataclass(frozen=True, slots=True)
 class Tried:
-    """One target: how many cases it took, and what broke it ("" where nothing did)."""
+    """The result for one target: its number of cases, and the failure ("" if there was none)."""
 
     name: str
     cases: int
@@ -30,7 +33,7 @@ class Tried:
 
 
 def targets(part: str) -> Iterator[tuple[str, Judge, st.SearchStrategy[Any]]]:
-    """The functions to call, their judges, and their arguments."""
+    """Return the functions to call, each with its checker and its arguments."""
     if part == "cli":
         from tests.fuzz import cli_cases
 
@@ -51,7 +54,7 @@ def targets(part: str) -> Iterator[tuple[str, Judge, st.SearchStrategy[Any]]]:
 
 
 def run(name: str, judge: Judge, strategy: st.SearchStrategy[Any], cases: int) -> Tried:
-    """The same cases each time: what broke is found again by the same command."""
+    """Fuzz one target. The cases are deterministic, so the same command reproduces a failure."""
     count = 0
     began = time.monotonic()
 
@@ -80,9 +83,9 @@ def main() -> int:
     options.add_argument("parts", nargs="*", choices=[*PARTS, []], default=[])
     options.add_argument("--cases", type=int, default=300, help="for each command, magic and function")
     options.add_argument("--only", help="targets whose name contains this")
-    chosen = options.parse_args()
+    arguments = options.parse_args()
     began = time.monotonic()
-    broken = 0
+    failure_count = 0
     home = Path.cwd()
     with tempfile.TemporaryDirectory(prefix="fuzz-") as directory:
         state, work = Path(directory, "state"), Path(directory, "work")
@@ -92,23 +95,25 @@ def main() -> int:
         stage.build(state, work)
         os.chdir(work)
         before = stage.look(state, work)
-        done: list[Tried] = []
-        for part in chosen.parts or PARTS:
+        results: list[Tried] = []
+        for part in arguments.parts or PARTS:
             for name, judge, strategy in targets(part):
-                if chosen.only and chosen.only not in name:
+                if arguments.only and arguments.only not in name:
                     continue
-                tried = run(name, judge, strategy, chosen.cases)
+                result = run(name, judge, strategy, arguments.cases)
                 after = stage.look(state, work)
-                changed = sorted(path for path in before.keys() | after.keys() if before.get(path) != after.get(path))
-                problem = tried.problem or (f"changed: {', '.join(changed)}" if changed else "")
+                changed_paths = sorted(
+                    path for path in before.keys() | after.keys() if before.get(path) != after.get(path)
+                )
+                problem = result.problem or (f"changed: {', '.join(changed_paths)}" if changed_paths else "")
                 before = after
-                done.append(tried)
-                broken += bool(problem)
-                print(f"{name:<28} {tried.cases:>5} cases {tried.seconds:6.1f} s  {problem or 'ok'}", flush=True)
+                results.append(result)
+                failure_count += bool(problem)
+                print(f"{name:<28} {result.cases:>5} cases {result.seconds:6.1f} s  {problem or 'ok'}", flush=True)
         os.chdir(home)
-    cases = sum(tried.cases for tried in done)
-    print(f"{len(done)} targets, {cases} cases, {time.monotonic() - began:.0f} s: {broken} broken")
-    return 1 if broken else 0
+    cases = sum(result.cases for result in results)
+    print(f"{len(results)} targets, {cases} cases, {time.monotonic() - began:.0f} s: {failure_count} broken")
+    return 1 if failure_count else 0
 
 
 if __name__ == "__main__":

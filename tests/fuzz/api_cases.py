@@ -37,7 +37,7 @@ from tests.support.fuzz_verdict import BrokenError, check_sentence
 
 Call = Callable[..., Any]
 PAST = (0.0, -1.0, -1e9, float("-inf"), float("nan"), float("inf"))
-"""Bounds that are over at once, and two that are none."""
+"""Time limits that expire at once, and two that are not limits at all (NaN and infinity)."""
 NODES = ("e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup")
 node = st.one_of(raw_words, st.sampled_from(NODES))
 no_node = raw_words.filter(lambda word: word not in (*NODES, "all", "etcd", "postgres"))
@@ -50,7 +50,7 @@ kind = st.one_of(raw_words, st.sampled_from(sorted(CATALOGUE)))
 
 
 def calls(lab: Lab) -> dict[str, tuple[Call, tuple[st.SearchStrategy[Any], ...]]]:
-    """Each function by its name, and what it is called with."""
+    """Return each function and its arguments, by name."""
     return {
         **_names(lab), **_nodes(lab), **_services(lab), **_incidents(lab), **_course(lab), **_reading(lab),
     }  # fmt: skip
@@ -84,7 +84,7 @@ def _names(lab: Lab) -> dict[str, Any]:
 
 
 def _is_secret_name(word: str) -> bool:
-    """Such a secret would be drawn: that is no mistake."""
+    """Such a secret would be generated, which is not an error."""
     return word.isascii() and word.replace("-", "").replace("_", "").isalnum() and len(word) < 65
 
 
@@ -191,13 +191,13 @@ def _course(lab: Lab) -> dict[str, Any]:
 
 
 def _reading(lab: Lab) -> dict[str, Any]:
-    known = lab.topology.postgres
+    postgres_nodes = lab.topology.postgres
     return {
         "magics.split": (split, (raw_words,)),
         "magics.split_command": (split_command, (raw_words,)),
         "magics.nodes_of": (lambda names: nodes_of(lab, names), (some_nodes,)),
         "magics.interpolate": (lambda names: interpolate(names, {}), (some_nodes,)),
-        "magics.condition": (lambda text: condition(text, known), (raw_words,)),
+        "magics.condition": (lambda text: condition(text, postgres_nodes), (raw_words,)),
         "magics.render": (lambda text: render(text, fields_of(lab.topology, "pg-1")), (raw_words,)),
         "quorum.explorer": (quorum.explorer, (st.one_of(raw_words, no_size, numbers), st.integers())),
         "quorum.explorer(3)": (lambda failed: quorum.explorer(3, failed), (st.one_of(raw_words, less_than_none),)),
@@ -207,7 +207,7 @@ def _reading(lab: Lab) -> dict[str, Any]:
 
 
 def attempt(name: str, call: Call) -> Callable[[tuple[Any, ...]], None]:
-    """Call it once and judge. Raises :class:`BrokenError`."""
+    """Call the function once and check the outcome. Raises ``BrokenError``."""
 
     def judge(given: tuple[Any, ...]) -> None:
         try:

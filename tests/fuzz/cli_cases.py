@@ -1,7 +1,7 @@
-"""The command line, in this process, as :func:`labhelpers.cli.main` runs it.
+"""Fuzz cases for the command line, run in this process through ``labhelpers.cli.main``.
 
-Every command gets arguments that can't succeed: an invalid lab's name, an unknown option, an argument too many. Those
-that only look, that are refused by the lab's state, or that refuse what they are told, get hostile values as well.
+Every command gets arguments that can't succeed: an invalid lab name, an unknown option, an extra argument. Commands
+that are read-only, that the lab's state rules out, or that reject their arguments also get hostile values.
 """
 
 from __future__ import annotations
@@ -28,27 +28,27 @@ Arguments = st.SearchStrategy[list[str]]
 
 WITHOUT_LAB = ("warmup", "labs", "notebooks", "test", "book", "class", "slides", "simulate")
 LOOKING = ("status", "snapshots", "ssh-config", "check", "progress", "break", "challenge", "ssh")
-"""On a lab that does not run these change nothing, whatever they are told."""
+"""Commands that change nothing on a stopped lab, whatever their arguments."""
 REFUSING = ("run", "goto", "snapshot", "book", "slides", "simulate", "start")
-"""These do something where their arguments are right: they get values that can't be, so that our own code refuses."""
+"""Commands that have effects with valid arguments. They get invalid values, which our own code must reject."""
 MAY_SUCCEED = ("status", "snapshots", "ssh-config", "progress", "doctor", "break", "challenge")
 PARAMETERS = ("ttl", "pace", "target")
-"""What a batch may set: https://papermill.readthedocs.io/en/latest/usage-parameterize.html"""
+"""Parameters of a batch run: https://papermill.readthedocs.io/en/latest/usage-parameterize.html"""
 CLICK_LINES = 4
-"""Usage, the way to more help, an empty line and the error."""
+"""The lines of a usage error: usage, the hint to ``--help``, an empty line and the error."""
 
 
 def strategies() -> dict[str, Arguments]:
     """The arguments for each command, and for no command at all."""
-    found = {command: st.one_of(_poisoned(command), *_hostile(command)) for command in COMMANDS}
+    by_command = {command: st.one_of(_poisoned(command), *_hostile(command)) for command in COMMANDS}
     for command in WITH_JSON:
-        found[command] |= found[command].map(lambda given: [given[0], "--json", *given[1:]])
-    found["(none)"] = st.lists(words, max_size=4).map(lambda given: ["zz" + "".join(given[:1]), *given])
-    return found
+        by_command[command] |= by_command[command].map(lambda given: [given[0], "--json", *given[1:]])
+    by_command["(none)"] = st.lists(words, max_size=4).map(lambda given: ["zz" + "".join(given[:1]), *given])
+    return by_command
 
 
 def _poisoned(command: str) -> Arguments:
-    """Something in it is wrong for certain, whatever surrounds it."""
+    """Generate a command line with at least one argument that is certainly invalid."""
     poison = []
     if command != "test":  # it passes them on to pytest
         poison.append(unknown_options.map(lambda option: [option]))
@@ -58,12 +58,12 @@ def _poisoned(command: str) -> Arguments:
     else:
         poison.append(words.filter(bool).map(lambda word: [f"zz{word}"]))
     around = st.lists(words.filter(lambda word: not word.startswith("-")), max_size=3)
-    # What is wrong stands last: an option without its value must not find one in what follows.
+    # The invalid argument comes last, so that an option without its value can't consume the next argument.
     return st.builds(lambda wrong, rest: [command, *rest, *wrong], st.one_of(poison), around)
 
 
 def _refused(command: str) -> list[Arguments]:
-    """Arguments that stand where they should and can't be meant."""
+    """Generate well-placed arguments with invalid values."""
     if command == "run":
         name = words.filter(lambda word: chapter_number(word.strip()) is None and word != "")
         unknown = words.filter(lambda word: word not in PARAMETERS)
@@ -94,7 +94,7 @@ def _refused(command: str) -> list[Arguments]:
         ]
     if command == "book":
         return [
-            # A few: the whole course is read before a free place turns out to be none.
+            # Only a few cases: the whole course is read before the destination is rejected.
             st.sampled_from((A_FILE, f"{A_FILE}/none", "/", "..", "", "\x1b[31m")).map(
                 lambda word: ["--from=.", f"--output={word}"]
             ),
@@ -124,7 +124,7 @@ def _hostile(command: str) -> list[Arguments]:
     if command in REFUSING:
         lab = [] if command in WITHOUT_LAB else [f"--lab={LAB}"]
         shapes = [shape.map(lambda rest: [command, *lab, *rest]) for shape in _refused(command)]
-        if command == "run":  # goes on with what was asked for then, the lab included
+        if command == "run":  # resumes with the earlier arguments, including the lab
             shapes.append(words.map(lambda word: ["run", f"--resume={word}"]))
         return shapes
     if command not in LOOKING:
@@ -147,27 +147,27 @@ def _hostile(command: str) -> list[Arguments]:
 
 
 def attempt(command: str) -> Callable[[list[str]], None]:
-    """Run it once and judge. Raises :class:`BrokenError`."""
+    """Run the command once and check the outcome. Raises ``BrokenError``."""
 
     def judge(arguments: list[str]) -> None:
-        exited, out, err = run(arguments)
+        exit_status, out, err = run(arguments)
         asked_for_help = any(word in ("-h", "--help") for word in arguments)
         if wants_document(arguments) and not asked_for_help:
             document = _document(out)
             if "error" in document:
                 out, err = "", document["error"]
-        if exited == 0:
+        if exit_status == 0:
             if command not in MAY_SUCCEED and not asked_for_help:
                 raise BrokenError(f"{arguments!r} succeeded: {out[:200]!r}")
             return
-        if exited not in (1, 2) or (exited == 1 and command not in (*LOOKING, *REFUSING)):
-            raise BrokenError(f"{arguments!r}: exit status {exited}\n{err[-3000:]}")
-        if exited == 1 and command in ("check", "doctor") and out.strip():
-            return  # its findings are its answer
+        if exit_status not in (1, 2) or (exit_status == 1 and command not in (*LOOKING, *REFUSING)):
+            raise BrokenError(f"{arguments!r}: exit status {exit_status}\n{err[-3000:]}")
+        if exit_status == 1 and command in ("check", "doctor") and out.strip():
+            return  # its findings are its normal output
         check_sentence(err)
         if any("\n" in word for word in arguments):
-            return  # it is repeated as it was typed
-        if exited == 2 and err.startswith("Usage") and len(err.strip().splitlines()) > CLICK_LINES:
+            return  # the input is echoed as typed
+        if exit_status == 2 and err.startswith("Usage") and len(err.strip().splitlines()) > CLICK_LINES:
             raise BrokenError(f"{arguments!r}: more than a sentence: {err[:500]!r}")
         if err.startswith("workshop:") and len(err.strip().splitlines()) > 1:
             raise BrokenError(f"{arguments!r}: more than a sentence: {err[:500]!r}")
@@ -176,7 +176,7 @@ def attempt(command: str) -> Callable[[list[str]], None]:
 
 
 def _document(printed: str) -> dict[str, Any]:
-    """What is printed with ``--json``. Raises :class:`BrokenError`."""
+    """Parse the output of ``--json``. Raises ``BrokenError``."""
     try:
         document: dict[str, Any] = json.loads(printed)
     except ValueError:
@@ -185,19 +185,19 @@ def _document(printed: str) -> dict[str, Any]:
 
 
 def run(arguments: list[str]) -> tuple[int, str, str]:
-    """Exit status, standard output and error. What escapes ``main`` is a traceback with status 99."""
+    """Return exit status, stdout and stderr. An exception from ``main`` gives a traceback and status 99."""
     path = os.environ["PATH"]
-    os.environ["PATH"] = "/nonexistent"  # whatever slips through can run nothing of this machine
+    os.environ["PATH"] = "/nonexistent"  # a case that is wrongly accepted can't run any program of this machine
     out = io.TextIOWrapper(io.BytesIO(), encoding="utf-8", errors="surrogateescape", write_through=True)
     err = io.TextIOWrapper(io.BytesIO(), encoding="utf-8", errors="backslashreplace", write_through=True)
-    exited = 99
+    exit_status = 99
     with contextlib.redirect_stdout(out), contextlib.redirect_stderr(err):
         try:
             main(arguments)
         except SystemExit as end:
-            exited = end.code if isinstance(end.code, int) else 0 if end.code is None else 98
+            exit_status = end.code if isinstance(end.code, int) else 0 if end.code is None else 98
         except BaseException:
             traceback.print_exc()
         finally:
             os.environ["PATH"] = path
-    return exited, *(stream.buffer.getvalue().decode("utf-8", "replace") for stream in (out, err))  # type: ignore
+    return exit_status, *(stream.buffer.getvalue().decode("utf-8", "replace") for stream in (out, err))  # type: ignore

@@ -1,4 +1,4 @@
-"""The magics, in a shell of IPython in this process."""
+"""Fuzz cases for the magics, run in an IPython shell in this process."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ _yaml = st.one_of(raw_words, st.lists(raw_words).map("\n".join), st.sampled_from
 
 def shell() -> Any:
     """A shell that has the magics."""
-    found = InteractiveShell.instance()
-    load(found)
-    return found
+    ipython = InteractiveShell.instance()
+    load(ipython)
+    return ipython
 
 
 def _options(name: str) -> st.SearchStrategy[str]:
@@ -55,19 +55,19 @@ def _options(name: str) -> st.SearchStrategy[str]:
 
 def strategies() -> dict[str, st.SearchStrategy[tuple[str, str]]]:
     """The line and the cell for each magic. A script of ``%%host`` does nothing: it would really run."""
-    found = {}
+    by_magic = {}
     for name in (*CELL, *LINE):
         cell = {"predict": _yaml, "host": st.just(":\n"), "solution": st.just("pass\n")}.get(name, raw_words)
         line = _options(name) if name in ("host", "watch", "outcome") else st.one_of(_line, _options(name))
         if name in ("chapter", "goto"):
             line = line.filter(lambda text: not any(chapter_number(word) for word in text.split()))
-        found[name] = st.tuples(line, cell.filter(bool))  # IPython itself tells of an empty cell
-    return found
+        by_magic[name] = st.tuples(line, cell.filter(bool))  # IPython itself reports an empty cell
+    return by_magic
 
 
 def attempt(name: str) -> Callable[[tuple[str, str]], None]:
-    """Call it once and judge. Raises :class:`BrokenError`."""
-    here = shell()
+    """Call the magic once and check the outcome. Raises ``BrokenError``."""
+    ipython = shell()
 
     def judge(given: tuple[str, str]) -> None:
         line, cell = given
@@ -75,9 +75,9 @@ def attempt(name: str) -> Callable[[tuple[str, str]], None]:
         try:
             with contextlib.redirect_stdout(out), contextlib.redirect_stderr(out):
                 if name in CELL:
-                    here.run_cell_magic(name, line, cell)
+                    ipython.run_cell_magic(name, line, cell)
                 else:
-                    here.run_line_magic(name, line)
+                    ipython.run_line_magic(name, line)
         except LabError as error:
             check_sentence(str(error))
         except BaseException as error:

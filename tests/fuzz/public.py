@@ -66,20 +66,20 @@ EXCUSED = {
     "quorum.picture_html": "takes a Quorum",
     "quorum.table_html": "takes a Quorum",
 }
-"""Those that are no target, and why."""
+"""The functions that are not fuzzed, each with the reason."""
 
 
 def public_functions() -> Iterator[str]:
-    """``patroni.history`` and so on; those that take nothing but the lab can be told nothing wrong."""
+    """Return ``patroni.history`` and so on, except functions whose only argument is the lab."""
     for prefix, owner in OWNERS.items():
         if inspect.isclass(owner):
-            found = {name: member for name, member in vars(owner).items() if inspect.isfunction(member)}
+            functions = {name: member for name, member in vars(owner).items() if inspect.isfunction(member)}
         else:
             names = getattr(owner, "__all__", None) or vars(owner)
             members = {name: getattr(owner, name) for name in names}
-            found = {name: member for name, member in members.items() if inspect.isfunction(member)}
+            functions = {name: member for name, member in members.items() if inspect.isfunction(member)}
             if not hasattr(owner, "__all__"):
-                found = {name: member for name, member in found.items() if member.__module__ == owner.__name__}
-        for name, member in found.items():
+                functions = {name: member for name, member in functions.items() if member.__module__ == owner.__name__}
+        for name, member in functions.items():
             if not name.startswith("_") and set(inspect.signature(member).parameters) - {"self", "lab"}:
                 yield f"{prefix}.{name}".lstrip(".")

@@ -1,4 +1,4 @@
-"""The fuzzing leaves out no public function. It needs a lab; to see what it would try, none is needed."""
+"""The fuzzer covers every public function. Listing its targets needs no lab, although running it does."""
 
 from __future__ import annotations
 
@@ -9,5 +9,5 @@ from tests.support.scripted_lab import topology
 
 
 def test_each_public_function_is_tried_or_excused() -> None:
-    tried = {name.split("(")[0] for name in api_cases.calls(Lab(topology()))}
-    assert set(public_functions()) - tried == set(EXCUSED)
+    target_names = {name.split("(")[0] for name in api_cases.calls(Lab(topology()))}
+    assert set(public_functions()) - target_names == set(EXCUSED)

@@ -15,7 +15,7 @@ from labhelpers.incidents.network import FAMILY
 from tests.support.course_container import IMAGE, NAME, PRIVILEGED, VOLUME, CourseContainer
 from tests.support.podman import Podman
 
-CUTS = f"--env={FAMILY}=ip"
+IP_FILTERING = f"--env={FAMILY}=ip"
 """As on a kernel whose nftables can't filter a bridge."""
 SOMEBODY = 1234
 """An ordinary user's number, which the image does not know."""
@@ -30,7 +30,7 @@ def course() -> Iterator[CourseContainer]:
 
 
 def test_first_start_needs_no_network_and_opens_the_course_to_its_token_alone(course: CourseContainer) -> None:
-    course.start(CUTS)  # how quickly, benchmarks.image says: here other labs keep the processors busy
+    course.start(IP_FILTERING)  # how quickly, benchmarks.image says: here other labs keep the processors busy
     address = course.address()
     assert address
     fetch = ("curl", "--silent", "--output", "/dev/null", "--write-out", "%{http_code}")
@@ -52,14 +52,14 @@ def test_a_chapter_begins_again(course: CourseContainer) -> None:
     course.wait_for_healthy()
 
 
-def test_partition_that_a_stop_cuts_short_is_over_at_the_next_start(course: CourseContainer, tmp_path: Path) -> None:
+def test_partition_that_a_stop_interrupts_is_over_at_the_next_start(course: CourseContainer, tmp_path: Path) -> None:
     course.sql("create table kept(place text); insert into kept values ('before the stop')")
     course.workshop("break", "partition")
     course.stop()
     assert course.podman("inspect", "--format={{.State.ExitCode}}", NAME).strip() == "0"
     os.chown(tmp_path, SOMEBODY, SOMEBODY)
 
-    course.start(CUTS, f"--volume={tmp_path}:/notebooks")
+    course.start(IP_FILTERING, f"--volume={tmp_path}:/notebooks")
 
     course.wait_for_healthy()
     assert course.sql("select place from kept") == "before the stop"
@@ -77,7 +77,7 @@ def test_killed_container_loses_no_commit(course: CourseContainer) -> None:
     course.workshop("break", "replica-frozen")
     course.sql("insert into kept values ('before the kill')")
     course.podman("kill", NAME)
-    course.start(CUTS)
+    course.start(IP_FILTERING)
     course.wait_for_healthy()
     assert course.sql("select count(*) from kept") == "2"
 
@@ -87,10 +87,10 @@ def refusal(podman: Podman, *options: str, before: Sequence[str] = ()) -> str:
     entrypoint = [*before, *json.loads(podman("image", "inspect", "--format={{json .Config.Entrypoint}}", IMAGE))]
     podman.run("--detach", "--name=refused", PRIVILEGED, f"--entrypoint={json.dumps(entrypoint)}", *options, IMAGE)
     assert podman("wait", "refused").strip() == "1"
-    said = podman.log("refused")
+    log = podman.log("refused")
     podman("rm", "refused")
-    assert said.count("\n") == 1, said
-    return said
+    assert log.count("\n") == 1, log
+    return log
 
 
 def test_what_the_container_lacks_is_one_sentence(course: CourseContainer) -> None:

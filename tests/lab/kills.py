@@ -53,9 +53,9 @@ def start(lab: Lab, *words: str) -> subprocess.Popen[bytes]:
 
 def seconds_to_the_switch(lab: Lab, verb: str) -> float:
     link = lab.paths.root / "current"
-    before, began, process = link.readlink(), time.monotonic(), start(lab, verb, BASE)
+    before, start_time, process = link.readlink(), time.monotonic(), start(lab, verb, BASE)
     wait_until(lambda: link.readlink() != before, what="the switch", timeout=120, every=0.05)
-    seconds = time.monotonic() - began
+    seconds = time.monotonic() - start_time
     assert process.wait(timeout=300) == 0
     return seconds
 
@@ -64,25 +64,25 @@ def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
     """For each trial, the command and where the kill met it. Raises ``AssertionError`` at the first bad one."""
     dice, link, leader = random.Random(seed), lab.paths.root / "current", lab.patroni.known_leader()
     mark(lab, leader, BASE)
-    usual = {verb: seconds_to_the_switch(lab, verb) for verb in ("snapshot", "goto")}
+    usual_seconds = {verb: seconds_to_the_switch(lab, verb) for verb in ("snapshot", "goto")}
     assert marks(lab, leader) == {BASE}
     for number in range(times):
         verb, old = ("goto", "snapshot")[number % 2], f"killed-{number}"
         mark(lab, leader, old)
-        before, known = link.readlink(), read_snapshots(lab.paths)
+        before, old_snapshots = link.readlink(), read_snapshots(lab.paths)
         process = start(lab, verb, BASE if verb == "goto" else old)
-        time.sleep(dice.uniform(0, PAST_THE_SWITCH * usual[verb]))  # the moment is the test
+        time.sleep(dice.uniform(0, PAST_THE_SWITCH * usual_seconds[verb]))  # the moment is the test
         dice.choice([os.kill, os.killpg])(process.pid, signal.SIGKILL)
         process.wait(timeout=10)
         switched, was_stopping = link.readlink() != before, is_cut_off(lab.paths)
         ensure_up(lab.name)
         assert marks(lab, leader) == {BASE if switched and verb == "goto" else old}
-        made = [save for save in read_snapshots(lab.paths) if save not in known]
-        assert len(made) == switched
-        for save in made:
-            layer = lab.paths.snapshots / "layers" / save.layers[0]
-            assert {(layer / node / "root/mark").read_text().strip() for node in save.nodes} == {old}
-            operations.delete(lab.name, save.name)
+        new_snapshots = [snapshot for snapshot in read_snapshots(lab.paths) if snapshot not in old_snapshots]
+        assert len(new_snapshots) == switched
+        for snapshot in new_snapshots:
+            layer = lab.paths.snapshots / "layers" / snapshot.layers[0]
+            assert {(layer / node / "root/mark").read_text().strip() for node in snapshot.nodes} == {old}
+            operations.delete(lab.name, snapshot.name)
         yield f"{verb} " + ("after the switch" if switched else "while stopping" if was_stopping else "before the stop")
     operations.delete(lab.name, BASE)
 

@@ -42,9 +42,9 @@ def ip(*arguments: str, check: bool = True) -> str:
 def lab() -> Iterator[Lab]:
     with leaving_nothing(LAB):
         ensure_up(LAB)
-        opened = open_lab(LAB)
-        yield opened
-        opened.close()
+        lab = open_lab(LAB)
+        yield lab
+        lab.close()
 
 
 @pytest.fixture
@@ -63,16 +63,16 @@ def test_a_container_without_our_mark_is_refused_before_anything_is_built(tmp_pa
         "LAB": topology.lab, "NETWORK": topology.network, "BRIDGE": topology.bridge, "STATE": str(STATE),
         "LXC_PATH": str(tmp_path), "NODES": " ".join(topology.names), "PATH": os.environ["PATH"],
     }  # fmt: skip
-    looked = subprocess.run(
+    result = subprocess.run(
         [sys.executable, str(PLAYBOOK / "files" / "preflight.py")],
         env=settings,
         capture_output=True,
         text=True,
         check=False,
     )
-    assert looked.returncode == 1
-    assert "pg-1" in looked.stderr
-    assert "--lab" in looked.stderr
+    assert result.returncode == 1
+    assert "pg-1" in result.stderr
+    assert "--lab" in result.stderr
 
 
 def groups_of_trial(pid: int) -> list[Path]:
@@ -100,11 +100,11 @@ def test_trying_the_kernel_names_what_is_missing_and_leaves_nothing(tmp_path: Pa
 
 
 def test_what_a_killed_trial_has_left_goes_with_the_next_but_not_before(tmp_path: Path) -> None:
-    with trying_the_kernel(tmp_path, "umount", "echo tidying; read -r never") as killed:
-        assert killed.stdout and killed.stdout.readline() == "tidying\n"
+    with trying_the_kernel(tmp_path, "umount", "echo tidying; read -r never") as killed_trial:
+        assert killed_trial.stdout and killed_trial.stdout.readline() == "tidying\n"
         trying_the_kernel(tmp_path, "tc", "true").communicate()
-        [directory], [group] = (tmp_path / "state").iterdir(), groups_of_trial(killed.pid)
-        killed.kill()
+        [directory], [group] = (tmp_path / "state").iterdir(), groups_of_trial(killed_trial.pid)
+        killed_trial.kill()
     trying_the_kernel(tmp_path, "tc", "true").communicate()
     assert not directory.exists() and not group.exists()
 
@@ -112,8 +112,8 @@ def test_what_a_killed_trial_has_left_goes_with_the_next_but_not_before(tmp_path
 def test_a_machine_that_has_given_root_no_ids_yet_lacks_nothing() -> None:
     """As before the first image."""
     script = f"mount --bind /dev/null /etc/subuid && mount --bind /dev/null /etc/subgid && STATE={STATE} {kernel.TRY}"
-    tried = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True, check=True)
-    assert tried.stdout == ""
+    result = subprocess.run(["unshare", "--mount", "sh", "-c", script], capture_output=True, text=True, check=True)
+    assert result.stdout == ""
 
 
 def test_a_container_that_lost_our_mark_is_never_touched(lab: Lab) -> None:
@@ -133,10 +133,10 @@ def test_an_interface_with_the_subnet_is_refused_and_stays(no_lab: None) -> None
     ip("link", "add", "theirs0", "type", "bridge")
     ip("addr", "add", f"{topology.network}.77/24", "dev", "theirs0")
     try:
-        refused = workshop("up", "--lab", "test-other")
-        assert refused.returncode == 1
-        assert "theirs0" in refused.stderr
-        assert "--lab" in refused.stderr
+        result = workshop("up", "--lab", "test-other")
+        assert result.returncode == 1
+        assert "theirs0" in result.stderr
+        assert "--lab" in result.stderr
         assert f"{topology.network}.77/24" in ip("addr", "show", "theirs0")
     finally:
         ip("link", "del", "theirs0")
@@ -212,8 +212,8 @@ def test_nftables_own_chain_that_drops_gets_the_labs_rule_and_loses_it_again(tmp
     }  # fmt: skip
     script = str(PLAYBOOK / "files" / "network.sh")
     argv = ["unshare", "-n", "-m", "bash", "-c", BEHIND_A_FIREWALL, "bash", script]
-    done = subprocess.run(argv, env=settings, capture_output=True, text=True, check=False)
-    assert done.stdout.split("\n")[:4] == ["reached", "2", "cut", "as before"], done
+    result = subprocess.run(argv, env=settings, capture_output=True, text=True, check=False)
+    assert result.stdout.split("\n")[:4] == ["reached", "2", "cut", "as before"], result
 
 
 def forwarding() -> list[str]:
@@ -291,24 +291,24 @@ def test_somebodys_bridge_is_used_and_what_is_on_it_stays_as_it_is(no_lab: None)
 
 
 def test_a_changed_host_key_is_refused(lab: Lab) -> None:
-    known = LabPaths(LAB).known_hosts
-    before = known.read_text()
+    known_hosts = LabPaths(LAB).known_hosts
+    before = known_hosts.read_text()
     keys = before.splitlines()
     # e1's key is said to be e2's: as if another machine answered at its address.
-    mixed = f"{keys[0].split()[0]} {' '.join(keys[1].split()[1:])}\n" + "\n".join(keys[1:]) + "\n"
+    wrong_keys = f"{keys[0].split()[0]} {' '.join(keys[1].split()[1:])}\n" + "\n".join(keys[1:]) + "\n"
     try:
-        known.write_text(mixed)
+        known_hosts.write_text(wrong_keys)
         stranger = open_lab(LAB)
-        refused = stranger.nodes["e1"].try_run("true")
+        result = stranger.nodes["e1"].try_run("true")
         stranger.close()
-        assert refused.exited is None
-        assert "SSH" in (refused.error or "")
+        assert result.exited is None
+        assert "SSH" in (result.error or "")
         assert workshop("ssh", "--lab", LAB, "e1", "true").returncode != 0
     finally:
-        known.write_text(before)
-    again = open_lab(LAB)
-    assert again.nodes["e1"].try_run("true").ok
-    again.close()
+        known_hosts.write_text(before)
+    reopened_lab = open_lab(LAB)
+    assert reopened_lab.nodes["e1"].try_run("true").ok
+    reopened_lab.close()
 
 
 def test_keys_and_secrets_are_their_owners_alone(lab: Lab) -> None:
@@ -324,15 +324,15 @@ def test_another_user_of_this_machine_can_call_nothing_that_a_node_has(lab: Lab)
     image = STATE / "images" / str(json.loads(lab.paths.description.read_text())["image"])
     assert (lab.paths.nodes / "pg-1/root/usr/bin/su").stat().st_mode & stat.S_ISUID
     for path in (lab.paths.nodes / "pg-1/root/usr/bin/su", image / "root/usr/bin/su", lab.paths.snapshots / "layers"):
-        tried = subprocess.run(
+        result = subprocess.run(
             ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "ls", "-l", str(path)],
             capture_output=True, text=True, check=False,
         )  # fmt: skip
-        assert "Permission denied" in tried.stderr, path
+        assert "Permission denied" in result.stderr, path
 
 
-def test_saves_go_over_with_the_lab_to_whoever_takes_it(lab: Lab) -> None:
-    """``sudo ./workshop up`` first, then as oneself: a record that one may not read would be no save."""
+def test_snapshots_go_over_with_the_lab_to_whoever_takes_it(lab: Lab) -> None:
+    """``sudo ./workshop up`` first, then as oneself: a record that one may not read would be no snapshot."""
     record = lab.paths.snapshots / "0a0a0a0a.json"
     record.touch(mode=0o600)
     for path in (lab.paths.snapshots, lab.paths.nodes, record):
@@ -366,8 +366,8 @@ def test_nodes_install_what_the_chapters_need_without_a_network(lab: Lab) -> Non
     table = lab.topology.group.replace("-", "_")
     subprocess.run(["nft", "add", "rule", "ip", table, "forward", "ip", "saddr", str(lab.topology.subnet),
                     "ip", "daddr", "!=", str(lab.topology.subnet), "drop"], check=True)  # fmt: skip
-    mirror_is_cut = lab.nodes["e1"].try_run("timeout 3 bash -c '</dev/tcp/1.1.1.1/80'")
-    assert mirror_is_cut.failed
+    mirror_probe = lab.nodes["e1"].try_run("timeout 3 bash -c '</dev/tcp/1.1.1.1/80'")
+    assert mirror_probe.failed
     lab.nodes.run(
         ["e1"], "apt-get update && apt-get install -y etcd-server etcd-client curl jq iputils-ping", timeout=240
     )

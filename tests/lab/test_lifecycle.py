@@ -50,22 +50,22 @@ def nothing_is_left() -> Iterator[None]:
 @pytest.fixture
 def lab() -> Iterator[Lab]:
     ensure_up(LAB)
-    opened = open_lab(LAB)
-    yield opened
-    opened.close()
+    lab = open_lab(LAB)
+    yield lab
+    lab.close()
 
 
 def test_up_gives_seven_running_nodes_with_systemd_and_ssh(lab: Lab) -> None:
     assert set(lab.containers.states().values()) == {"running"}
 
-    said: list[str] = []
+    states: list[str] = []
 
     def all_settled() -> bool:
-        asked = "systemctl is-system-running; systemctl --failed --no-legend --plain"
-        said[:] = [" ".join(result.stdout.split()) for result in lab.nodes.try_run(["all"], asked)]
-        return set(said) == {"running"}
+        script = "systemctl is-system-running; systemctl --failed --no-legend --plain"
+        states[:] = [" ".join(result.stdout.split()) for result in lab.nodes.try_run(["all"], script)]
+        return set(states) == {"running"}
 
-    wait_until(all_settled, what="systemd to be running on every node", timeout=60, seen=lambda: str(said))
+    wait_until(all_settled, what="systemd to be running on every node", timeout=60, seen=lambda: str(states))
     assert [result.stdout.strip() for result in lab.nodes.run(["all"], "hostname")] == list(lab.topology.names)
 
 
@@ -96,10 +96,10 @@ def test_nodes_know_each_other_by_name(lab: Lab) -> None:
 
 def test_second_up_changes_nothing_and_starts_no_ansible(lab: Lab) -> None:
     pids = {name: lab.containers.pid(name) for name in lab.topology.names}
-    done = workshop("up", "--lab", LAB, "--json")
-    assert done.returncode == 0
-    assert not read_document(done.stdout, json_output.UpJson)["changed"]
-    assert done.stderr == "", "a step was at work"
+    result = workshop("up", "--lab", LAB, "--json")
+    assert result.returncode == 0
+    assert not read_document(result.stdout, json_output.UpJson)["changed"]
+    assert result.stderr == "", "a step was at work"
     assert {name: lab.containers.pid(name) for name in lab.topology.names} == pids
 
 
@@ -121,8 +121,8 @@ def test_lab_comes_back_with_its_data_after_a_reboot(lab: Lab) -> None:
 
     assert workshop("up", "--lab", LAB).returncode == 0
 
-    kept = lab.nodes.run(["all"], "cat /root/kept")
-    assert [result.stdout.strip() for result in kept] == list(lab.topology.names)
+    results = lab.nodes.run(["all"], "cat /root/kept")
+    assert [result.stdout.strip() for result in results] == list(lab.topology.names)
 
 
 def test_a_plain_lxc_start_works_after_a_stop(lab: Lab) -> None:
@@ -145,21 +145,21 @@ def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
     )
     try:
         assert second.stderr is not None
-        said = wait_until(second.stderr.readline, what="the second up's word", timeout=20)
+        first_line = wait_until(second.stderr.readline, what="the second up's word", timeout=20)
     finally:
         first.send_signal(signal.SIGCONT)
-    assert "waiting for it" in said
+    assert "waiting for it" in first_line
     first.communicate(timeout=120)
-    told, _ = second.communicate(timeout=120)
+    output, _ = second.communicate(timeout=120)
     assert first.returncode == second.returncode == 0
-    assert "already" in told
+    assert "already" in output
 
 
 @pytest.mark.parametrize("kill", [signal.SIGKILL, signal.SIGINT])
 def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -> None:
     for _ in range(3):
         destroy(LAB)
-        cut_off = subprocess.Popen(
+        process = subprocess.Popen(
             [*WORKSHOP, "up", "--lab", LAB],
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -168,12 +168,12 @@ def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -
         moment = random.uniform(0.3, 5)
         threading.Event().wait(moment)
         if kill == signal.SIGINT:
-            os.killpg(cut_off.pid, kill)  # as a terminal does: all that the command started gets it too
+            os.killpg(process.pid, kill)  # as a terminal does: all that the command started gets it too
         else:
-            cut_off.send_signal(kill)
-        cut_off.wait(timeout=60)
-        done = workshop("up", "--lab", LAB)
-        assert done.returncode == 0, f"cut off after {moment:.2f} s: {done.stderr}"
+            process.send_signal(kill)
+        process.wait(timeout=60)
+        result = workshop("up", "--lab", LAB)
+        assert result.returncode == 0, f"cut off after {moment:.2f} s: {result.stderr}"
         assert is_up(load_topology(LAB)), f"cut off after {moment:.2f} s"
 
 
@@ -186,8 +186,8 @@ def cut_off_before_the_bridges_mark(tmp_path: Path) -> None:
         "LAB": LAB, "NETWORK": topology.network, "BRIDGE": topology.bridge, "PREFIX": topology.prefix, "NODES": "",
         "STATE": str(STATE), "PATH": f"{tmp_path}:{os.environ['PATH']}",
     }  # fmt: skip
-    cut_off = subprocess.run([PLAYBOOK / "files" / "network.sh", "up"], env=settings, check=False)
-    assert cut_off.returncode == -signal.SIGKILL
+    process = subprocess.run([PLAYBOOK / "files" / "network.sh", "up"], env=settings, check=False)
+    assert process.returncode == -signal.SIGKILL
     assert any(line.startswith("interface") for line in residues(LAB))
 
 
@@ -206,8 +206,8 @@ def test_a_down_that_was_cut_off_is_completed_by_the_next() -> None:
     for node in topology.names:
         subprocess.run(["lxc-stop", "-k", "-P", str(topology.lxc_path), "-n", node], check=True)
     subprocess.run(["rm", "-rf", "--one-file-system", LabPaths(LAB).nodes, *topology.lxc_path.iterdir()], check=True)
-    done = workshop("down", "--lab", LAB)
-    assert done.returncode == 0, done.stderr
+    result = workshop("down", "--lab", LAB)
+    assert result.returncode == 0, result.stderr
     assert not LabPaths(LAB).exists
 
 
@@ -215,15 +215,15 @@ def test_keys_that_were_cut_off_while_they_were_made_are_made_again() -> None:
     destroy(LAB)
     keys = LabPaths(LAB).root / "keys"
     (keys / "host").mkdir(parents=True)
-    for begun in (
+    for partial_key in (
         keys / "id_ed25519.new",
         keys / "host" / "e1.new",
         keys / "host" / "pg-1",
         keys / "host" / "pg-1.new.pub",
     ):
-        begun.write_text("begun")
-    done = workshop("up", "--lab", LAB)
-    assert done.returncode == 0, done.stderr
+        partial_key.write_text("begun")
+    result = workshop("up", "--lab", LAB)
+    assert result.returncode == 0, result.stderr
     assert is_up(load_topology(LAB))
     assert {path.suffix for path in keys.rglob("*ed25519*")} == {"", ".pub"}
 
@@ -233,10 +233,10 @@ def test_an_up_that_waited_for_a_purge_has_the_lab_of_its_own() -> None:
     ensure_up(LAB)
     purge = subprocess.Popen([*WORKSHOP, "down", "--lab", LAB, "--purge"], stdout=subprocess.PIPE)
     wait_until(lambda: is_held(LAB), what="the purge to hold the lab", timeout=60, every=0.01)
-    waited = workshop("up", "--lab", LAB)
+    result = workshop("up", "--lab", LAB)
     purge.communicate(timeout=120)
     assert purge.returncode == 0
-    assert waited.returncode == 0, waited.stderr
+    assert result.returncode == 0, result.stderr
     assert is_up(load_topology(LAB))
     assert (LabPaths(LAB).root / "ssh_config").exists()
 
@@ -245,10 +245,10 @@ def test_a_stopped_lab_keeps_its_data_and_goes_on(lab: Lab) -> None:
     lab.nodes["e1"].run("echo kept >/root/mine; sync")
     assert workshop("stop", "--lab", LAB).returncode == 0
     assert set(lab.containers.states().values()) == {"stopped"}
-    listed = json.loads(workshop("labs", "--json").stdout)["labs"]
-    [mine] = [each for each in listed if each["name"] == LAB]
-    assert mine["state"] == "stopped"
-    assert mine["size_bytes"] > 0
+    labs = json.loads(workshop("labs", "--json").stdout)["labs"]
+    [own_entry] = [entry for entry in labs if entry["name"] == LAB]
+    assert own_entry["state"] == "stopped"
+    assert own_entry["size_bytes"] > 0
     assert "already stopped" in workshop("stop", "--lab", LAB).stdout
     assert workshop("up", "--lab", LAB).returncode == 0
     assert lab.nodes["e1"].read("/root/mine") == "kept\n"
@@ -260,12 +260,12 @@ def test_down_leaves_nothing_but_the_image() -> None:
     assert {line.split()[0] for line in in_place} >= {
         "container", "mount", "interface", "rule", "route", "process", "cgroup", "lock", "file"
     }, "what the search for residues does not find in a running lab, it can't miss after it"  # fmt: skip
-    kept = images()
+    images_before = images()
 
     assert workshop("down", "--lab", LAB).returncode == 0
 
     assert residues(LAB) == []
-    assert images() == kept
+    assert images() == images_before
 
 
 def test_a_lab_that_is_not_there_is_absent_and_down_is_done() -> None:
@@ -274,10 +274,10 @@ def test_a_lab_that_is_not_there_is_absent_and_down_is_done() -> None:
     assert {node["state"] for node in document["nodes"]} == {"absent"}
     assert workshop("down", "--lab", LAB).returncode == 0
     for command in (["ssh", "--lab", LAB, "pg-1"], ["ssh-config", "--lab", LAB], ["heal", "--lab", LAB]):
-        refused = workshop(*command)
-        assert refused.returncode == 1
-        assert f"workshop up --lab {LAB}" in refused.stderr
-        assert "Traceback" not in refused.stderr
+        result = workshop(*command)
+        assert result.returncode == 1
+        assert f"workshop up --lab {LAB}" in result.stderr
+        assert "Traceback" not in result.stderr
 
 
 def test_a_bridge_that_was_cut_off_before_its_mark_is_removed_by_down(tmp_path: Path) -> None:

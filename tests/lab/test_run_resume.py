@@ -40,16 +40,16 @@ def run_until(text: str, *arguments: str) -> subprocess.Popen[str]:
         stdin=subprocess.DEVNULL,
     )  # fmt: skip
     assert process.stdout is not None
-    bound = threading.Timer(300, process.kill)
-    bound.start()
-    seen = []
+    timer = threading.Timer(300, process.kill)
+    timer.start()
+    lines = []
     for line in process.stdout:
-        seen.append(line)
+        lines.append(line)
         if text in line:
-            bound.cancel()
+            timer.cancel()
             return process
-    bound.cancel()
-    raise AssertionError(f"{text!r} never came:\n{''.join(seen)}")
+    timer.cancel()
+    raise AssertionError(f"{text!r} never came:\n{''.join(lines)}")
 
 
 def report(directory: Path) -> dict:
@@ -65,17 +65,17 @@ def test_a_killed_run_goes_on_with_the_chapter_that_was_cut_off(tmp_path: Path) 
     assert [(chapter["number"], chapter["outcome"]) for chapter in before["chapters"]] == [("00", "passed")]
     first = (output / before["chapters"][0]["notebook"]).stat().st_mtime_ns
 
-    done = workshop("run", "--resume", str(output), timeout=600)
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = workshop("run", "--resume", str(output), timeout=600)
+    assert result.returncode == 0, result.stdout + result.stderr
     after = report(output)
     assert [chapter["outcome"] for chapter in after["chapters"]] == ["passed", "passed"]
     assert after["chapters"][0] == before["chapters"][0]
     assert (output / before["chapters"][0]["notebook"]).stat().st_mtime_ns == first
     assert after["resumed"] == 1 and after["seconds"] > before["seconds"]
 
-    again = workshop("run", "--resume", str(output))
-    assert again.returncode == 2
-    assert again.stderr.count("\n") == 1 and "every chapter passed" in again.stderr
+    second_resume = workshop("run", "--resume", str(output))
+    assert second_resume.returncode == 2
+    assert second_resume.stderr.count("\n") == 1 and "every chapter passed" in second_resume.stderr
 
 
 def test_a_run_under_way_is_nobody_elses(tmp_path: Path) -> None:
@@ -94,8 +94,8 @@ def test_a_run_under_way_is_nobody_elses(tmp_path: Path) -> None:
 
 
 def test_runs_repeated_are_summed_up(tmp_path: Path) -> None:
-    done = workshop("run", "00", "--repeat", "2", "--lab", LAB, "--output", str(tmp_path), timeout=600)
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = workshop("run", "00", "--repeat", "2", "--lab", LAB, "--output", str(tmp_path), timeout=600)
+    assert result.returncode == 0, result.stdout + result.stderr
     summary = json.loads((tmp_path / "summary.json").read_text(encoding="utf-8"))
     assert (summary["passed"], summary["planned"], len(summary["runs"])) == (True, 2, 2)
     assert summary["causes"] == []
@@ -125,13 +125,13 @@ def test_after_a_failure_the_next_chapter_starts_from_its_checkpoint(tmp_path: P
         lab.nodes.run(["all"], "echo left by 03 >/root/mark")
         assert start_states.remember(lab, "03") is not None
     course = {chapter.number: chapter for chapter in read_course()}
-    chosen = [
+    chapters = [
         (instead(tmp_path, "03", "%%on e1\nsystemctl start nothing-of-that-name"), course["03"]),
         (instead(tmp_path, "05", "%%on all\ntrue"), course["05"]),
         (instead(tmp_path, "04", "%%on all\ngrep 'left by 03' /root/mark"), course["04"]),
     ]
-    done = runner.run_batch(
-        chosen,
+    batch = runner.run_batch(
+        chapters,
         foundations=foundations(read_course()),
         lab=LAB,
         language="en",
@@ -139,8 +139,8 @@ def test_after_a_failure_the_next_chapter_starts_from_its_checkpoint(tmp_path: P
         watcher=Lines(),
         checkpoints=LabCheckpoints(LAB),
     )
-    assert [chapter.outcome for chapter in done.chapters] == ["failed", "skipped", "passed"], done.chapters
-    third, fifth, fourth = done.chapters
+    assert [chapter.outcome for chapter in batch.chapters] == ["failed", "skipped", "passed"], batch.chapters
+    third, fifth, fourth = batch.chapters
     assert "nothing-of-that-name" in (third.reason or "")
     assert fourth.checkpoint and "after-03" in fourth.checkpoint
     assert "builds on 03" in (fifth.reason or "")

@@ -1,4 +1,4 @@
-"""Saves on a real lab: a return restores everything, and no interruption leaves a mixture of two states."""
+"""Snapshots on a real lab: a return restores everything, and no interruption leaves a mixture of two states."""
 
 from __future__ import annotations
 
@@ -54,9 +54,9 @@ pytestmark = pytest.mark.live
 def lab() -> Iterator[Lab]:
     """Seven bare nodes: what is tested here is the disks."""
     ensure_up(claim(LAB))
-    opened = open_lab(LAB)
-    yield opened
-    opened.close()
+    lab = open_lab(LAB)
+    yield lab
+    lab.close()
     destroy(LAB)
 
 
@@ -69,27 +69,27 @@ def marks(lab: Lab) -> set[str]:
 
 
 def names(lab: Lab, kind: str) -> list[str]:
-    return [save.name for save in read_snapshots(lab.paths) if save.kind == kind]
+    return [snapshot.name for snapshot in read_snapshots(lab.paths) if snapshot.kind == kind]
 
 
 def forget_all(lab: Lab) -> None:
-    for save in read_snapshots(lab.paths):
-        operations.delete(LAB, save.name)
+    for snapshot in read_snapshots(lab.paths):
+        operations.delete(LAB, snapshot.name)
 
 
 @pytest.fixture
 def two(lab: Lab) -> tuple[str, str]:
-    """Two saves; the nodes of one say `a`, those of the other `b`. The lab is at the second; no others."""
-    if not {"a", "b"} <= {save.name for save in read_snapshots(lab.paths)}:
+    """Two snapshots; the nodes of one say `a`, those of the other `b`. The lab is at the second; no others."""
+    if not {"a", "b"} <= {snapshot.name for snapshot in read_snapshots(lab.paths)}:
         forget_all(lab)
         operations.goto(lab, FRESH, keep=False)
         for name in ("a", "b"):
             mark(lab, name)
             operations.save(lab, name)
         return "a", "b"
-    for save in read_snapshots(lab.paths):
-        if save.name not in ("a", "b"):
-            operations.delete(LAB, save.name)
+    for snapshot in read_snapshots(lab.paths):
+        if snapshot.name not in ("a", "b"):
+            operations.delete(LAB, snapshot.name)
     operations.goto(lab, "b", keep=False)
     return "a", "b"
 
@@ -135,11 +135,11 @@ def test_what_is_done_to_files_of_every_layer_works_as_on_any_disk(
     node.run("useradd -m person")
     node.run('python3 -c \'import os; os.rename("/etc/skel", "/etc/s"); os.rename("/etc/s", "/etc/skel")\'')
     for turn in ("first", "second", "third", "fourth"):
-        written = f"{turn} <<'EOF'\n{TURN}EOF"
-        here = ["bash", "-c", f"python3 - {tmp_path}/here {written}"]
-        wanted = subprocess.run(here, capture_output=True, text=True, check=True).stdout
+        arguments = f"{turn} <<'EOF'\n{TURN}EOF"
+        local_command = ["bash", "-c", f"python3 - {tmp_path}/here {arguments}"]
+        expected_listing = subprocess.run(local_command, capture_output=True, text=True, check=True).stdout
         for user, place in ((None, "/srv/root"), ("person", "/home/person/own")):
-            assert node.run(f"python3 - {place} {written}", user=user).stdout == wanted
+            assert node.run(f"python3 - {place} {arguments}", user=user).stdout == expected_listing
         operations.save(lab, turn)
         if turn == "second":
             file = archive.export(operations.find(lab, turn), lab.paths, tmp_path)
@@ -151,11 +151,11 @@ def test_what_is_done_to_files_of_every_layer_works_as_on_any_disk(
 
 def test_the_present_state_is_kept_and_named(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "precious")
-    done = workshop("goto", "--lab", LAB, "a")
-    assert done.returncode == 0, done.stderr
-    kept = names(lab, "automatic")[-1]
-    assert f"workshop goto {kept} --lab {LAB}" in done.stdout
-    operations.goto(lab, kept)
+    result = workshop("goto", "--lab", LAB, "a")
+    assert result.returncode == 0, result.stderr
+    automatic_name = names(lab, "automatic")[-1]
+    assert f"workshop goto {automatic_name} --lab {LAB}" in result.stdout
+    operations.goto(lab, automatic_name)
     assert marks(lab) == {"precious"}
 
 
@@ -167,23 +167,23 @@ def test_an_unchanged_state_is_not_kept_again(lab: Lab, two: tuple[str, str]) ->
 
 
 @pytest.mark.long
-def test_last_five_automatic_saves_stay(lab: Lab, two: tuple[str, str]) -> None:
+def test_last_five_automatic_snapshots_stay(lab: Lab, two: tuple[str, str]) -> None:
     for number in range(AUTOMATIC_KEPT + 2):
-        mark(lab, f"round-{number}")
+        mark(lab, f"turn-{number}")
         operations.goto(lab, "a")
-    kept = names(lab, "automatic")
-    assert len(kept) == AUTOMATIC_KEPT
+    automatic_names = names(lab, "automatic")
+    assert len(automatic_names) == AUTOMATIC_KEPT
     mark(lab, "one more")
     for elsewhere in ("a", "b"):  # gone to, it is not the one that goes; left, neither
-        operations.goto(lab, kept[0])
-        assert marks(lab) == {"round-2"}
+        operations.goto(lab, automatic_names[0])
+        assert marks(lab) == {"turn-2"}
         operations.goto(lab, elsewhere)
-    assert kept[0] in names(lab, "automatic")
-    needed = {layer for save in read_snapshots(lab.paths) for layer in save.layers}
-    assert set(operations.sizes(lab.paths)) == needed | set(present_layers(lab))
+    assert automatic_names[0] in names(lab, "automatic")
+    needed_layers = {layer for snapshot in read_snapshots(lab.paths) for layer in snapshot.layers}
+    assert set(operations.sizes(lab.paths)) == needed_layers | set(present_layers(lab))
 
 
-def test_a_state_whose_save_was_deleted_is_kept_again(lab: Lab, two: tuple[str, str]) -> None:
+def test_a_state_whose_snapshot_was_deleted_is_kept_again(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "deleted")
     operations.save(lab, "c")
     operations.delete(LAB, "c")
@@ -195,9 +195,9 @@ def test_a_state_whose_save_was_deleted_is_kept_again(lab: Lab, two: tuple[str, 
 
 def test_a_chapter_that_starts_anywhere_leaves_the_lab_as_it_is(lab: Lab, two: tuple[str, str]) -> None:
     pids = {node: lab.containers.pid(node) for node in lab.topology.names}
-    done = workshop("goto", "--lab", LAB, "99", "--json")
-    assert done.returncode == 0, done.stderr
-    arrival = read_document(done.stdout, json_output.GotoJson)
+    result = workshop("goto", "--lab", LAB, "99", "--json")
+    assert result.returncode == 0, result.stderr
+    arrival = read_document(result.stdout, json_output.GotoJson)
     assert (arrival["save"], arrival["kept"]) == (None, None)
     assert {node: lab.containers.pid(node) for node in lab.topology.names} == pids
 
@@ -208,24 +208,24 @@ def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
         [*WORKSHOP, "goto", "--lab", LAB, "a"], start_new_session=True, text=True,
         stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
     )  # fmt: skip
-    wait_until(lambda: names(lab, "automatic"), what="the automatic save", timeout=60, every=0.01)
+    wait_until(lambda: names(lab, "automatic"), what="the automatic snapshot", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGINT)
-    _, told = process.communicate(timeout=120)
+    _, stderr = process.communicate(timeout=120)
     assert process.returncode != 0
-    [kept] = names(lab, "automatic")
-    assert f"workshop goto {kept} --lab {LAB}" in told
-    operations.goto(lab, kept)
+    [automatic_name] = names(lab, "automatic")
+    assert f"workshop goto {automatic_name} --lab {LAB}" in stderr
+    operations.goto(lab, automatic_name)
     assert marks(lab) == {"precious"}
 
 
 def test_up_waits_for_a_goto_that_nobody_waited_for(lab: Lab, two: tuple[str, str]) -> None:
-    where = read_position(lab.paths)
-    assert where is not None
+    position = read_position(lab.paths)
+    assert position is not None
     lab.containers.stop("pg-3")
-    write_position(lab.paths, replace(where, settled=False))
-    done = workshop("up", "--lab", LAB)
-    assert done.returncode == 0, done.stderr
-    assert "'b' and was not ready yet" in done.stderr
+    write_position(lab.paths, replace(position, settled=False))
+    result = workshop("up", "--lab", LAB)
+    assert result.returncode == 0, result.stderr
+    assert "'b' and was not ready yet" in result.stderr
     assert not is_cut_off(lab.paths)
     lab.nodes.close()
     assert marks(lab) == {"b"}
@@ -238,21 +238,21 @@ def test_a_node_that_cannot_start_says_why(lab: Lab, two: tuple[str, str]) -> No
     links.rename(links.with_name("away"))
     links.touch()
     try:
-        left, up = workshop("goto", "--lab", LAB, "a"), workshop("up", "--lab", LAB)
+        goto, up = workshop("goto", "--lab", LAB, "a"), workshop("up", "--lab", LAB)
     finally:
         links.unlink()
         links.with_name("away").rename(links)
-    for told in (left, up):
-        assert told.returncode == 1
-        assert re.search(f"Can't start e1: mkdir: .*{links}", told.stderr)
-    [kept] = names(lab, "automatic")
-    assert f"workshop goto {kept} --lab {LAB}" in left.stderr
+    for result in (goto, up):
+        assert result.returncode == 1
+        assert re.search(f"Can't start e1: mkdir: .*{links}", result.stderr)
+    [automatic_name] = names(lab, "automatic")
+    assert f"workshop goto {automatic_name} --lab {LAB}" in goto.stderr
     assert workshop("up", "--lab", LAB).returncode == 0
     lab.nodes.close()
     assert marks(lab) == {"a"}
 
 
-def test_killed_gotos_and_saves_leave_the_old_state_or_the_new_one(lab: Lab) -> None:
+def test_killed_gotos_and_snapshots_leave_the_old_state_or_the_new_one(lab: Lab) -> None:
     assert len(list(kills.trials(lab, 3, seed=1))) == 3
 
 
@@ -267,8 +267,8 @@ def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tupl
     process.wait(timeout=10)
     assert "workshop goto a. No disk was replaced." in workshop("status", "--lab", LAB).stdout
     take_down_like_a_reboot(LAB)
-    done = workshop("up", "--lab", LAB)
-    assert done.returncode == 0, done.stderr
+    result = workshop("up", "--lab", LAB)
+    assert result.returncode == 0, result.stderr
     lab.nodes.close()
     assert marks(lab) == {"precious"}
     assert not is_cut_off(lab.paths) and not names(lab, "automatic")
@@ -277,12 +277,12 @@ def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tupl
 def test_full_disk_is_refused_before_anything_changes(lab: Lab, two: tuple[str, str]) -> None:
     pids = {node: lab.containers.pid(node) for node in lab.topology.names}
     before = record_names(lab)
-    for refused in (
+    for operation in (
         lambda: operations.goto(lab, "a", free=lambda directory: 100 << 20),
         lambda: operations.save(lab, "more", free=lambda directory: 100 << 20),
     ):
         with pytest.raises(LabError, match="MB are free in"):
-            refused()
+            operation()
     assert marks(lab) == {"b"}
     assert {node: lab.containers.pid(node) for node in lab.topology.names} == pids
     assert record_names(lab) == before
@@ -319,19 +319,19 @@ def test_incident_is_over_and_kept_with_its_frozen_node(lab: Lab, two: tuple[str
 def test_unknown_target_is_told_what_there_is(lab: Lab, two: tuple[str, str]) -> None:
     with pytest.raises(UnknownSnapshotError, match=r"Snapshots: a, b"):
         operations.goto(lab, "nothing")
-    done = workshop("goto", "--lab", LAB, "77")
-    assert done.returncode == 2
-    assert "03" in done.stderr
+    result = workshop("goto", "--lab", LAB, "77")
+    assert result.returncode == 2
+    assert "03" in result.stderr
 
 
-def test_save_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, str]) -> None:
+def test_snapshot_of_another_image_or_network_is_refused(lab: Lab, two: tuple[str, str]) -> None:
     path = record_path(lab.paths, operations.find(lab, "a"))
-    right = json.loads(path.read_text())
+    record = json.loads(path.read_text())
     for key, value in (("packages", "?"), ("network", "10.9.9"), ("format", 99), ("id_base", 1)):
-        path.write_text(json.dumps({**right, key: value}))
+        path.write_text(json.dumps({**record, key: value}))
         with pytest.raises(LabError, match="can't be used here"):
             operations.goto(lab, "a")
-    path.write_text(json.dumps(right))
+    path.write_text(json.dumps(record))
     assert marks(lab) == {"b"}
 
 
@@ -347,7 +347,7 @@ def test_deleting_keeps_what_others_need(lab: Lab, two: tuple[str, str]) -> None
     assert marks(lab) == {"b"}
 
 
-def test_nobody_reads_a_save_while_it_is_packed(
+def test_nobody_reads_a_snapshot_while_it_is_packed(
     lab: Lab, two: tuple[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     as_root, modes = archive.as_root, list[str]()
@@ -364,24 +364,24 @@ def test_nobody_reads_a_save_while_it_is_packed(
     assert stat.filemode(file.stat().st_mode) == "-rw-------"
 
 
-def test_save_of_another_machine_is_taken_and_its_files_are_the_nodes(
+def test_snapshot_of_another_machine_is_taken_and_its_files_are_the_nodes(
     lab: Lab, two: tuple[str, str], tmp_path: Path
 ) -> None:
-    """Its image was built from another mirror, and its nodes' users have other ids. It was an automatic save there."""
+    """Its image was built from another mirror, and its nodes' users have other ids. There it was automatic."""
     file = tmp_path / "theirs.save"
-    mine = operations.find(lab, "b")
+    snapshot = operations.find(lab, "b")
     with pytest.raises(LabError, match="The snapshot may need"):
-        archive.export(mine, lab.paths, file, free=lambda directory: 0)
+        archive.export(snapshot, lab.paths, file, free=lambda directory: 0)
     with pytest.raises(LabError, match="mkdir -p"):
-        archive.export(mine, lab.paths, tmp_path / "none" / "theirs.save")
+        archive.export(snapshot, lab.paths, tmp_path / "none" / "theirs.save")
     assert not list(tmp_path.iterdir())
-    archive.export(replace(mine, kind="automatic", name="auto-0102-030405"), lab.paths, file)
+    archive.export(replace(snapshot, kind="automatic", name="auto-0102-030405"), lab.paths, file)
     as_from_another_machine(file, tmp_path)
     operations.goto(lab, FRESH, keep=False)
     forget_all(lab)
-    taken = archive.take(lab, file)
-    assert taken.kind == "named"
-    operations.goto(lab, taken.name)
+    imported_snapshot = archive.take(lab, file)
+    assert imported_snapshot.kind == "named"
+    operations.goto(lab, imported_snapshot.name)
     assert marks(lab) == {"b"}
     assert lab.nodes["e1"].run(f"stat -c %U {MARK}").stdout == "root\n"
 
@@ -408,17 +408,17 @@ def as_from_another_machine(file: Path, directory: Path) -> None:
     part.mkdir(parents=True)
     tar = ["tar", *archive.ATTRIBUTES, "--format=posix", "-C", str(part)]
     subprocess.run([*tar, "-xzpf", str(file)], check=True)
-    written = json.loads((part / "save.json").read_text())
-    theirs = {**written, "id_base": written["id_base"] + idshift.ID_RANGE, "image": "0" * 12}
+    record = json.loads((part / "save.json").read_text())
+    theirs = {**record, "id_base": record["id_base"] + idshift.ID_RANGE, "image": "0" * 12}
     (part / "save.json").write_text(json.dumps(theirs))
-    idshift.shift({"lab_dir": str(directory), "part": "part", "old": written["id_base"], "new": theirs["id_base"]})
-    layers = [f"layers/{layer}" for layer in written["layers"]]
+    idshift.shift({"lab_dir": str(directory), "part": "part", "old": record["id_base"], "new": theirs["id_base"]})
+    layers = [f"layers/{layer}" for layer in record["layers"]]
     subprocess.run([*tar, "-czf", str(file), "save.json", *layers], check=True)
 
 
 @pytest.mark.long
-def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, str], tmp_path: Path) -> None:
-    """The lab is built anew, with other keys; the save brings its own hosts' keys and the lab's key opens it."""
+def test_snapshot_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, str], tmp_path: Path) -> None:
+    """The lab is built anew, with other keys; the snapshot brings its own hosts' keys and the lab's key opens it."""
     file = tmp_path / "b.save"
     archive.export(operations.find(lab, "b"), lab.paths, file)
     assert file.stat().st_mode & 0o077 == 0
@@ -427,8 +427,8 @@ def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, s
     lab.close()
     destroy(LAB)
     ensure_up(LAB)
-    taken = archive.take(lab, file)
-    assert taken.name == "b"
+    imported_snapshot = archive.take(lab, file)
+    assert imported_snapshot.name == "b"
     arrival = operations.goto(lab, "b")
     assert arrival.automatic is None  # it was fresh
     assert marks(lab) == {"b"}
@@ -438,7 +438,7 @@ def test_save_outlives_the_lab_and_travels_in_a_file(lab: Lab, two: tuple[str, s
         archive.take(lab, file)
 
 
-def test_file_that_is_no_save_changes_nothing(lab: Lab, tmp_path: Path) -> None:
+def test_file_that_is_no_snapshot_changes_nothing(lab: Lab, tmp_path: Path) -> None:
     file = tmp_path / "not.save"
     file.write_text("hello")
     with pytest.raises(BadArchiveError):
@@ -447,21 +447,21 @@ def test_file_that_is_no_save_changes_nothing(lab: Lab, tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_two_gotos_at_once_wait_for_each_other(lab: Lab, two: tuple[str, str]) -> None:
-    arrived: list[str] = []
+    arrivals: list[str] = []
 
     def go(target: str) -> None:
         own = open_lab(LAB)
         operations.goto(own, target)
-        arrived.append(target)
+        arrivals.append(target)
         own.close()
 
-    both = [threading.Thread(target=go, args=(target,)) for target in two]
-    for thread in both:
+    threads = [threading.Thread(target=go, args=(target,)) for target in two]
+    for thread in threads:
         thread.start()
-    for thread in both:
+    for thread in threads:
         thread.join(timeout=300)
-    assert sorted(arrived) == ["a", "b"]
-    assert marks(lab) == {arrived[-1]}
+    assert sorted(arrivals) == ["a", "b"]
+    assert marks(lab) == {arrivals[-1]}
 
 
 @pytest.mark.long
@@ -475,8 +475,8 @@ def test_fresh_lab_is_where_the_first_chapters_start(lab: Lab) -> None:
     assert marks(lab) == {""}
 
 
-def test_lab_of_another_name_has_its_own_saves(lab: Lab, two: tuple[str, str]) -> None:
-    done = workshop("snapshots", "--lab", "test-none", "--json")
-    assert done.returncode == 0, done.stderr
-    assert json.loads(done.stdout) == {"saves": []}
+def test_lab_of_another_name_has_its_own_snapshots(lab: Lab, two: tuple[str, str]) -> None:
+    result = workshop("snapshots", "--lab", "test-none", "--json")
+    assert result.returncode == 0, result.stderr
+    assert json.loads(result.stdout) == {"saves": []}
     assert load_topology("test-none").network != lab.topology.network

@@ -46,8 +46,8 @@ def greets(port: int) -> bool:
         return False
 
 
-def said(directory: Path) -> str:
-    """What both ends of the tunnel said."""
+def tunnel_logs(directory: Path) -> str:
+    """Return the logs of both ends of the tunnel."""
     return "\n".join(f"{log.name}: {log.read_text()[-2000:]}" for log in sorted(directory.glob("*.log")))
 
 
@@ -105,30 +105,30 @@ def sshd(tmp_path: Path) -> Iterator[tuple[int, Path]]:
 
 def test_jupyterlab_answers_through_the_tunnel(jupyterlab: int, sshd: tuple[int, Path], tmp_path: Path) -> None:
     port, key = sshd
-    near = free_port()
+    local_port = free_port()
     tunnel = [
         "ssh", "-N", "-p", str(port), "-i", str(key), "-o", f"UserKnownHostsFile={tmp_path}/known", "-o",
-        "StrictHostKeyChecking=accept-new", "-o", "ExitOnForwardFailure=yes", "-L", f"{near}:localhost:{jupyterlab}",
-        f"{pwd.getpwuid(os.getuid()).pw_name}@127.0.0.1",
+        "StrictHostKeyChecking=accept-new", "-o", "ExitOnForwardFailure=yes",
+        "-L", f"{local_port}:localhost:{jupyterlab}", f"{pwd.getpwuid(os.getuid()).pw_name}@127.0.0.1",
     ]  # fmt: skip
     with running(tunnel, log=tmp_path / "ssh.log") as ssh:
         wait_until(
-            lambda: ssh.poll() is not None or answers(near, TOKEN) == 200, what="JupyterLab through the tunnel",
-            timeout=30, seen=lambda: said(tmp_path),
+            lambda: ssh.poll() is not None or answers(local_port, TOKEN) == 200,
+            what="JupyterLab through the tunnel", timeout=30, seen=lambda: tunnel_logs(tmp_path),
         )  # fmt: skip
-        assert ssh.poll() is None, said(tmp_path)
-        wait_until(lambda: answers(near, "not-the-token") == 403, what="a refusal", timeout=30)
+        assert ssh.poll() is None, tunnel_logs(tmp_path)
+        wait_until(lambda: answers(local_port, "not-the-token") == 403, what="a refusal", timeout=30)
 
 
 def test_jupyterlab_listens_on_the_loopback_alone_and_wants_its_token(jupyterlab: int) -> None:
-    listening = [line.split()[3] for line in output_of("ss", "-Hltn").splitlines() if f":{jupyterlab} " in line]
-    assert listening
-    assert {address.rpartition(":")[0] for address in listening} <= {"127.0.0.1", "[::1]"}
+    addresses = [line.split()[3] for line in output_of("ss", "-Hltn").splitlines() if f":{jupyterlab} " in line]
+    assert addresses
+    assert {address.rpartition(":")[0] for address in addresses} <= {"127.0.0.1", "[::1]"}
     wait_until(lambda: answers(jupyterlab, "") == 403, what="a refusal", timeout=30)
 
 
 def test_a_second_start_says_where_the_first_one_is(jupyterlab: int) -> None:
-    again = subprocess.run(
+    result = subprocess.run(
         [*WORKSHOP, "start", "--lab", LAB, "--no-browser"], capture_output=True, text=True, timeout=60, check=True
     )
-    assert f"http://localhost:{jupyterlab}/workshop?token={TOKEN}" in again.stderr
+    assert f"http://localhost:{jupyterlab}/workshop?token={TOKEN}" in result.stderr

@@ -32,22 +32,22 @@ def state(tmp_path: Path) -> Path:
 def warm_up(state: Path, *before: str, **settings: str) -> str:
     """Warm up in vain; what it said."""
     argv = [*before, "env", f"STATE={state}", *(f"{name}={value}" for name, value in settings.items()), WARMUP]
-    done = subprocess.run(argv, capture_output=True, text=True, timeout=300, check=False)
-    assert done.returncode == 1, done.stdout
+    result = subprocess.run(argv, capture_output=True, text=True, timeout=300, check=False)
+    assert result.returncode == 1, result.stdout
     assert {path.name for path in (state / "images").iterdir()} == {".lock", "0123456789ab"}
-    return done.stderr
+    return result.stderr
 
 
 @contextmanager
 def mirror_that_goes_down(upstream: str) -> Iterator[str]:
     """A mirror that hands on another one's files, until it has served enough packages."""
-    served: list[str] = []
+    served_paths: list[str] = []
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             if "/pool/" in self.path:
-                served.append(self.path)
-            if len(served) > PACKAGES_SERVED:
+                served_paths.append(self.path)
+            if len(served_paths) > PACKAGES_SERVED:
                 self.send_error(503)
                 return
             answer = httpx.get(upstream.rstrip("/") + self.path, timeout=60, follow_redirects=True)
@@ -67,15 +67,15 @@ def mirror_that_goes_down(upstream: str) -> Iterator[str]:
         finally:
             server.shutdown()
             thread.join()
-    assert len(served) > PACKAGES_SERVED
+    assert len(served_paths) > PACKAGES_SERVED
 
 
 def test_without_a_network_the_reason_is_said(state: Path) -> None:
-    said = warm_up(state, "unshare", "--net")
-    assert len(said.splitlines()) == 1 and "Failed to fetch" in said and "Is there a network" in said
+    stderr = warm_up(state, "unshare", "--net")
+    assert len(stderr.splitlines()) == 1 and "Failed to fetch" in stderr and "Is there a network" in stderr
 
 
 def test_a_mirror_that_goes_down_half_way_leaves_no_half_image(state: Path) -> None:
     with mirror_that_goes_down(own_mirror() or "http://deb.debian.org/debian") as mirror:
-        said = warm_up(state, APT_MIRROR=mirror)
-    assert len(said.splitlines()) == 1 and "Failed to fetch" in said and "503" in said
+        stderr = warm_up(state, APT_MIRROR=mirror)
+    assert len(stderr.splitlines()) == 1 and "Failed to fetch" in stderr and "503" in stderr

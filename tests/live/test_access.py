@@ -54,29 +54,29 @@ def lab() -> Iterator[Lab]:
 
 
 def test_cluster_whose_rest_api_wants_certificate_and_password_is_healthy_and_switches_over(lab: Lab) -> None:
-    made = self_signed()
+    certificate = self_signed()
     for node in lab.topology.postgres:
-        lab.nodes[node].write(PEM, made.certificate + made.key, owner="postgres:postgres", mode="600")
+        lab.nodes[node].write(PEM, certificate.certificate + certificate.key, owner="postgres:postgres", mode="600")
     lab.nodes.run(lab.topology.postgres, PROTECT, timeout=60)
     try:
         assert incidents.heal(lab).ok
         lab.patroni.switchover(eyes.replica_of(lab))
-        assert not [each for each in lab_status(lab.topology).problems if each.kind == "rest-protected"]
+        assert not [problem for problem in lab_status(lab.topology).problems if problem.kind == "rest-protected"]
     finally:
         lab.nodes.run(lab.topology.postgres, RESTORE, timeout=60)
     assert incidents.heal(lab).ok
 
 
 def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
-    arbiters, members = lab.topology.etcd, lab.topology.postgres
-    names = ",".join(f"DNS:{node},IP:{lab.topology.node(node).address}" for node in arbiters)
+    etcd_nodes, members = lab.topology.etcd, lab.topology.postgres
+    names = ",".join(f"DNS:{node},IP:{lab.topology.node(node).address}" for node in etcd_nodes)
     request = f"openssl req -x509 -newkey rsa:2048 -noenc -keyout - -subj /O=test -addext subjectAltName={names}"
     pem = lab.nodes["e1"].run(request).stdout
-    for node in (*arbiters, *members):
+    for node in (*etcd_nodes, *members):
         lab.nodes[node].write(ETCD_PEM, pem, mode="644")
     lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
     lab.nodes["e1"].run(WITH_PASSWORD)
-    lab.nodes.run(arbiters, ETCD_WITH_TLS, timeout=90)
+    lab.nodes.run(etcd_nodes, ETCD_WITH_TLS, timeout=90)
     lab.nodes.run(members, TO_PROTECTED_ETCD)
     try:
         assert incidents.heal(lab).ok
@@ -84,10 +84,10 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
         assert not lab_status(lab.topology).problems
     finally:
         lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)
-        lab.nodes.run(arbiters, "mv /root/before-test /etc/default/etcd; systemctl restart etcd", timeout=90)
+        lab.nodes.run(etcd_nodes, "mv /root/before-test /etc/default/etcd; systemctl restart etcd", timeout=90)
         lab.nodes["e1"].run("etcdctl --user root:p --command-timeout 30s auth disable && etcdctl user delete root")
         lab.nodes.run(members, RESTORE, timeout=60)
-        lab.nodes.run((*arbiters, *members), f"rm {ETCD_PEM}")
+        lab.nodes.run((*etcd_nodes, *members), f"rm {ETCD_PEM}")
     assert incidents.heal(lab).ok
 
 
@@ -97,13 +97,13 @@ def test_cluster_that_pg_hba_keeps_without_a_leader_says_so(lab: Lab) -> None:
     restart = "systemctl restart patroni@17-main"
     lab.nodes.run(lab.topology.postgres, restart, timeout=60)
 
-    def told() -> bool:
-        return {each.node for each in lab_status(lab.topology).problems if each.kind == "own-login"} == {
+    def is_reported() -> bool:
+        return {problem.node for problem in lab_status(lab.topology).problems if problem.kind == "own-login"} == {
             *lab.topology.postgres
         }
 
     try:
-        wait_until(told, what="the line about pg_hba", timeout=90, every=2.0)
+        wait_until(is_reported, what="the line about pg_hba", timeout=90, every=2.0)
     finally:
         lab.patroni.patch_config({"postgresql": {"pg_hba": before}})
         lab.nodes.run(lab.topology.postgres, restart, timeout=60)

@@ -45,7 +45,7 @@ systemctl start patroni@17-main
 
 @pytest.fixture
 def lab() -> Iterator[Lab]:
-    """The lab, with the standby cluster on its last database node."""
+    """The lab, with the standby cluster on its last PostgreSQL node."""
     lab = eyes.cluster_lab()
     assert incidents.heal(lab).ok
     leader, *_, last = lab.topology.postgres
@@ -57,10 +57,10 @@ def lab() -> Iterator[Lab]:
     lab.close()
 
 
-def _restart(lab: Lab, node: str, otherwise: str) -> None:
+def _restart(lab: Lab, node: str, script: str) -> None:
     lab.nodes[node].run(STOP, timeout=60)
     lab.nodes[lab.topology.etcd[0]].run(FORGET)
-    lab.nodes[node].run(otherwise, timeout=60)
+    lab.nodes[node].run(script, timeout=60)
 
 
 SHOP = "pg_createconfig_patroni --port=5433 17 shop && systemctl start patroni@17-shop"
@@ -102,9 +102,9 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert key is not None and key.holder == last
     assert standby.health().ok and standby.health(first).ailing == (first,)
 
-    with recording.Session(lab, "standby", clients=(), cluster=STANDBY).start() as recorded:
-        assert recorded.header.scope == STANDBY
-        assert recorded.recording.keys[-1].holder == last
+    with recording.Session(lab, "standby", clients=(), cluster=STANDBY).start() as session:
+        assert session.header.scope == STANDBY
+        assert session.recording.keys[-1].holder == last
 
     main.patroni.wait_for_healthy(timeout=60)
     key = main.leader_key()
@@ -115,4 +115,4 @@ def test_each_cluster_has_its_members_its_leader_key_and_its_health(lab: Lab) ->
     assert survey(incidents.engine(lab).driver).members == (first, second)
 
     status = lab_status(lab.topology)
-    assert [each.scope for each in status.others] == [STANDBY] and not status.problems
+    assert [cluster.scope for cluster in status.others] == [STANDBY] and not status.problems

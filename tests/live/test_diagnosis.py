@@ -33,10 +33,12 @@ def lab() -> Iterator[Lab]:
 
 
 def problem_of(lab: Lab, kind: str, timeout: float = 60) -> Problem:
-    def seen() -> Problem | None:
-        return next((each for each in lab_status(lab.topology).problems if each.kind == kind), None)
+    def find_problem() -> Problem | None:
+        return next((problem for problem in lab_status(lab.topology).problems if problem.kind == kind), None)
 
-    return wait_until(seen, what=kind, timeout=timeout, every=1.0, seen=lambda: str(lab_status(lab.topology).problems))
+    return wait_until(
+        find_problem, what=kind, timeout=timeout, every=1.0, seen=lambda: str(lab_status(lab.topology).problems)
+    )
 
 
 def inode(lab: Lab, node: str) -> str:
@@ -54,10 +56,10 @@ def test_setting_that_keeps_postgresql_from_starting_is_named_with_its_line(lab:
     try:
         wait_until(partial(restart_pending, lab, node), what="a pending restart", timeout=60)
         lab.nodes[node].run("systemctl restart patroni@17-main", timeout=60)
-        found = problem_of(lab, "start-failed")
+        problem = problem_of(lab, "start-failed")
     finally:
         lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": None}}})
-    assert found.node == node and not found.diverged and "Cannot allocate memory" in found.line
+    assert problem.node == node and not problem.diverged and "Cannot allocate memory" in problem.line
     assert before and inode(lab, node) == before
     assert incidents.heal(lab).ok
     assert inode(lab, node) == before, "its data was deleted"
@@ -74,10 +76,10 @@ def test_member_that_was_promoted_aside_says_both_timelines_and_is_made_again(la
         "pg_ctlcluster 17 main stop -m fast\nsystemctl start patroni@17-main",
         timeout=120,
     )
-    found = problem_of(lab, "diverged")
-    assert found.node == node and found.diverged and found.text.count("timeline") >= 2
+    problem = problem_of(lab, "diverged")
+    assert problem.node == node and problem.diverged and problem.text.count("timeline") >= 2
     report = incidents.heal(lab)
-    assert report.ok and any(node in said for said in report.repaired), report
+    assert report.ok and any(node in repair for repair in report.repaired), report
     assert inode(lab, node) != before
     assert eyes.sql(lab, node, "select count(*) from pg_class where relname = 'strayed'") == "0"
 
@@ -86,9 +88,9 @@ def is_made_again(lab: Lab, node: str) -> bool:
     """Heal the lab: the node has another data directory then, without the table that only it had."""
     before = inode(lab, node)
     report = incidents.heal(lab)
-    assert report.ok and any(node in said for said in report.repaired), report
-    strayed = eyes.sql(lab, node, "select count(*) from pg_class where relname = 'strayed'")
-    return inode(lab, node) != before and strayed == "0"
+    assert report.ok and any(node in repair for repair in report.repaired), report
+    stray_tables = eyes.sql(lab, node, "select count(*) from pg_class where relname = 'strayed'")
+    return inode(lab, node) != before and stray_tables == "0"
 
 
 @pytest.mark.parametrize("is_overtaken", [False, True], ids=["ahead", "overtaken"])
@@ -105,8 +107,8 @@ def test_replica_that_was_written_to_by_hand_is_seen_on_the_leaders_own_timeline
         lab.patroni.wait_for_healthy(timeout=60)
         eyes.sql(lab, lab.patroni.wait_for_leader(), "select pg_logical_emit_message(false, '', repeat('x', 2000000))")
         wait_until(lambda: problem_of(lab, "diverged").line, what="the line that it repeats", timeout=60)
-    found = problem_of(lab, "diverged")
-    assert found.node == node and found.diverged and "too, at" in found.text
+    problem = problem_of(lab, "diverged")
+    assert problem.node == node and problem.diverged and "too, at" in problem.text
     assert [finding.node for finding in run_check(lab, "04.cluster").findings] == [node]
     assert is_made_again(lab, node)
 
@@ -124,20 +126,20 @@ def test_two_histories_with_the_same_number_are_told_apart(lab: Lab) -> None:
     )
     lab.patroni.switchover(other)
     lab.nodes[node].run("systemctl start patroni@17-main")
-    found = problem_of(lab, "diverged")
-    assert found.node == node and found.diverged and "too, at" in found.text
+    problem = problem_of(lab, "diverged")
+    assert problem.node == node and problem.diverged and "too, at" in problem.text
     assert is_made_again(lab, node)
 
 
 def test_suspended_postmaster_of_the_leader_is_named_with_its_process(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader()
     lab.nodes[leader].run(f"kill -STOP $(head -n 1 {DATA}/postmaster.pid)")
-    found = problem_of(lab, "postgres-hangs")
-    assert found.node == leader and found.remedy.startswith("kill -CONT ")
+    problem = problem_of(lab, "postgres-hangs")
+    assert problem.node == leader and problem.remedy.startswith("kill -CONT ")
     for name in ("04.replication", "04.cluster", "04.client"):
         assert "postgres-hangs" in [finding.key for finding in run_check(lab, name).findings], name
     report = incidents.heal(lab)
-    assert report.ok and any(leader in said for said in report.repaired), report
+    assert report.ok and any(leader in repair for repair in report.repaired), report
     assert lab_status(lab.topology).problems == ()
 
 
@@ -154,46 +156,46 @@ def test_a_disk_of_the_trainees_own_stays(lab: Lab) -> None:
 
 def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> None:
     nodes = lab.topology.postgres
-    present = lab.patroni.config()
-    quick = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
-    lab.patroni.patch_config(quick)
+    config = lab.patroni.config()
+    short_lease = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
+    lab.patroni.patch_config(short_lease)
     lab.nodes.run(nodes, f"cp -a {CONFIG} {CONFIG}.kept; printf 'tags:\\n  nofailover: true\\n' >>{CONFIG}; "
                          "systemctl reload patroni@17-main")  # fmt: skip
     try:
         wait_until(lambda: all(member.tags.get("nofailover") is True for member in lab.patroni.cluster().members),
                    what="the tags in use", timeout=60)  # fmt: skip
-        [cut] = incidents.inject(lab, "primary-power-cut").nodes
-        found = problem_of(lab, "no-leader-nofailover")
-        left = [node for node in nodes if node != cut]
-        assert "nofailover" in found.text and all(node in found.text for node in left)
-        lab.nodes.run(left, f"mv {CONFIG}.kept {CONFIG}; systemctl reload patroni@17-main")
-        assert lab.patroni.wait_for_leader(*left, timeout=60)
+        [stopped_node] = incidents.inject(lab, "primary-power-cut").nodes
+        problem = problem_of(lab, "no-leader-nofailover")
+        survivors = [node for node in nodes if node != stopped_node]
+        assert "nofailover" in problem.text and all(node in problem.text for node in survivors)
+        lab.nodes.run(survivors, f"mv {CONFIG}.kept {CONFIG}; systemctl reload patroni@17-main")
+        assert lab.patroni.wait_for_leader(*survivors, timeout=60)
     finally:
         incidents.heal(lab, wait=False)
         lab.nodes.run(nodes, f"if [ -e {CONFIG}.kept ]; then mv {CONFIG}.kept {CONFIG}; fi; "
                              "systemctl reload patroni@17-main")  # fmt: skip
         lab.patroni.wait_for_leader(timeout=60)
-        lab.patroni.patch_config({name: present.get(name) for name in quick})
+        lab.patroni.patch_config({name: config.get(name) for name in short_lease})
     assert incidents.heal(lab).ok
 
 
-def test_removed_arbiter_is_a_member_again_and_the_others_keep_their_keys(lab: Lab) -> None:
-    [removed] = [member.id for member in lab.etcd.members() if member.name == "e3"]
+def test_removed_etcd_member_is_a_member_again_and_the_others_keep_their_keys(lab: Lab) -> None:
+    [member_id] = [member.id for member in lab.etcd.members() if member.name == "e3"]
     cluster = lab.etcd.status("e1").cluster_id
     # For some seconds after a member came, etcd lets none go.
-    lab.nodes["e1"].run(f"until etcdctl member remove {removed}; do sleep 0.5; done", timeout=30)
-    found = problem_of(lab, "etcd-removed")
-    assert found.node == "e3" and "removed from the cluster" in found.line
+    lab.nodes["e1"].run(f"until etcdctl member remove {member_id}; do sleep 0.5; done", timeout=30)
+    problem = problem_of(lab, "etcd-removed")
+    assert problem.node == "e3" and "removed from the cluster" in problem.line
     result = run_check(lab, "03.cluster")
     assert any("member add e3" in finding.command for finding in result.findings), result
     assert not any(finding.command.startswith("%%on etcd") for finding in result.findings), "it would wipe all three"
     report = incidents.heal(lab)
-    assert report.ok and any("e3" in said for said in report.repaired), report
+    assert report.ok and any("e3" in repair for repair in report.repaired), report
     assert [lab.etcd.status(node).cluster_id for node in lab.topology.etcd] == [cluster] * 3
     assert len(lab.etcd.members()) == 3 and lab.etcd.leader_key(via="e3") is not None
 
 
-def test_alarm_that_stops_all_writes_is_told_and_ended(lab: Lab) -> None:
+def test_etcd_nospace_alarm_is_reported_and_disarmed(lab: Lab) -> None:
     """Raised by hand; the cluster looks well, and nobody could take the lead."""
     alarm = '{"action": "ACTIVATE", "alarm": "NOSPACE"}'
     lab.nodes["e1"].run(f"curl -sf http://127.0.0.1:2379/v3/maintenance/alarm -d '{alarm}'")

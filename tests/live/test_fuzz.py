@@ -39,18 +39,18 @@ def lab() -> Iterator[Lab]:
 
 def refused(call: Callable[[], Any]) -> None:
     """The call fails by one of our sentences."""
-    with pytest.raises(LabError) as caught:
+    with pytest.raises(LabError) as error:
         call()
-    check_sentence(str(caught.value))
+    check_sentence(str(error.value))
 
 
 def hostile(*strategies: st.SearchStrategy[Any]) -> Callable[[Any], Any]:
     """The same cases each time."""
-    same = settings(
+    fixed_settings = settings(
         max_examples=CASES, derandomize=True, database=None, deadline=None, phases=(Phase.generate,),
         suppress_health_check=list(HealthCheck),
     )  # fmt: skip
-    return lambda test: same(given(*strategies)(test))
+    return lambda test: fixed_settings(given(*strategies)(test))
 
 
 @pytest.fixture
@@ -88,9 +88,11 @@ def test_options_in_the_place_of_a_name_are_names(lab: Lab) -> None:
 
 @pytest.mark.usefixtures("unchanged")
 def test_incidents_and_checks_refuse_what_they_do_not_know(lab: Lab) -> None:
-    strange = raw_words.filter(lambda word: word not in lab.topology.names and word not in ("all", "etcd", "postgres"))
+    unknown_words = raw_words.filter(
+        lambda word: word not in lab.topology.names and word not in ("all", "etcd", "postgres")
+    )
 
-    @hostile(st.one_of(strange, st.sampled_from(sorted(CATALOGUE))), strange, numbers)
+    @hostile(st.one_of(unknown_words, st.sampled_from(sorted(CATALOGUE))), unknown_words, numbers)
     def try_all(kind: str, node: str, minutes: float) -> None:
         refused(lambda: incidents.inject(lab, kind, node))
         refused(lambda: incidents.inject(lab, kind, minutes=minutes))
@@ -112,7 +114,7 @@ def test_services_refuse_strange_questions(lab: Lab) -> None:
 
 def test_a_variable_reaches_a_login_and_is_in_no_command_line(lab: Lab) -> None:
     value = "it's q7Xk9vPd $x\nof two lines"
-    said = lab.nodes["pg-2"].run('printf %s "$SECRET"; ps -ewwo args', user="postgres", env={"SECRET": value}).stdout
-    assert said.startswith(value)
-    assert "ps -ewwo args" in said  # the positive control: command lines are listed
-    assert "q7Xk9vPd" not in said.removeprefix(value)
+    output = lab.nodes["pg-2"].run('printf %s "$SECRET"; ps -ewwo args', user="postgres", env={"SECRET": value}).stdout
+    assert output.startswith(value)
+    assert "ps -ewwo args" in output  # the positive control: command lines are listed
+    assert "q7Xk9vPd" not in output.removeprefix(value)

@@ -32,7 +32,7 @@ PACKAGE = Path(incidents.__file__).parents[1]
 
 pytestmark = pytest.mark.live
 
-CLEAN_WITHIN_SECONDS = 60.0
+CLEAN_TIMEOUT_SECONDS = 60.0
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +48,7 @@ def lab() -> Iterator[Lab]:
 
 @pytest.fixture
 def family(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """nftables' family of the cuts: this kernel's, unless a test names one."""
+    """nftables' family for the network partitions: this kernel's, unless a test names one."""
     if hasattr(request, "param"):
         monkeypatch.setenv(FAMILY, request.param)
 
@@ -66,8 +66,8 @@ def healthy_afterwards(lab: Lab, family: None) -> Iterator[None]:
     assert report.ok, report
 
 
-def eventually(look: Callable[[], bool], what: str, timeout: float = 20) -> None:
-    assert wait_until(look, what=what, timeout=timeout, every=0.3)
+def eventually(condition: Callable[[], bool], what: str, timeout: float = 20) -> None:
+    assert wait_until(condition, what=what, timeout=timeout, every=0.3)
 
 
 def postmaster(lab: Lab, node: str) -> str:
@@ -85,10 +85,10 @@ def led_by(lab: Lab) -> tuple[str, int]:
     return leader, int(eyes.sql(lab, leader, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"), 16)
 
 
-def came_out_as_predicted(lab: Lab, running: incidents.Incident, before: tuple[str, int]) -> None:
+def came_out_as_predicted(lab: Lab, incident: incidents.Incident, before: tuple[str, int]) -> None:
     """``before``: :func:`led_by` before the incident."""
     (leader, timeline), after = before, led_by(lab)
-    if running.prediction.another_leader:
+    if incident.prediction.another_leader:
         assert after[0] != leader and after[1] > timeline, (before, after)
     else:
         assert after == before
@@ -103,49 +103,49 @@ def is_clean(lab: Lab) -> None:
 @pytest.mark.parametrize("kind", eyes.FREEZING)
 def test_frozen_nodes_are_frozen_for_lxc_and_thawed(lab: Lab, kind: str) -> None:
     before = led_by(lab)
-    with incidents.incident(lab, kind) as running:
-        assert {eyes.lxc_state(lab, node) for node in running.nodes} == {"FROZEN"}
-        others = set(lab.topology.names) - set(running.nodes)
+    with incidents.incident(lab, kind) as incident:
+        assert {eyes.lxc_state(lab, node) for node in incident.nodes} == {"FROZEN"}
+        others = set(lab.topology.names) - set(incident.nodes)
         assert {eyes.lxc_state(lab, node) for node in others} == {"RUNNING"}
-    assert {eyes.lxc_state(lab, node) for node in running.nodes} == {"RUNNING"}
+    assert {eyes.lxc_state(lab, node) for node in incident.nodes} == {"RUNNING"}
     assert incidents.heal(lab).ok
     is_clean(lab)
-    if running.prediction.mechanism == "none":  # the others, ended before anything came of them, prove nothing
-        came_out_as_predicted(lab, running, before)
+    if incident.prediction.mechanism == "none":  # the others, ended before anything came of them, prove nothing
+        came_out_as_predicted(lab, incident, before)
 
 
 @pytest.mark.parametrize("kind", ["primary-power-cut", "replica-power-cut", "primary-shutdown"])
 def test_node_without_power_is_stopped_and_comes_back(lab: Lab, kind: str) -> None:
     before = led_by(lab)
-    running = incidents.inject(lab, kind)
-    [node] = running.nodes
+    incident = incidents.inject(lab, kind)
+    [node] = incident.nodes
     eventually(lambda: eyes.lxc_state(lab, node) == "STOPPED", f"{node} stopped", timeout=60)
     if kind == "primary-shutdown":
         lab.patroni.wait_for_leader(*(name for name in lab.topology.postgres if name != node), timeout=60)
     assert incidents.heal(lab).ok
     is_clean(lab)
     if kind != "primary-power-cut":
-        came_out_as_predicted(lab, running, before)
+        came_out_as_predicted(lab, incident, before)
 
 
 def test_the_links_give_this_machine_no_addresses(lab: Lab) -> None:
     """Chromium aborts its requests whenever an address comes or goes, as it would with each start of a node."""
     ClientNetwork(lab.topology).ensure()
-    listed = eyes.command("ip", "-brief", "address", "show", "master", lab.topology.bridge).stdout.splitlines()
-    assert [line.split()[2:] for line in listed] == [[]] * (len(lab.topology.names) + 1)
+    address_lines = eyes.command("ip", "-brief", "address", "show", "master", lab.topology.bridge).stdout.splitlines()
+    assert [line.split()[2:] for line in address_lines] == [[]] * (len(lab.topology.names) + 1)
 
 
 @pytest.mark.parametrize("kind", ["postgres-crash"])
 def test_crashed_postgresql_is_started_again_by_patroni(lab: Lab, kind: str) -> None:
-    led = led_by(lab)
-    leader, before = led[0], postmaster(lab, led[0])
-    running = incidents.inject(lab, kind)
+    former_lead = led_by(lab)
+    leader, before = former_lead[0], postmaster(lab, former_lead[0])
+    incident = incidents.inject(lab, kind)
     eventually(lambda: incidents.active(lab) == [], "the incident to be over by itself", timeout=60)
     assert eyes.sql(lab, leader, "select 1") == "1", "over, and PostgreSQL is still down"
     assert postmaster(lab, leader) not in ("", before)
     assert incidents.heal(lab).ok
     is_clean(lab)
-    came_out_as_predicted(lab, running, led)
+    came_out_as_predicted(lab, incident, former_lead)
 
 
 def test_replica_that_was_held_at_its_start_is_let_go(lab: Lab) -> None:
@@ -171,8 +171,8 @@ def test_crashed_patroni_leaves_postgresql_writable(lab: Lab, kind: str) -> None
 
 @pytest.mark.parametrize("kind", ["postgres-hung"])
 def test_hung_postgres_is_suspended_and_goes_on(lab: Lab, kind: str) -> None:
-    with incidents.incident(lab, kind) as running:
-        [node] = running.nodes
+    with incidents.incident(lab, kind) as incident:
+        [node] = incident.nodes
         assert {state[0] for state in processes(lab, node, "postgres")} - {"Z"} == {"T"}
     assert not any(state.startswith("T") for state in processes(lab, node, "postgres"))
     assert incidents.heal(lab).ok
@@ -185,11 +185,11 @@ def test_killed_patroni_that_systemd_starts_again_keeps_the_leader_key(lab: Lab)
     restart = f"mkdir -p {drop_in} && printf '[Service]\\nRestart=always\\n' >{drop_in}/restart.conf"
     eyes.inside(lab, leader, f"{restart} && systemctl daemon-reload")
     try:
-        running, began = incidents.inject(lab, "patroni-crash"), time.monotonic()
-        assert running.prediction.mechanism == "none"
+        incident, start_time = incidents.inject(lab, "patroni-crash"), time.monotonic()
+        assert incident.prediction.mechanism == "none"
         ttl = lab.patroni.config()["ttl"]
-        wait_until(lambda: time.monotonic() - began > ttl + 5, what="the end of a lease", timeout=ttl + 10)
-        came_out_as_predicted(lab, running, before)
+        wait_until(lambda: time.monotonic() - start_time > ttl + 5, what="the end of a lease", timeout=ttl + 10)
+        came_out_as_predicted(lab, incident, before)
     finally:
         eyes.inside(lab, leader, f"rm -r {drop_in} && systemctl daemon-reload")
     assert incidents.heal(lab).ok
@@ -214,7 +214,7 @@ def test_leader_cut_off_from_etcd_still_reaches_its_replicas(lab: Lab, kind: str
     replica = lab.topology.replicas(leader)[0]
     node, rules = lab.topology.node(leader), eyes.our_rules(lab)
     assert node.interface in rules or node.address in rules
-    assert not any(eyes.reaches(lab, leader, arbiter, 2379) for arbiter in lab.topology.etcd)
+    assert not any(eyes.reaches(lab, leader, etcd_node, 2379) for etcd_node in lab.topology.etcd)
     assert eyes.reaches(lab, replica, "e1", 2379) and eyes.reaches(lab, leader, replica, 5432)
     incidents.heal(lab)
     assert eyes.reaches(lab, leader, "e1", 2379)
@@ -225,15 +225,15 @@ def test_leader_cut_off_from_etcd_still_reaches_its_replicas(lab: Lab, kind: str
 @pytest.mark.parametrize("kind", ["primary-cut-from-replicas"])
 def test_leader_cut_off_from_its_replicas_still_reaches_etcd(lab: Lab, kind: str) -> None:
     before = led_by(lab)
-    running = incidents.inject(lab, kind)
-    [leader] = running.nodes
+    incident = incidents.inject(lab, kind)
+    [leader] = incident.nodes
     replicas = [node for node in lab.topology.postgres if node != leader]
     assert not any(eyes.reaches(lab, node, leader, 5432) for node in replicas)
     assert not eyes.reaches(lab, leader, replicas[0], 5432)
     assert eyes.reaches(lab, leader, "e1", 2379)
     assert incidents.heal(lab).ok
     is_clean(lab)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
 
 
 @with_each_family_if_long
@@ -242,26 +242,36 @@ def test_leader_in_the_minority_stops_and_the_majority_elects_another(lab: Lab, 
     lab.patroni.switchover(lab.topology.postgres[0])  # the first to be asked for the cluster
     lab.patroni.wait_for_healthy(timeout=60)
     before = led_by(lab)
-    running = incidents.inject(lab, kind)
-    (arbiter, leader), (*_, one, other) = running.sides
-    assert leader == before[0] and eyes.reaches(lab, leader, arbiter, 2379) and eyes.reaches(lab, one, other, 5432)
-    assert not eyes.reaches(lab, leader, one, 5432) and not eyes.reaches(lab, one, leader, 5432)
+    incident = incidents.inject(lab, kind)
+    (etcd_node, leader), (*_, first_replica, second_replica) = incident.sides
+    assert (
+        leader == before[0]
+        and eyes.reaches(lab, leader, etcd_node, 2379)
+        and eyes.reaches(lab, first_replica, second_replica, 5432)
+    )
+    assert not eyes.reaches(lab, leader, first_replica, 5432) and not eyes.reaches(lab, first_replica, leader, 5432)
     writes = "select not pg_is_in_recovery()"
-    eventually(lambda: "t" in (eyes.sql(lab, one, writes), eyes.sql(lab, other, writes)), "another leader", timeout=90)
+    eventually(
+        lambda: "t" in (eyes.sql(lab, first_replica, writes), eyes.sql(lab, second_replica, writes)),
+        "another leader",
+        timeout=90,
+    )
     assert eyes.sql(lab, leader, writes) != "t", "two leaders"
-    seen_there = lab.patroni.cluster(leader).leader
-    assert seen_there is not None and seen_there.node == leader, "its arbiter knows better: nothing is tried here"
-    assert lab.patroni.leader() in (one, other)
+    stale_leader = lab.patroni.cluster(leader).leader
+    assert stale_leader is not None and stale_leader.node == leader, (
+        "its etcd member knows better: nothing is tried here"
+    )
+    assert lab.patroni.leader() in (first_replica, second_replica)
     assert incidents.heal(lab).ok
     is_clean(lab)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
 
 
 @with_each_family
 @pytest.mark.parametrize("kind", ["one-way-partition"])
 def test_one_way_partition_lets_the_answers_pass(lab: Lab, kind: str) -> None:
-    with incidents.incident(lab, kind, "pg-3", "backup,e3") as running:
-        assert running.prediction.mechanism == "none" and running.sides == (("pg-3",), ("e3", "backup"))
+    with incidents.incident(lab, kind, "pg-3", "backup,e3") as incident:
+        assert incident.prediction.mechanism == "none" and incident.sides == (("pg-3",), ("e3", "backup"))
         assert eyes.hears(lab, "pg-3", "backup") and not eyes.hears(lab, "backup", "pg-3")
         assert eyes.hears(lab, "e1", "pg-3")
     assert eyes.hears(lab, "backup", "pg-3")
@@ -277,46 +287,46 @@ def test_client_cut_off_from_the_leader_reaches_the_others(lab: Lab, kind: str) 
     leader, replica = before[0], eyes.replica_of(lab)
     address, other = (lab.topology.node(node).address for node in (leader, replica))
     eventually(lambda: eyes.client_reaches(namespace, address, 5432), "the client's way")
-    running = incidents.inject(lab, kind)
+    incident = incidents.inject(lab, kind)
     assert not eyes.client_reaches(namespace, address, 5432)
     assert eyes.client_reaches(namespace, other, 5432)
     assert eyes.reaches(lab, replica, leader, 5432)
     assert incidents.heal(lab).ok
     assert namespace not in eyes.command("ip", "netns").stdout
     is_clean(lab)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
 
 
 @pytest.mark.parametrize("kind", ["replica-lag"])
 def test_lagging_replica_receives_and_does_not_replay_for_longer_than_patronis_loop(lab: Lab, kind: str) -> None:
     before = led_by(lab)
-    running = incidents.inject(lab, kind)
-    [node] = running.nodes
+    incident = incidents.inject(lab, kind)
+    [node] = incident.nodes
     leader = lab.patroni.wait_for_leader(timeout=30)
-    replayed = eyes.sql(lab, node, "select pg_last_wal_replay_lsn()")
-    began = time.monotonic()
+    replay_lsn = eyes.sql(lab, node, "select pg_last_wal_replay_lsn()")
+    start_time = time.monotonic()
     eyes.sql(lab, leader, "create table if not exists lag(i int); insert into lag select generate_series(1, 20000)")
-    behind = "select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 100000"
-    eventually(lambda: eyes.sql(lab, node, behind) == "t", "a lag in bytes")
-    wait_until(lambda: time.monotonic() - began > 13, what="a loop of Patroni's", timeout=20)
-    assert eyes.sql(lab, node, "select pg_last_wal_replay_lsn()") == replayed
+    lag_query = "select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 100000"
+    eventually(lambda: eyes.sql(lab, node, lag_query) == "t", "a lag in bytes")
+    wait_until(lambda: time.monotonic() - start_time > 13, what="a loop of Patroni's", timeout=20)
+    assert eyes.sql(lab, node, "select pg_last_wal_replay_lsn()") == replay_lsn
     assert incidents.heal(lab).ok
-    eventually(lambda: eyes.sql(lab, node, behind) == "f", "the lag to go")
+    eventually(lambda: eyes.sql(lab, node, lag_query) == "f", "the lag to go")
     is_clean(lab)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
 
 
 @pytest.mark.parametrize("kind", ["replica-slow-link"])
 def test_slow_link_is_shaped(lab: Lab, kind: str) -> None:
     before = led_by(lab)
-    running = incidents.inject(lab, kind)
-    [node] = running.nodes
+    incident = incidents.inject(lab, kind)
+    [node] = incident.nodes
     link = lab.topology.node(node).interface
     assert "tbf" in eyes.command("tc", "qdisc", "show", "dev", link).stdout
     assert incidents.heal(lab).ok
     assert "tbf" not in eyes.command("tc", "qdisc", "show", "dev", link).stdout
     is_clean(lab)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
 
 
 WAL_DISK = "df -m --output=fstype,size /var/lib/postgresql/17/main/pg_wal | tail -n 1"
@@ -327,37 +337,37 @@ def test_wal_moves_to_a_small_disk_and_back_without_a_loss(lab: Lab, kind: str) 
     before = led_by(lab)
     leader = before[0]
     eyes.sql(lab, leader, "create table if not exists kept(i int); truncate kept; insert into kept values (1)")
-    later = eyes.sql(lab, leader, "select pg_walfile_name(pg_current_wal_lsn() + 1e10)")
-    recycled = f"{lab.topology.data_directory}/pg_wal/{later}"
-    assert eyes.inside(lab, leader, f"sudo -u postgres touch {recycled}").returncode == 0
-    running = incidents.inject(lab, kind)
+    future_segment = eyes.sql(lab, leader, "select pg_walfile_name(pg_current_wal_lsn() + 1e10)")
+    recycled_file = f"{lab.topology.data_directory}/pg_wal/{future_segment}"
+    assert eyes.inside(lab, leader, f"sudo -u postgres touch {recycled_file}").returncode == 0
+    incident = incidents.inject(lab, kind)
     assert eyes.inside(lab, leader, WAL_DISK).stdout.split() == ["tmpfs", "320"]
     eventually(lambda: eyes.sql(lab, leader, "insert into kept values (2) returning 1") == "1", "writes", timeout=60)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
     assert incidents.heal(lab).ok
     assert "tmpfs" not in eyes.inside(lab, leader, WAL_DISK).stdout
     assert eyes.sql(lab, leader, "select sum(i) from kept") == "3"
-    assert eyes.inside(lab, leader, f"ls {recycled}").stdout == "", "its old contents could be archived"
+    assert eyes.inside(lab, leader, f"ls {recycled_file}").stdout == "", "its old contents could be archived"
     is_clean(lab)
 
 
 @pytest.mark.parametrize("kind", ["wal-writer"])
 def test_wal_writer_writes_until_it_is_stopped(lab: Lab, kind: str) -> None:
     before = led_by(lab)
-    running = incidents.inject(lab, kind)
+    incident = incidents.inject(lab, kind)
     position = "select pg_current_wal_lsn() - '0/0'"
-    begun = int(eyes.sql(lab, before[0], position))
-    eventually(lambda: int(eyes.sql(lab, before[0], position)) > begun + 50_000_000, "50 MB of WAL", timeout=60)
+    start_lsn = int(eyes.sql(lab, before[0], position))
+    eventually(lambda: int(eyes.sql(lab, before[0], position)) > start_lsn + 50_000_000, "50 MB of WAL", timeout=60)
     assert incidents.heal(lab).ok
     assert eyes.inside(lab, before[0], "systemctl is-active workshop-wal-writer").stdout.strip() == "inactive"
     is_clean(lab)
-    came_out_as_predicted(lab, running, before)
+    came_out_as_predicted(lab, incident, before)
 
 
 def test_dead_replica_fills_the_leaders_small_disk(lab: Lab) -> None:
     """The whole chain: its slot keeps the WAL, PostgreSQL panics and can't start, and another node takes over.
 
-    By default Patroni may try to start PostgreSQL several times, with the key in its hand.
+    By default Patroni may try to start PostgreSQL several times, while it holds the leader key.
     """
     leader = led_by(lab)[0]
     incidents.inject(lab, "small-disk")
@@ -385,10 +395,10 @@ def test_residue_left_on_purpose_is_found_and_healed(lab: Lab) -> None:
     eyes.inside(lab, replica, "systemctl stop patroni@17-main")
     eyes.command("nft", "add", "table", "bridge", lab.topology.group.replace("-", "_"))
     eyes.command("ip", "link", "set", lab.topology.node("backup").interface, "down")
-    found = {residue.kind for residue in incidents.leftovers(lab)}
-    assert found >= {"frozen", "service-down", "rules", "link-down"}, found
-    seen = "\n".join(eyes.left_behind(lab))
-    assert "e3: FROZEN" in seen and "table bridge" in seen and "-backup" in seen, seen
+    residue_kinds = {residue.kind for residue in incidents.leftovers(lab)}
+    assert residue_kinds >= {"frozen", "service-down", "rules", "link-down"}, residue_kinds
+    residue_text = "\n".join(eyes.left_behind(lab))
+    assert "e3: FROZEN" in residue_text and "table bridge" in residue_text and "-backup" in residue_text, residue_text
     assert incidents.heal(lab).ok
     is_clean(lab)
 
@@ -448,34 +458,34 @@ def kernel(lab: Lab, *kinds: str) -> subprocess.Popen[str]:
 
 
 def seconds_until_thawed(lab: Lab, node: str, timeout: float = 30) -> float:
-    began = time.monotonic()
+    start_time = time.monotonic()
     eventually(lambda: eyes.lxc_state(lab, node) == "RUNNING", f"{node} thawed", timeout=timeout)
-    return time.monotonic() - began
+    return time.monotonic() - start_time
 
 
 def test_of_two_at_once_one_wins_and_the_other_is_told(lab: Lab) -> None:
-    both = [workshop("break", "--lab", lab.name, "replica-frozen", node) for node in (eyes.replica_of(lab),) * 2]
-    results = [ended(process) for process in both]
+    commands = [workshop("break", "--lab", lab.name, "replica-frozen", node) for node in (eyes.replica_of(lab),) * 2]
+    results = [ended(process) for process in commands]
     assert sorted(code for code, _ in results) == [0, 1], results
     assert len(incidents.active(lab)) == 1
-    told = next(said for code, said in results if code == 1)
-    assert "at this very moment" in told or "Undo that first" in told  # while the other injects, or just after
+    refusal = next(output for code, output in results if code == 1)
+    assert "at this very moment" in refusal or "Undo that first" in refusal  # while the other injects, or just after
 
 
 def test_command_line_breaks_and_heals(lab: Lab) -> None:
-    code, said = ended(workshop("break", "--lab", lab.name, "replica-frozen"))
-    assert code == 0 and "Predicted: Writes go on." in said, said
-    assert "Watch: the members' states" in said and "the same leader, two streaming replicas." in said, said
-    [running] = incidents.active(lab)
-    code, said = ended(workshop("break", "--lab", lab.name, "replica-frozen", running.nodes[0]))
-    assert code == 1 and running.nodes[0] in said
-    code, said = ended(workshop("break", "--lab", lab.name, "replica-frosen"))
-    assert code == 2 and "replica-frozen" in said
+    code, output = ended(workshop("break", "--lab", lab.name, "replica-frozen"))
+    assert code == 0 and "Predicted: Writes go on." in output, output
+    assert "Watch: the members' states" in output and "the same leader, two streaming replicas." in output, output
+    [incident] = incidents.active(lab)
+    code, output = ended(workshop("break", "--lab", lab.name, "replica-frozen", incident.nodes[0]))
+    assert code == 1 and incident.nodes[0] in output
+    code, output = ended(workshop("break", "--lab", lab.name, "replica-frosen"))
+    assert code == 2 and "replica-frozen" in output
     healing = workshop("heal", "--lab", lab.name, "--json")
-    healed = read_document(healing.communicate(timeout=180)[0], json_output.HealJson)
-    assert healing.returncode == 0 and healed["healthy"] and len(healed["undone"]) == 1
-    code, said = ended(workshop("heal", "--lab", lab.name))
-    assert code == 0 and "Nothing to undo" in said
+    document = read_document(healing.communicate(timeout=180)[0], json_output.HealJson)
+    assert healing.returncode == 0 and document["healthy"] and len(document["undone"]) == 1
+    code, output = ended(workshop("heal", "--lab", lab.name))
+    assert code == 0 and "Nothing to undo" in output
     is_clean(lab)
 
 
@@ -485,7 +495,7 @@ def test_incident_is_undone_within_ten_seconds_of_its_kernels_death(lab: Lab) ->
     process.kill()
     process.wait()
     assert seconds_until_thawed(lab, node) < 10
-    eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_WITHIN_SECONDS)
+    eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_TIMEOUT_SECONDS)
 
 
 def test_ctrl_c_reaches_the_kernel_and_not_the_auto_undo(lab: Lab) -> None:
@@ -494,30 +504,30 @@ def test_ctrl_c_reaches_the_kernel_and_not_the_auto_undo(lab: Lab) -> None:
     os.killpg(process.pid, signal.SIGINT)
     process.wait(30)
     assert auto_undo is not None and Path(f"/proc/{auto_undo}").exists()
-    eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_WITHIN_SECONDS)
+    eventually(lambda: incidents.leftovers(lab) == [], "a clean lab", timeout=CLEAN_TIMEOUT_SECONDS)
 
 
 def test_incident_is_undone_after_its_time(lab: Lab) -> None:
-    running = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
-    assert eyes.lxc_state(lab, running.nodes[0]) == "FROZEN"
-    assert seconds_until_thawed(lab, running.nodes[0]) < 6 + 10
+    incident = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
+    assert eyes.lxc_state(lab, incident.nodes[0]) == "FROZEN"
+    assert seconds_until_thawed(lab, incident.nodes[0]) < 6 + 10
 
 
 def test_more_time_is_more_time(lab: Lab) -> None:
-    running = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
-    assert incidents.extend(lab, running, 1).remaining_seconds > 50
-    wait_until(lambda: running.age_seconds > 9, what="the first time to be over", timeout=15)
-    assert eyes.lxc_state(lab, running.nodes[0]) == "FROZEN"
+    incident = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
+    assert incidents.extend(lab, incident, 1).remaining_seconds > 50
+    wait_until(lambda: incident.age_seconds > 9, what="the first time to be over", timeout=15)
+    assert eyes.lxc_state(lab, incident.nodes[0]) == "FROZEN"
 
 
 def test_auto_undo_is_one_and_goes_when_there_is_nothing_to_watch(lab: Lab) -> None:
-    running = incidents.inject(lab, "etcd-node-lost")
+    incident = incidents.inject(lab, "etcd-node-lost")
     before = incidents.auto_undo.pid(lab)
     assert before is not None
     incidents.auto_undo.start(lab.name, lab.paths.log)
-    wait_until(lambda: running.age_seconds > 6, what="a second one's start", timeout=15)
+    wait_until(lambda: incident.age_seconds > 6, what="a second one's start", timeout=15)
     assert incidents.auto_undo.pid(lab) == before
-    incidents.heal(lab, running)
+    incidents.heal(lab, incident)
     eventually(lambda: not incidents.auto_undo.is_running(lab), "the automatic undo's end", timeout=30)
 
 
@@ -539,8 +549,8 @@ def test_heal_after_everything_of_ours_was_killed(lab: Lab) -> None:
     os.kill(auto_undo, signal.SIGKILL)
     process.kill()
     process.wait()
-    code, said = ended(workshop("heal", "--lab", lab.name))
-    assert code == 0, said
+    code, output = ended(workshop("heal", "--lab", lab.name))
+    assert code == 0, output
     is_clean(lab)
 
 
@@ -558,27 +568,27 @@ def test_heal_after_a_reboot(lab: Lab) -> None:
     eyes.command("nft", "delete", "table", *HostNetwork(lab.topology).table.split())
     for entry in engine.active():
         engine.journal.write(replace(entry, boot="another"))
-    code, said = ended(workshop("heal", "--lab", lab.name))
-    assert code == 0 and "healthy" in said, said
+    code, output = ended(workshop("heal", "--lab", lab.name))
+    assert code == 0 and "healthy" in output, output
     is_clean(lab)
 
 
-def test_a_auto_undo_whose_clone_is_gone_undoes_and_heals(lab: Lab, tmp_path: Path) -> None:
+def test_an_auto_undo_whose_clone_is_gone_undoes_and_heals(lab: Lab, tmp_path: Path) -> None:
     """Neither the package nor its libraries are there to import any more when the incident's time is over."""
     clone = tmp_path / "clone"
     shutil.copytree(PACKAGE, clone / "labhelpers")
     (clone / "libraries").symlink_to(sysconfig.get_path("purelib"))
-    running = incidents.inject(lab, "patroni-frozen", minutes=0.25)
+    incident = incidents.inject(lab, "patroni-frozen", minutes=0.25)
     incidents.auto_undo.stop(lab)
     python = [str(Path(sys.base_prefix) / "bin" / "python3"), "-P", "-s", "-m", "labhelpers.incidents"]
-    with (tmp_path / "said").open("w+") as said:
+    with (tmp_path / "said").open("w+") as output:
         auto_undo = subprocess.Popen(
-            [*python, "auto_undo", "--lab", lab.name], cwd="/", stdout=said, stderr=said,
+            [*python, "auto_undo", "--lab", lab.name], cwd="/", stdout=output, stderr=output,
             env={**os.environ, "PYTHONPATH": f"{clone}:{clone / 'libraries'}"},
         )  # fmt: skip
         eventually(lambda: incidents.auto_undo.pid(lab) == auto_undo.pid, "the clone's process", timeout=30)
         clone.rename(tmp_path / "moved")
-        assert incidents.active(lab), f"{running} was over too early to prove anything"
+        assert incidents.active(lab), f"{incident} was over too early to prove anything"
 
         assert auto_undo.wait(60) == 0
         assert (tmp_path / "said").read_text() == ""

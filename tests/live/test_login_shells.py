@@ -40,9 +40,9 @@ def lab() -> Iterator[Lab]:
 @pytest.fixture(params=["/bin/bash", "/bin/dash"])
 def noisy(lab: Lab, request: pytest.FixtureRequest) -> Iterator[str]:
     """A node whose shells greet, name the window and set what they can; root's is the given one."""
-    aside = "mv {0} {0}.aside 2>/dev/null"
+    move_aside = "mv {0} {0}.aside 2>/dev/null"
     for file, text in FILES.items():
-        assert inside(lab, NODE, f"{aside.format(file)}; cat >{file} <<'EOF'\n{text}\nEOF").returncode == 0
+        assert inside(lab, NODE, f"{move_aside.format(file)}; cat >{file} <<'EOF'\n{text}\nEOF").returncode == 0
     assert inside(lab, NODE, f"usermod -s {request.param} root").returncode == 0
     yield NODE
     for file in FILES:
@@ -51,9 +51,9 @@ def noisy(lab: Lab, request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 def test_a_command_has_its_own_output_and_an_environment_that_nobody_changed(lab: Lab, noisy: str) -> None:
-    seen = "cat /etc/hostname; pwd; umask; echo \"${PGDATABASE-none}\"; echo 'é!' >&2"
+    script = "cat /etc/hostname; pwd; umask; echo \"${PGDATABASE-none}\"; echo 'é!' >&2"
     for user in (None, "postgres"):
-        result = lab.nodes[noisy].run(seen, user=user)
+        result = lab.nodes[noisy].run(script, user=user)
         assert (result.stdout, result.stderr) == (f"{noisy}\n/\n0022\nnone\n", "é!\n")
     assert lab.nodes[noisy].run("psql -XAtc 'select 1'", user="postgres", env={"A": "b"}).stdout == "1\n"
 

@@ -28,7 +28,7 @@ CELL_SECONDS = 120.0
 
 
 @dataclass
-class Shown:
+class CellOutput:
     """What one cell showed: outputs by display id, the last drawing of each, and the error."""
 
     outputs: dict[str, dict[str, Any]] = field(default_factory=dict)
@@ -52,26 +52,26 @@ class Notebook:
     def start(self, code: str) -> str:
         return str(self.client.execute(code, store_history=False, allow_stdin=False))
 
-    def finish(self, message: str, timeout: float = CELL_SECONDS) -> Shown:
-        shown = Shown()
+    def finish(self, message: str, timeout: float = CELL_SECONDS) -> CellOutput:
+        output = CellOutput()
         deadline = time.monotonic() + timeout
         while True:
-            got = self.client.get_iopub_msg(timeout=max(0.1, deadline - time.monotonic()))
-            if got["parent_header"].get("msg_id") != message:
+            reply = self.client.get_iopub_msg(timeout=max(0.1, deadline - time.monotonic()))
+            if reply["parent_header"].get("msg_id") != message:
                 continue
-            kind, content = got["msg_type"], got["content"]
+            kind, content = reply["msg_type"], reply["content"]
             if kind == "status" and content["execution_state"] == "idle":
-                return shown
+                return output
             if kind in ("display_data", "update_display_data", "execute_result"):
-                name = content.get("transient", {}).get("display_id") or f"output-{len(shown.outputs)}"
-                shown.outputs[name] = content["data"]
-                shown.drawings.append(str(content["data"].get("text/plain", "")))
+                name = content.get("transient", {}).get("display_id") or f"output-{len(output.outputs)}"
+                output.outputs[name] = content["data"]
+                output.drawings.append(str(content["data"].get("text/plain", "")))
             if kind == "error":
-                shown.error = (content["ename"], content["evalue"], content["traceback"])
+                output.error = (content["ename"], content["evalue"], content["traceback"])
             if kind == "stream" and content["name"] == "stderr":
-                shown.stderr += content["text"]
+                output.stderr += content["text"]
 
-    def run(self, code: str) -> Shown:
+    def run(self, code: str) -> CellOutput:
         return self.finish(self.start(code))
 
     def close(self) -> None:
@@ -92,63 +92,63 @@ def lab() -> Iterator[Lab]:
 @pytest.fixture(scope="module")
 def notebook(lab: Lab) -> Iterator[Notebook]:
     notebook = Notebook(lab.name)
-    shown = notebook.run("%load_ext labhelpers\n%chapter 00")
-    assert shown.error is None, shown.error
+    output = notebook.run("%load_ext labhelpers\n%chapter 00")
+    assert output.error is None, output.error
     yield notebook
     notebook.close()
 
 
 def test_output_comes_a_block_a_node_in_node_order(notebook: Notebook) -> None:
-    shown = notebook.run("%%on pg-1 e2 e1\nhostname")
-    answers = [line.split() for line in shown.text.splitlines() if not line.startswith(" ")]
+    output = notebook.run("%%on pg-1 e2 e1\nhostname")
+    answers = [line.split() for line in output.text.splitlines() if not line.startswith(" ")]
     assert answers == [["e1", "e1"], ["e2", "e2"], ["pg-1", "pg-1"]]
 
 
 def test_a_line_of_megabytes_is_shown_in_part(notebook: Notebook) -> None:
-    shown = notebook.run("%%on e1 --timeout 30\nhead -c 20000000 /dev/zero | tr '\\0' x; echo; echo done")
-    assert shown.error is None, shown.error
-    assert shown.text.rstrip().splitlines()[1].startswith("   done")
-    assert len(shown.text) < 20_000
+    output = notebook.run("%%on e1 --timeout 30\nhead -c 20000000 /dev/zero | tr '\\0' x; echo; echo done")
+    assert output.error is None, output.error
+    assert output.text.rstrip().splitlines()[1].startswith("   done")
+    assert len(output.text) < 20_000
 
 
 def test_lines_are_shown_while_the_command_runs(notebook: Notebook) -> None:
-    shown = notebook.run("%%on e1\nfor i in 1 2 3; do echo line-$i; sleep 1; done")
-    assert any("line-1" in drawing and "line-3" not in drawing for drawing in shown.drawings)
-    assert len(shown.outputs) == 1
+    output = notebook.run("%%on e1\nfor i in 1 2 3; do echo line-$i; sleep 1; done")
+    assert any("line-1" in drawing and "line-3" not in drawing for drawing in output.drawings)
+    assert len(output.outputs) == 1
 
 
 def test_a_failure_is_one_sentence_and_the_other_nodes_stay_visible(notebook: Notebook) -> None:
-    shown = notebook.run("%%on e1 e2\n[ $(hostname) = e1 ] && echo fine || { echo 'no such key' >&2; exit 3; }")
-    assert shown.error is not None
-    name, sentence, traceback = shown.error
+    output = notebook.run("%%on e1 e2\n[ $(hostname) = e1 ] && echo fine || { echo 'no such key' >&2; exit 3; }")
+    assert output.error is not None
+    name, sentence, traceback = output.error
     assert name == "CommandFailedError"
     assert "e2" in sentence and "exit status 3" in sentence and "no such key" in sentence
     assert len(traceback) == 1
-    assert "fine" in shown.text
+    assert "fine" in output.text
 
 
 def test_wrong_arguments_are_our_own_error(notebook: Notebook) -> None:
     for code in ("%%on e9\ntrue", "%%on --bogus e1\ntrue", "%%on\ntrue", "%watch e1 --until nonsense -- date"):
-        shown = notebook.run(code)
-        assert shown.error is not None, code
-        assert shown.error[0] in ("UnknownNodeError", "UsageError")
-        assert "UsageError" not in shown.stderr
+        output = notebook.run(code)
+        assert output.error is not None, code
+        assert output.error[0] in ("UnknownNodeError", "UsageError")
+        assert "UsageError" not in output.stderr
 
 
 def test_answers_are_typed_at_the_prompts_and_seen(notebook: Notebook) -> None:
-    shown = notebook.run('%%on e1 --input "bob\\ny\\n"\nread -p "Name: " n; read -p "Sure, $n? " a; echo "done: $a"')
-    assert shown.text.splitlines()[:3] == ["e1 Name: bob", "   Sure, bob? y", "   done: y"]
+    output = notebook.run('%%on e1 --input "bob\\ny\\n"\nread -p "Name: " n; read -p "Sure, $n? " a; echo "done: $a"')
+    assert output.text.splitlines()[:3] == ["e1 Name: bob", "   Sure, bob? y", "   done: y"]
 
 
 def test_a_silent_node_costs_its_own_time_and_is_named(notebook: Notebook, lab: Lab) -> None:
     lab.containers.freeze("e3")
     try:
-        shown = notebook.run("%%on e1 e3 --timeout 5\nhostname")
+        output = notebook.run("%%on e1 e3 --timeout 5\nhostname")
     finally:
         lab.containers.unfreeze("e3")
-    assert shown.error is not None and "e3" in shown.error[1]
-    assert "e1 e1" in shown.text
-    assert any(drawing.startswith("e1 e1") for drawing in shown.drawings)
+    assert output.error is not None and "e3" in output.error[1]
+    assert "e1 e1" in output.text
+    assert any(drawing.startswith("e1 e1") for drawing in output.drawings)
 
 
 @pytest.mark.parametrize(
@@ -170,41 +170,41 @@ def test_an_interrupt_ends_the_command_and_leaves_kernel_and_node_usable(
     message = notebook.start(code)
     wait_until(running, what=name, timeout=20)
     notebook.manager.interrupt_kernel()
-    shown = notebook.finish(message, timeout=30)
-    assert shown.error is not None and shown.error[0] == "CellInterruptedError"
-    assert "interrupted" in shown.text
+    output = notebook.finish(message, timeout=30)
+    assert output.error is not None and output.error[0] == "CellInterruptedError"
+    assert "interrupted" in output.text
     wait_until(lambda: not running(), what=f"no {name}", timeout=20)
     assert notebook.run("%%on e1 e2\necho again").text.count("again") == 2
 
 
 def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None:
     message = notebook.start("%%host\nsleep 274 & sleep 275")
-    asked = ["pgrep", "-fx", "sleep 275"]
-    wait_until(lambda: not subprocess.run(asked, capture_output=True, check=False).returncode, what="it", timeout=20)
+    pgrep = ["pgrep", "-fx", "sleep 275"]
+    wait_until(lambda: not subprocess.run(pgrep, capture_output=True, check=False).returncode, what="it", timeout=20)
     notebook.manager.interrupt_kernel()
-    shown = notebook.finish(message, timeout=30)
-    assert shown.error is not None and shown.error[0] == "CellInterruptedError"
+    output = notebook.finish(message, timeout=30)
+    assert output.error is not None and output.error[0] == "CellInterruptedError"
     assert notebook.run("%%host --expect-failure\npgrep -fx 'sleep 27[45]'").error is None
 
 
 def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
-    shown = notebook.run("%watch pg-1 --until healthy --within 30 -- hostname; date +%s%N")
-    assert shown.error is None
-    assert len(shown.outputs) == 1
-    assert "✓ healthy after" in shown.text
+    output = notebook.run("%watch pg-1 --until healthy --within 30 -- hostname; date +%s%N")
+    assert output.error is None
+    assert len(output.outputs) == 1
+    assert "✓ healthy after" in output.text
 
 
 def test_a_watch_in_vain_says_what_it_saw(notebook: Notebook) -> None:
-    shown = notebook.run("%watch pg-1 --until no-leader --within 2 -- hostname")
-    assert shown.error is not None and shown.error[0] == "WaitTimeoutError"
-    assert "pg-1 leader running" in shown.error[1]
+    output = notebook.run("%watch pg-1 --until no-leader --within 2 -- hostname")
+    assert output.error is not None and output.error[0] == "WaitTimeoutError"
+    assert "pg-1 leader running" in output.error[1]
 
 
 def test_a_file_is_each_nodes_own_and_writing_it_again_changes_nothing(notebook: Notebook, lab: Lab) -> None:
     code = "%%file /root/magic.conf etcd --mode 600\nname={{ node }} me={{ address }} first={{ addresses.e1 }}"
     assert "+name=e2" in notebook.run(code).text
-    again = notebook.run(code).text
-    assert "+name" not in again and "no change" in again
+    second_text = notebook.run(code).text
+    assert "+name" not in second_text and "no change" in second_text
     address = lab.topology.node("e2").address
     assert lab.nodes["e2"].read("/root/magic.conf") == (
         f"name=e2 me={address} first={lab.topology.node('e1').address}\n"
@@ -218,14 +218,14 @@ def test_a_file_is_written_on_the_other_nodes_while_one_is_silent(notebook: Note
     lab.containers.freeze("e1")
     try:
         message = notebook.start("%%file /root/magic.conf e1 e2 e3\nname={{ node }}")
-        written = "grep -qx name=e3 /root/magic.conf"
-        wait_until(lambda: lab.nodes["e3"].try_run(written).ok, what="the file on e3", timeout=15)
-        shown = notebook.finish(message)
+        grep = "grep -qx name=e3 /root/magic.conf"
+        wait_until(lambda: lab.nodes["e3"].try_run(grep).ok, what="the file on e3", timeout=15)
+        output = notebook.finish(message)
     finally:
         lab.containers.unfreeze("e1")
-    assert shown.error is not None and shown.error[0] == "LabError"
-    assert "e1" in shown.error[1] and "e2:" not in shown.error[1]
-    assert "+name=e2" in shown.text and "+name=e3" in shown.text
+    assert output.error is not None and output.error[0] == "LabError"
+    assert "e1" in output.error[1] and "e2:" not in output.error[1]
+    assert "+name=e2" in output.text and "+name=e3" in output.text
     lab.nodes.run(["etcd"], "rm -f /root/magic.conf")
 
 
@@ -233,30 +233,30 @@ def test_adding_to_a_file_of_a_silent_node_loses_nothing(notebook: Notebook, lab
     lab.nodes["e1"].run("echo kept >'/root/magic it'\\''s.conf'")
     lab.containers.freeze("e1")
     try:
-        shown = notebook.run('%%file "/root/magic it\'s.conf" e1 --append\nadded')
+        output = notebook.run('%%file "/root/magic it\'s.conf" e1 --append\nadded')
     finally:
         lab.containers.unfreeze("e1")
-    assert shown.error is not None and shown.error[0] == "LabError"
+    assert output.error is not None and output.error[0] == "LabError"
     assert notebook.run('%%file "/root/magic it\'s.conf" e1 --append\nadded').error is None
     assert lab.nodes["e1"].read("/root/magic it's.conf") == "kept\nadded\n"
     lab.nodes["e1"].run("rm /root/magic*.conf")
 
 
 def test_sql_comes_back_with_the_node(notebook: Notebook) -> None:
-    shown = notebook.run("%%sql postgres --as-postgres --into rows\nselect pg_is_in_recovery() as replica")
-    assert shown.error is None, shown.error
+    output = notebook.run("%%sql postgres --as-postgres --into rows\nselect pg_is_in_recovery() as replica")
+    assert output.error is None, output.error
     text = notebook.run("rows[~rows.replica].node.tolist(), list(rows.columns)").text
     assert "['node', 'replica']" in text
 
 
 def test_a_refused_statement_is_one_sentence_or_the_lesson(notebook: Notebook) -> None:
     write = "create table magic(a int)"
-    shown = notebook.run(f"%%sql replicas --as-postgres\n{write}")
-    assert shown.error is not None and shown.error[1].startswith("The statement failed")
-    assert "read-only transaction" in shown.error[1]
+    output = notebook.run(f"%%sql replicas --as-postgres\n{write}")
+    assert output.error is not None and output.error[1].startswith("The statement failed")
+    assert "read-only transaction" in output.error[1]
     assert notebook.run(f"%%sql replicas --as-postgres --expect-failure\n{write}").error is None
-    shown = notebook.run("%%sql leader --as-postgres --expect-failure\nselect 1")
-    assert shown.error is not None and shown.error[0] == "CommandSucceededError"
+    output = notebook.run("%%sql leader --as-postgres --expect-failure\nselect 1")
+    assert output.error is not None and output.error[0] == "CommandSucceededError"
 
 
 def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(notebook: Notebook, lab: Lab) -> None:
@@ -269,13 +269,13 @@ def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(noteboo
     wait_until(asleep, what="the statement to run", timeout=40, every=0.1)
     lab.containers.freeze("pg-2")
     try:
-        shown = notebook.finish(message, timeout=60)
+        output = notebook.finish(message, timeout=60)
     finally:
         lab.containers.unfreeze("pg-2")
-    assert shown.error is not None and shown.error[1].startswith("The statement failed")
-    assert "pg-2" in shown.error[1] and "within 25 s" in shown.error[1]
-    assert "pg-3:" not in shown.error[1]
-    assert shown.stderr == ""
+    assert output.error is not None and output.error[1].startswith("The statement failed")
+    assert "pg-2" in output.error[1] and "within 25 s" in output.error[1]
+    assert "pg-3:" not in output.error[1]
+    assert output.stderr == ""
     lab.patroni.wait_for_healthy(timeout=60)
 
 
@@ -296,20 +296,20 @@ def test_help_of_a_magic_lists_its_options(notebook: Notebook) -> None:
 
 
 def test_a_chapter_done_already_is_told_and_its_lab_is_open(notebook: Notebook, lab: Lab) -> None:
-    shown = notebook.run("%chapter 03")
-    assert shown.error is not None and shown.error[0] == "WrongStateError"
-    assert "%goto 03" in shown.error[1]
+    output = notebook.run("%chapter 03")
+    assert output.error is not None and output.error[0] == "WrongStateError"
+    assert "%goto 03" in output.error[1]
     assert notebook.run("lab.name").text == f"'{lab.name}'"
-    shown = notebook.run("%chapter 05")
-    assert shown.error is None, shown.error
+    output = notebook.run("%chapter 05")
+    assert output.error is None, output.error
 
 
 def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> None:
     lab.nodes["pg-2"].run("systemctl disable patroni@17-main")
     try:
-        shown = notebook.run("%check 04.enabled")
-        assert shown.error is not None and shown.error[0] == "CheckFailedError"
-        assert "pg-2" in shown.text and "systemctl enable" not in shown.text
+        output = notebook.run("%check 04.enabled")
+        assert output.error is not None and output.error[0] == "CheckFailedError"
+        assert "pg-2" in output.text and "systemctl enable" not in output.text
         assert "start is for now" in notebook.run("%hint 04.enabled").text
         assert "systemctl enable" in notebook.run("%hint 04.enabled").text
     finally:
@@ -375,10 +375,10 @@ def test_a_failed_check_hints_in_three_steps(notebook: Notebook, lab: Lab) -> No
 def test_a_wrong_state_is_caught_by_its_check(lab: Lab, node: str, spoil: str, mend: str, check: str, key: str) -> None:
     lab.nodes[node].run(spoil)
     try:
-        found = [(finding.key, finding.node) for finding in run_check(lab, check).findings]
+        findings = [(finding.key, finding.node) for finding in run_check(lab, check).findings]
     finally:
         lab.nodes[node].run(mend)
-    assert (key, node) in found
+    assert (key, node) in findings
     wait_until(lambda: run_check(lab, check).passed, what=f"{check} to pass again", timeout=60, every=1)
 
 

@@ -1,4 +1,4 @@
-"""What Patroni's REST API answers at once, and what only after its next round."""
+"""What Patroni's REST API answers at once, and what only after its next HA loop cycle."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ def test_a_changed_setting_is_read_at_once() -> None:
     lab = cluster_lab()
     before = lab.patroni.config().get("maximum_lag_on_failover")
     values = range(1_000_000, 1_000_010)
-    read = []
+    read_values = []
     for value in values:
         lab.patroni.patch_config({"maximum_lag_on_failover": value})
-        read.append(lab.patroni.config()["maximum_lag_on_failover"])
+        read_values.append(lab.patroni.config()["maximum_lag_on_failover"])
     lab.patroni.patch_config({"maximum_lag_on_failover": before})
     lab.close()
-    assert read == list(values)
+    assert read_values == list(values)

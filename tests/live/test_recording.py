@@ -76,19 +76,19 @@ def wait_for_commits(session: recording.Session, count: int = 20, since: float =
 def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
     with recording.Session(lab, "steady").start() as session:
         wait_for_commits(session, 60)
-    seen = session.recording
+    history = session.recording
     leader = lab.patroni.leader()
-    assert seen.keys[0].holder == leader
-    last = {sample.member: sample for sample in seen.samples}
+    assert history.keys[0].holder == leader
+    last = {sample.member: sample for sample in history.samples}
     assert {member for member, sample in last.items() if sample.role == "leader"} == {leader}
     assert all(last[member].lag_bytes is not None for member in others(lab, leader or ""))
-    assert {change.state for change in seen.node_changes} == {"running"}
-    assert {change.node for change in seen.node_changes} == set(lab.topology.names)
+    assert {change.state for change in history.node_changes} == {"running"}
+    assert {change.node for change in history.node_changes} == set(lab.topology.names)
     (account,) = session.account()
     assert account.lost == ()
     assert account.acknowledged >= 60
     rows = read_rows(lab, [account.counted_on], [account.client])[account.counted_on][account.client]
-    assert rows <= {attempt.sequence for attempt in seen.attempts}, "each row is in the client's log"
+    assert rows <= {attempt.sequence for attempt in history.attempts}, "each row is in the client's log"
     assert session.outage() is None
 
 
@@ -102,8 +102,8 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
         new = lab.patroni.wait_for_leader(*others(lab, leader), timeout=90)
         wait_for_commits(session, since=after)
         incidents.heal(lab, incident)
-        thawed = time.monotonic()
-        wait_for_commits(session, 100, since=thawed)
+        thawed_at = time.monotonic()
+        wait_for_commits(session, 100, since=thawed_at)
     outage = session.outage()
     assert outage is not None
     assert (outage.old_leader, outage.new_leader) == (leader, new)
@@ -111,15 +111,19 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
     assert outage.fault_source == "lxc"
     assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
     assert outage.promoted_source == "history file"
-    told, busy = outage.prediction, PROMOTION_SECONDS * timeout_factor()
-    assert told and outage.seconds and told.low_seconds - 1 <= outage.seconds <= told.high_seconds + 1 + busy
+    prediction, slack_seconds = outage.prediction, PROMOTION_SECONDS * timeout_factor()
+    assert (
+        prediction
+        and outage.seconds
+        and prediction.low_seconds - 1 <= outage.seconds <= prediction.high_seconds + 1 + slack_seconds
+    )
     api = next(e.at for e in session.recording.events if e.node == new and e.what == "leads")
     assert outage.promoted_at is not None
     assert -RESOLUTION_SECONDS <= api - outage.promoted_at <= 5, "two witnesses of one promotion"
     mark = session.recording.marks[0]
     assert mark.what == "primary-frozen", "noticed in the journal, without being told"
     assert mark.until is not None
-    assert mark.simulated == told.simulated and mark.measured_seconds == pytest.approx(outage.seconds, abs=0.01)
+    assert mark.simulated == prediction.simulated and mark.measured_seconds == pytest.approx(outage.seconds, abs=0.01)
 
     ordinary, pinned = session.account()
     # Asynchronous replication: what was acknowledged just before the fault may not have left the node.
@@ -136,20 +140,20 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
 def test_frozen_etcd_node_neither_ends_the_watch_nor_hides_a_switchover(lab: Lab) -> None:
     with recording.Session(lab, "watch").start() as session:
         wait_for_commits(session)
-        through = session.sampler.watch.last_event
-        assert through is not None
-        assert through.via is not None
-        lab.containers.freeze(through.via)
+        event = session.sampler.watch.last_event
+        assert event is not None
+        assert event.via is not None
+        lab.containers.freeze(event.via)
         leader = lab.patroni.wait_for_leader(timeout=60)
         candidate = others(lab, leader)[0]
         begin = time.monotonic()
         lab.patroni.switchover(candidate, timeout=90)
         end = time.monotonic()
-        lab.containers.unfreeze(through.via)
+        lab.containers.unfreeze(event.via)
     change = next(key for key in session.recording.keys if key.holder == candidate)
     assert begin <= change.at <= end + 1.0
     assert change.exact
-    assert change.via != through.via
+    assert change.via != event.via
 
 
 def test_silent_node_does_not_delay_the_others(lab: Lab) -> None:
@@ -174,32 +178,32 @@ def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
     with recording.Session(lab, "no-patroni").start() as session:
         wait_for_commits(session)
         incidents.inject(lab, "patroni-crash", leader)
-        seen = wait_until(
+        samples = wait_until(
             lambda: [s for s in session.recording.samples if s.member == leader and s.source == "postgres"],
             what="PostgreSQL to be asked directly", timeout=30, every=0.5,
         )  # fmt: skip
-    assert (seen[-1].role, seen[-1].in_recovery) == ("leader", False)
-    assert seen[-1].timeline is not None
+    assert (samples[-1].role, samples[-1].in_recovery) == ("leader", False)
+    assert samples[-1].timeline is not None
 
 
 @pytest.mark.parametrize("kind", ["primary-shutdown", pytest.param("primary-power-cut", marks=pytest.mark.long)])
-def test_outage_of_a_leader_that_stops_counts_from_the_act(lab: Lab, kind: str) -> None:
+def test_outage_of_a_leader_that_stops_counts_from_the_injection(lab: Lab, kind: str) -> None:
     leader = lab.patroni.wait_for_leader(timeout=30)
     with recording.Session(lab, kind).start() as session:
         wait_for_commits(session)
         before = time.monotonic()
         incident = incidents.inject(lab, kind, leader)
-        done = time.monotonic()
+        injected_at = time.monotonic()
         lab.patroni.wait_for_leader(*others(lab, leader), timeout=90)
-        wait_for_commits(session, since=done)
+        wait_for_commits(session, since=injected_at)
         new = wait_until(
-            lambda: [a for a in acknowledged(session, session.clients[0].name, done) if a.node != leader],
+            lambda: [a for a in acknowledged(session, session.clients[0].name, injected_at) if a.node != leader],
             what="a commit on the new leader", timeout=60, every=0.5,
         )  # fmt: skip
         incidents.heal(lab, incident)
     outage = session.outage()
     assert outage is not None
-    assert before <= outage.fault_at <= done, "neither before the order nor at the container's end"
+    assert before <= outage.fault_at <= injected_at, "neither before the order nor at the container's end"
     assert outage.fault_source in ("mark", "client")
     assert outage.interrupted, outage.sentence()
     assert outage.first_commit_at == pytest.approx(new[0].finished)
@@ -231,8 +235,8 @@ def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
                 lambda: [a for a in session.recording.attempts if a.at > begin and a.outcome == "refused"],
                 what="a refused attempt", timeout=30, every=0.5,
             )  # fmt: skip
-            sampled = [s for s in session.recording.samples if s.member == leader and s.at > begin]
-            assert any(sample.answered for sample in sampled), "the sampler still sees"
+            samples = [s for s in session.recording.samples if s.member == leader and s.at > begin]
+            assert any(sample.answered for sample in samples), "the sampler still sees"
         wait_for_commits(session, since=time.monotonic())
     assert not ClientNetwork(lab.topology).exists, "the namespace ends with the recording"
 
@@ -264,16 +268,18 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
 
 def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=60)
-    compared = 0
+    comparisons = 0
     for path in sorted(lab.paths.recordings.glob("*.jsonl"))[-10:]:
-        seen = recording.Recording.load(path)
-        clients = sorted({attempt.client for attempt in seen.attempts if attempt.outcome == "acknowledged"})
+        history = recording.Recording.load(path)
+        clients = sorted({attempt.client for attempt in history.attempts if attempt.outcome == "acknowledged"})
         if clients:
-            ours = account_on(lab, seen, clients, nodes=[], leader=leader)
-            theirs = lost_and_acknowledged(path, str(lab.topology.lxc_path), leader)
-            assert {each.client: (len(each.lost), each.acknowledged) for each in ours} == theirs, path.name
-            compared += 1
-    assert compared, "nothing was recorded before"
+            accounts = account_on(lab, history, clients, nodes=[], leader=leader)
+            recount = lost_and_acknowledged(path, str(lab.topology.lxc_path), leader)
+            assert {account.client: (len(account.lost), account.acknowledged) for account in accounts} == recount, (
+                path.name
+            )
+            comparisons += 1
+    assert comparisons, "nothing was recorded before"
 
 
 def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost(lab: Lab) -> None:

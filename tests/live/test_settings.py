@@ -36,19 +36,19 @@ def lab() -> Iterator[Lab]:
 @pytest.mark.parametrize("locale", LOCALES)
 def test_a_days_work_is_done_whatever_is_set(lab: Lab, tmp_path: Path, locale: str) -> None:
     setting = together(name for name in SETTINGS if name == locale or name not in LOCALES)
-    home, here = tmp_path / "home", tmp_path / "here"
-    setting.arrange(home, here)
+    home, directory = tmp_path / "home", tmp_path / "here"
+    setting.arrange(home, directory)
     workshop = Path(sys.executable).with_name("workshop")
     script = (
-        f"{setting.shell}; set -e; cd {here}\n"
+        f"{setting.shell}; set -e; cd {directory}\n"
         f"{workshop} status --lab {lab.name}; {workshop} ssh --lab {lab.name} pg-1 hostname\n"
         f'{workshop} check --lab {lab.name} 03; {sys.executable} -P -c "$0" {lab.name}'
     )
-    done = subprocess.run(
+    result = subprocess.run(
         [*as_ones_own(home), "bash", "-c", script, QUERY], env=setting.environment(home),
         capture_output=True, timeout=120, check=False,
     )  # fmt: skip
-    assert done.returncode == 0, (done.stdout + done.stderr).decode("utf-8", "replace")
-    lines = done.stdout.decode("utf-8", "replace").splitlines()
+    assert result.returncode == 0, (result.stdout + result.stderr).decode("utf-8", "replace")
+    lines = result.stdout.decode("utf-8", "replace").splitlines()
     assert "pg-1" in lines and lines[-1].endswith("[('committed', 'off')])")
     assert not (home / "ran").exists() and not (home / "imported").exists()

@@ -34,7 +34,7 @@ class Progress:
 
     failed: dict[Path, str] = field(default_factory=dict)
     """By notebook, the cell that failed."""
-    begun: set[Path] = field(default_factory=set)
+    started_notebooks: set[Path] = field(default_factory=set)
     lab: CourseLab | None = None
 
 
@@ -84,16 +84,16 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     language = course_language(item.path)
     if language is None:
         return
-    needed = course_foundations().get(item.path.name[:2], frozenset())
-    broken = sorted(path.name[:2] for path in progress.failed if path.name[:2] in needed)
-    if broken:
+    foundations = course_foundations().get(item.path.name[:2], frozenset())
+    failed_chapters = sorted(path.name[:2] for path in progress.failed if path.name[:2] in foundations)
+    if failed_chapters:
         progress.failed[item.path] = "what it builds on"
-        pytest.skip(f"it builds on {', '.join(broken)}, which failed")
+        pytest.skip(f"it builds on {', '.join(failed_chapters)}, which failed")
     # nbval's own 5 s are short where much else runs
     item.output_timeout = OUTPUT_TIMEOUT_SECONDS  # type: ignore[attr-defined]
-    if item.path not in progress.begun:
+    if item.path not in progress.started_notebooks:
         os.environ["WORKSHOP_LANGUAGE"] = language
-        progress.begun.add(item.path)
+        progress.started_notebooks.add(item.path)
         progress.failed[item.path] = "the preparation"  # until it has succeeded
         progress.lab = progress.lab or CourseLab(session_lab("test-nb"))
         progress.lab.prepare(item.path.name[:2])
@@ -110,8 +110,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
             item.raise_cell_error(text.strip())  # type: ignore[attr-defined]
     source = item.cell.source if is_notebook_cell(item) else ""  # type: ignore[attr-defined]
     # nbval keeps only the first version of an output, so it can't tell what a solution has shown.
-    if source.startswith("%task") and (said := complaint(source, item.test_outputs)):  # type: ignore[attr-defined]
-        pytest.fail(said)
+    if source.startswith("%task") and (problem := complaint(source, item.test_outputs)):  # type: ignore[attr-defined]
+        pytest.fail(problem)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -56,17 +56,17 @@ class Course:
     lab: CourseLab
     language: Language
     output: Path
-    begun: float = field(default_factory=time.monotonic)
+    started_at: float = field(default_factory=time.monotonic)
     records: list[ChapterRecord] = field(default_factory=list)
     built: dict[str, Portrait] = field(default_factory=dict)
-    """What each chapter that builds has changed on the nodes."""
+    """The changes that each building chapter has made on the nodes."""
 
     def record(self) -> RunRecord:
         return RunRecord(
             lab=self.lab.name,
             language=self.language,
             started_at=datetime.datetime.now().astimezone().isoformat(timespec="seconds"),
-            seconds=time.monotonic() - self.begun,
+            seconds=time.monotonic() - self.started_at,
             chapters=tuple(self.records),
             versions=versions(),
         )
@@ -112,12 +112,12 @@ def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) ->
     if not course.built:
         pytest.skip("no chapter of this shard builds anything")
     with closing(open_lab(course.lab.name)) as lab:
-        here = operations.keep_to_return(lab)
+        snapshot = operations.keep_to_return(lab)
         alone = {}
         for start in dict.fromkeys(start for number in course.built for start in BUILT_FROM[number]):
             start_states.goto(lab, start, keep=False)
             alone[start] = portrait(lab)
-        operations.goto(lab, here.id)
+        operations.goto(lab, snapshot.id)
     for number, built in course.built.items():
         before, after = BUILT_FROM[number]
         differences = sorted(built.items() ^ changes(alone[before], alone[after]).items())
@@ -126,14 +126,14 @@ def test_the_cells_that_build_do_what_their_whole_chapters_do(course: Course) ->
 
 def executed(course: Course) -> list[tuple[Path, Any]]:
     """The notebooks of this run, and where they are."""
-    there = [course.output / f"{record.name}.ipynb" for record in course.records]
-    assert there
-    return [(path, nbformat.read(path, as_version=4)) for path in there]
+    paths = [course.output / f"{record.name}.ipynb" for record in course.records]
+    assert paths
+    return [(path, nbformat.read(path, as_version=4)) for path in paths]
 
 
 def test_each_task_was_open_before_its_solution(course: Course) -> None:
     cells = [cell for _, notebook in executed(course) for cell in notebook.cells if cell.get("outputs")]
-    assert [said for cell in cells if (said := complaint(cell.source, cell.outputs))] == []
+    assert [problem for cell in cells if (problem := complaint(cell.source, cell.outputs))] == []
 
 
 def test_an_executed_notebook_stays_small(course: Course) -> None:
@@ -142,13 +142,13 @@ def test_an_executed_notebook_stays_small(course: Course) -> None:
 
 
 def test_the_output_of_each_cell_fits_a_screen_or_is_folded(course: Course) -> None:
-    long = [
+    long_outputs = [
         f"{path.name}: {open_lines(cell)} lines of {cell.source[:60]!r}"
         for path, notebook in executed(course)
         for cell in notebook.cells
         if cell.cell_type == "code" and open_lines(cell) > FOLD_ABOVE
     ]
-    assert not long, "; ".join(long)
+    assert not long_outputs, "; ".join(long_outputs)
 
 
 def test_no_secret_of_the_lab_is_in_a_notebook_a_log_or_git(course: Course, tmp_path: Path) -> None:

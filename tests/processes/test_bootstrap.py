@@ -58,9 +58,9 @@ def test_bootstrap_says_which_python_it_needs(clone: Path) -> None:
     fake = clone.parent / "python3"
     fake.write_text("#!/bin/sh\nexit 1\n")
     fake.chmod(0o755)
-    done = typed(clone / "workshop", "up", WORKSHOP_PYTHON=str(fake))
-    assert done.returncode == 1
-    assert "is not a Python from 3.11 to 3.13" in done.stderr
+    result = typed(clone / "workshop", "up", WORKSHOP_PYTHON=str(fake))
+    assert result.returncode == 1
+    assert "is not a Python from 3.11 to 3.13" in result.stderr
     french = typed(clone / "workshop", "up", WORKSHOP_PYTHON=str(fake), LANG="fr_FR.UTF-8")
     assert "n'est pas un Python de 3.11 à 3.13" in french.stderr
     assert not (clone / ".venv").exists()
@@ -76,7 +76,7 @@ def test_debians_python_comes_before_another_one_on_the_path(clone: Path) -> Non
     assert not other.with_suffix(".ran").exists()
 
 
-def test_rehearse_installs_no_system_package_and_names_the_one_that_python_lacks(clone: Path) -> None:
+def test_simulate_installs_no_system_package_and_names_the_one_that_python_lacks(clone: Path) -> None:
     tools = clone.parent / "tools"
     tools.mkdir()
     fakes = {"python3": "case $* in *ensurepip*) exit 1 ;; esac", "apt-get": 'touch "$0.ran"', "dpkg": "true"}
@@ -84,9 +84,9 @@ def test_rehearse_installs_no_system_package_and_names_the_one_that_python_lacks
         (tools / name).write_text(f"#!/bin/sh\n{does}\n")
         (tools / name).chmod(0o755)
     path = f"{tools}:/usr/bin:/bin"
-    done = typed(clone / "workshop", "rehearse", "patroni.yml", PATH=path, WORKSHOP_PYTHON="python3")
-    assert done.returncode == 1
-    assert done.stderr.endswith("Type: sudo apt-get install python3-venv\n")
+    result = typed(clone / "workshop", "rehearse", "patroni.yml", PATH=path, WORKSHOP_PYTHON="python3")
+    assert result.returncode == 1
+    assert result.stderr.endswith("Type: sudo apt-get install python3-venv\n")
     assert not (tools / "apt-get.ran").exists()
 
 
@@ -97,8 +97,8 @@ def test_a_file_that_goes_while_those_of_root_are_looked_for_ends_nothing(clone:
     for name, does in {"id": "echo 1000", "find": "exit 1"}.items():
         (tools / name).write_text(f"#!/bin/sh\n{does}\n")
         (tools / name).chmod(0o755)
-    done = typed(clone / "workshop", "up", PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="/bin/false")
-    assert "is not a Python from 3.11 to 3.13" in done.stderr
+    result = typed(clone / "workshop", "up", PATH=f"{tools}:/usr/bin:/bin", WORKSHOP_PYTHON="/bin/false")
+    assert "is not a Python from 3.11 to 3.13" in result.stderr
 
 
 def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
@@ -122,15 +122,17 @@ def test_what_runs_before_the_environment_needs_pythons_own_library_alone(module
 
 def test_a_first_set_up_imports_nothing_from_the_directory_where_it_is_typed(clone: Path) -> None:
     """As root, that would be somebody else's code run as root."""
-    theirs, ran = clone.parent / "theirs", clone.parent / "ran"
-    theirs.mkdir()
+    other_directory, marker = clone.parent / "theirs", clone.parent / "ran"
+    other_directory.mkdir()
     for name in {"pip", *sys.stdlib_module_names}:
-        (theirs / f"{name}.py").write_text(f"open({str(ran)!r}, 'a').write({name + ' '!r})\n")
-    (clone / "labhelpers" / "requirements.lock").write_text("no package\n")  # there it ends, with a whole environment
-    done = typed("env", "-C", theirs, clone / "workshop", "notebooks")
-    assert "the Python packages could not be installed" in done.stderr
+        (other_directory / f"{name}.py").write_text(f"open({str(marker)!r}, 'a').write({name + ' '!r})\n")
+    (clone / "labhelpers" / "requirements.lock").write_text(
+        "no package\n"
+    )  # With a complete environment, the command ends here.
+    result = typed("env", "-C", other_directory, clone / "workshop", "notebooks")
+    assert "the Python packages could not be installed" in result.stderr
     assert (clone / ".venv/bin/pip").exists()
-    assert not ran.exists(), ran.read_text()
+    assert not marker.exists(), marker.read_text()
 
 
 def test_a_killed_set_up_leaves_its_lock_free(clone: Path) -> None:
@@ -142,19 +144,19 @@ def test_a_killed_set_up_leaves_its_lock_free(clone: Path) -> None:
     clock = clone.parent / "date"
     clock.write_text('#!/bin/sh\n[ "$1" = +%s ] || exec /bin/date "$@"\necho $(($(/bin/date +%s) * 2))\n')
     clock.chmod(0o755)
-    ours, theirs = pty.openpty()
+    master_fd, slave_fd = pty.openpty()
     environ = {**os.environ, "WORKSHOP_PYTHON": str(slow), "PATH": f"{clone.parent}:{os.environ['PATH']}"}
-    with subprocess.Popen([clone / "workshop", "notebooks"], env=environ, stderr=theirs, process_group=0) as set_up:
+    with subprocess.Popen([clone / "workshop", "notebooks"], env=environ, stderr=slave_fd, process_group=0) as set_up:
         try:
-            fdspawn(ours, timeout=60).expect(rb"\d+ s\x1b")
+            fdspawn(master_fd, timeout=60).expect(rb"\d+ s\x1b")
             set_up.kill()
             set_up.wait()
             with (clone / ".venv.lock").open() as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         finally:
             os.killpg(set_up.pid, signal.SIGKILL)
-            os.close(ours)
-            os.close(theirs)
+            os.close(master_fd)
+            os.close(slave_fd)
 
 
 @pytest.mark.parametrize(
@@ -175,16 +177,16 @@ def test_pip_keeps_the_sites_way_and_nothing_else_that_was_set(
         f"[global]\nindex-url = https://site.example/simple\ncert = /etc/site.pem\n{file}\n"
     )
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "XDG_"))}
-    passed = subprocess.run(
+    success = subprocess.run(
         [sys.executable, "-m", "labhelpers.lifecycle.site_pip", "config", "list"], cwd=ROOT, text=True, check=True,
         env={**environ, "HOME": str(tmp_path), "PIP_TRUSTED_HOST": "a.example b.example", **variables},
         capture_output=True,
     ).stdout  # fmt: skip
-    settings = dict(re.findall(r"^:env:\.(.+)='(.*)'$", passed, re.MULTILINE))
+    settings = dict(re.findall(r"^:env:\.(.+)='(.*)'$", success, re.MULTILINE))
     assert (settings["index-url"], settings["cert"]) == ("https://site.example/simple", "/etc/site.pem")
     assert settings["trusted-host"] == "a.example b.example"
     assert settings.keys() <= PASSES | {"config-file", "disable-pip-version-check", "no-input"}
-    assert len(settings) == len(passed.splitlines())
+    assert len(settings) == len(success.splitlines())
 
 
 @dataclass
@@ -211,25 +213,25 @@ def wheel(tmp_path: Path) -> Path:
 def index(wheel: Path) -> Iterator[Index]:
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
-            here = {
+            files = {
                 f"/{wheel.name}": wheel.read_bytes(),
                 "/simple/demo/": f'<a href="/{wheel.name}">{wheel.name}</a>'.encode(),
             }
             let_in = self.headers.get("Authorization") == f"Basic {base64.b64encode(PASSWORD.encode()).decode()}"
-            self.send_response(401 if not let_in else 200 if self.path in here else 404)
+            self.send_response(401 if not let_in else 200 if self.path in files else 404)
             self.send_header("Content-Type", "text/html")
             self.end_headers()
             if let_in:
-                asked.append(self.path)
-                self.wfile.write(here.get(self.path, b""))
+                requests.append(self.path)
+                self.wfile.write(files.get(self.path, b""))
 
         def log_message(self, *_: object) -> None:
             """Nothing."""
 
-    asked: list[str] = []
+    requests: list[str] = []
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever).start()
-        yield Index(f"http://{PASSWORD}@127.0.0.1:{server.server_port}/simple", asked)
+        yield Index(f"http://{PASSWORD}@127.0.0.1:{server.server_port}/simple", requests)
         server.shutdown()
 
 
@@ -257,16 +259,16 @@ def test_packages_come_from_the_sites_index_and_nobody_reads_its_password(index:
     """uv reads none of pip's files."""
     (tmp_path / ".config/pip").mkdir(parents=True)
     (tmp_path / ".config/pip/pip.conf").write_text(f"[global]\nindex-url = {index.address}\nretries = 0\n")
-    done = site_install("demo==1", tmp_path)
-    assert (tmp_path / "site" / "demo.py").exists(), done.stderr
+    result = site_install("demo==1", tmp_path)
+    assert (tmp_path / "site" / "demo.py").exists(), result.stderr
     assert index.asked == ["/simple/demo/", "/demo-1-py3-none-any.whl"], "one of them was enough"
-    failed = site_install("absent==1", tmp_path)
-    assert failed.returncode == 1 and "No matching distribution" in failed.stderr
-    assert "s3cret" not in done.stdout + done.stderr + failed.stdout + failed.stderr
+    failure = site_install("absent==1", tmp_path)
+    assert failure.returncode == 1 and "No matching distribution" in failure.stderr
+    assert "s3cret" not in result.stdout + result.stderr + failure.stdout + failure.stderr
 
 
 def test_pip_installs_what_uv_does_not_find_its_way_to(wheel: Path, tmp_path: Path) -> None:
     """A directory that is not there stops uv, and is ignored by pip."""
     links = f"{tmp_path / 'absent'} {wheel.parent}"
-    done = site_install("demo==1", tmp_path, PIP_NO_INDEX="yes", PIP_FIND_LINKS=links)
-    assert "Successfully installed demo-1" in done.stdout, done.stderr
+    result = site_install("demo==1", tmp_path, PIP_NO_INDEX="yes", PIP_FIND_LINKS=links)
+    assert "Successfully installed demo-1" in result.stdout, result.stderr

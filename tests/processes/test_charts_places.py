@@ -1,4 +1,4 @@
-"""Where a recording's chart stands in a notebook that is read later."""
+"""The position of a recording's chart in a saved notebook."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A batch over small chapters that need no lab: what is run, what is skipped, what the report says."""
+"""Batch runs of small chapters that need no lab: execution, skipping and the report."""
 
 from __future__ import annotations
 
@@ -89,8 +89,8 @@ def test_chapters_pass_in_the_language_and_lab_that_were_asked_for(tmp_path: Pat
     assert record.passed
     [chapter] = record.chapters
     assert (chapter.outcome, chapter.title, len(chapter.cells)) == ("passed", "00_first fr", 1)
-    executed = nbformat.read(tmp_path / "out" / "00_first.ipynb", as_version=4)
-    assert "fr test-none" in executed.cells[0].outputs[0].text
+    notebook = nbformat.read(tmp_path / "out" / "00_first.ipynb", as_version=4)
+    assert "fr test-none" in notebook.cells[0].outputs[0].text
     assert os.environ.get("WORKSHOP_LAB") != "test-none"
 
 
@@ -120,20 +120,20 @@ def test_failure_stops_its_notebook_and_what_builds_upon_it_and_nothing_else(tmp
 
 
 def test_report_is_whole_and_needs_no_other_file(tmp_path: Path) -> None:
-    shown = {"kind": "outage", "name": "freeze", "seconds": 31.8, "layers": [["lease", 28.5]]}
-    told = f'from IPython.display import display\ndisplay("x", metadata={{"workshop": {shown!r}}})'
+    metadata = {"kind": "outage", "name": "freeze", "seconds": 31.8, "layers": [["lease", 28.5]]}
+    source = f'from IPython.display import display\ndisplay("x", metadata={{"workshop": {metadata!r}}})'
     check = 'display("y", metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})'
-    add_chapter(tmp_path, "05_switchover", told, check, "raise ValueError('<b>no</b>')")
+    add_chapter(tmp_path, "05_switchover", source, check, "raise ValueError('<b>no</b>')")
     record = run(tmp_path, tmp_path / "out")
     write_report(record, tmp_path / "out")
     report = json.loads((tmp_path / "out" / "report.json").read_text(encoding="utf-8"))
     assert report["passed"] is False
-    assert [found["kind"] for found in report["chapters"][0]["findings"]] == ["outage", "check"]
+    assert [finding["kind"] for finding in report["chapters"][0]["findings"]] == ["outage", "check"]
     assert report["chapters"][0]["cells"][2]["reason"] == "ValueError: <b>no</b>"
     assert report["versions"]["papermill"]
     commit = report["versions"]["patroni-workshop"].split()[-1].removesuffix("-dirty")
-    asked = ["git", "-c", f"safe.directory={clone_root()}", "-C", str(clone_root()), "rev-parse", "HEAD"]
-    head = subprocess.run(asked, capture_output=True, text=True, check=True).stdout
+    git_command = ["git", "-c", f"safe.directory={clone_root()}", "-C", str(clone_root()), "rev-parse", "HEAD"]
+    head = subprocess.run(git_command, capture_output=True, text=True, check=True).stdout
     assert len(commit) >= 7 and head.startswith(commit), "a report says which commit it is of"
     page = (tmp_path / "out" / "report.html").read_text(encoding="utf-8")
     assert "31.8" in page and "05.leader" in page and "lease 28.5 s" in page
@@ -217,8 +217,8 @@ def test_interrupt_leaves_a_whole_report_and_no_kernel(tmp_path: Path) -> None:
     assert process.wait(timeout=60) == 0
     report = json.loads((tmp_path / "out" / "report.json").read_text(encoding="utf-8"))
     assert [chapter["outcome"] for chapter in report["chapters"]] == ["interrupted", "not run"]
-    left = subprocess.run(["ps", "-eo", "ppid,args"], capture_output=True, text=True, check=True).stdout
-    assert not [line for line in left.splitlines() if line.split()[0] == str(process.pid)]
+    processes = subprocess.run(["ps", "-eo", "ppid,args"], capture_output=True, text=True, check=True).stdout
+    assert not [line for line in processes.splitlines() if line.split()[0] == str(process.pid)]
 
 
 class Announcing(Silent):
@@ -243,18 +243,18 @@ def test_batch_kernels_listen_on_no_port_and_leave_no_socket(tmp_path: Path) -> 
 
 
 def test_sockets_of_a_killed_batch_are_swept_and_a_living_ones_are_not() -> None:
-    made = (
+    script = (
         "from labhelpers.course.execution.kernels import batch_kernel_manager as m; "
         "k = m()(); print(k._sockets, flush=True)"
     )
-    ended = subprocess.run(
-        [sys.executable, "-c", f"{made}; import os; os._exit(0)"], stdout=subprocess.PIPE, text=True, check=True
+    process = subprocess.run(
+        [sys.executable, "-c", f"{script}; import os; os._exit(0)"], stdout=subprocess.PIPE, text=True, check=True
     )
-    left = Path(ended.stdout.strip())
+    leftover_path = Path(process.stdout.strip())
     living: Any = batch_kernel_manager()()
-    assert left.is_dir()
+    assert leftover_path.is_dir()
     sweep_sockets()
-    assert not left.exists() and living._sockets.is_dir()
+    assert not leftover_path.exists() and living._sockets.is_dir()
     living.cleanup_ipc_files()
 
 
@@ -337,15 +337,15 @@ def test_what_passed_before_it_was_cut_off_is_not_run_again(tmp_path: Path) -> N
     add_chapter(tmp_path, "00_first", f"open({str(tmp_path / 'ran')!r}, 'a').write('first ')")
     add_chapter(tmp_path, "01_second", f"open({str(tmp_path / 'ran')!r}, 'a').write('second ')")
     whole = run(tmp_path, tmp_path / "out")
-    cut = dataclasses.replace(whole, chapters=whole.chapters[:1], seconds=100.0)
-    assert whole.passed and not cut.passed
-    assert "The run has not finished" in report_html(cut, tmp_path / "out")
-    again = run(tmp_path, tmp_path / "out", earlier=decode(json.dumps(cut.to_json()), RunRecord))
+    partial_run = dataclasses.replace(whole, chapters=whole.chapters[:1], seconds=100.0)
+    assert whole.passed and not partial_run.passed
+    assert "The run has not finished" in report_html(partial_run, tmp_path / "out")
+    resumed_run = run(tmp_path, tmp_path / "out", earlier=decode(json.dumps(partial_run.to_json()), RunRecord))
     assert (tmp_path / "ran").read_text(encoding="utf-8") == "first second second "
-    assert again.passed and len(again.chapters) == 2 and again.resumed == 1
-    assert again.chapters[0] == whole.chapters[0]
-    assert again.seconds > 100.0
-    assert again.started_at == whole.started_at
+    assert resumed_run.passed and len(resumed_run.chapters) == 2 and resumed_run.resumed == 1
+    assert resumed_run.chapters[0] == whole.chapters[0]
+    assert resumed_run.seconds > 100.0
+    assert resumed_run.started_at == whole.started_at
 
 
 def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) -> None:
@@ -362,8 +362,8 @@ def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) 
     add_chapter(tmp_path, "07_loss", figure)
     record = run(tmp_path, tmp_path / "out")
     assert record.passed, record.chapters[0].reason
-    [found] = record.chapters[0].findings
-    assert (found["kind"], found["seconds"], found["lost"]) == ("outage", 31.84, 3)
+    [finding] = record.chapters[0].findings
+    assert (finding["kind"], finding["seconds"], finding["lost"]) == ("outage", 31.84, 3)
     page = report_html(record, tmp_path / "out")
     assert "31.8 s" in page and page.count('<figure class="chart">') == 1 and "<svg" in page
     assert page.count("* plotly.js v") == 1

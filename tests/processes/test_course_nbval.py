@@ -26,23 +26,23 @@ def nbval(directory: Path, *cells: str) -> subprocess.CompletedProcess[str]:
 
 def test_a_failed_cell_stops_its_notebook(tmp_path: Path) -> None:
     marker = tmp_path / "reached"
-    done = nbval(tmp_path, "1 + 1", "raise ValueError('no')", f"open({str(marker)!r}, 'w').close()", "2")
-    assert done.returncode == 1, done.stdout + done.stderr
-    assert "1 failed, 1 passed, 2 skipped" in done.stdout
+    result = nbval(tmp_path, "1 + 1", "raise ValueError('no')", f"open({str(marker)!r}, 'w').close()", "2")
+    assert result.returncode == 1, result.stdout + result.stderr
+    assert "1 failed, 1 passed, 2 skipped" in result.stdout
     assert not marker.exists()
 
 
 def test_a_sound_notebook_passes_over_private_sockets(tmp_path: Path) -> None:
     code = "import ipykernel\nassert ipykernel.get_connection_info(unpack=True)['transport'] == 'ipc'"
-    done = nbval(tmp_path, code)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "1 passed" in done.stdout
+    result = nbval(tmp_path, code)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "1 passed" in result.stdout
 
 
 @pytest.mark.parametrize("magic", ["%%host\nno-such-command-anywhere", "%no_such_magic"])
 def test_a_wrong_command_fails(tmp_path: Path, magic: str) -> None:
-    done = nbval(tmp_path, "%load_ext labhelpers", magic, "1")
-    assert "1 failed, 1 passed, 1 skipped" in done.stdout, done.stdout
+    result = nbval(tmp_path, "%load_ext labhelpers", magic, "1")
+    assert "1 failed, 1 passed, 1 skipped" in result.stdout, result.stdout
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,4 @@
-"""What a person has set does not reach the lab: hostile homes, environments and shells, each with real files and real
-processes."""
+"""The user's settings do not affect the lab: hostile homes, environments and shells, with real files and processes."""
 
 from __future__ import annotations
 
@@ -55,10 +54,15 @@ def test_a_child_process_inherits_nothing_that_changes_what_it_does(name: str, m
 
 
 def test_the_sites_way_out_and_our_own_variables_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
-    ours = {"https_proxy": "http://proxy:3128", "no_proxy": "localhost", "WORKSHOP_LANGUAGE": "fr", "PATH": "/bin"}
-    for name, value in ours.items():
+    lab_variables = {
+        "https_proxy": "http://proxy:3128",
+        "no_proxy": "localhost",
+        "WORKSHOP_LANGUAGE": "fr",
+        "PATH": "/bin",
+    }
+    for name, value in lab_variables.items():
         monkeypatch.setenv(name, value)
-    assert ours.items() <= child_environment.for_child().items()
+    assert lab_variables.items() <= child_environment.for_child().items()
 
 
 def test_the_nodes_are_asked_past_the_sites_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -79,11 +83,11 @@ def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_
         "os.umask(0o077)\nos.mkdir(sys.argv[1])\nos.chdir(sys.argv[1])\nos.rmdir(sys.argv[1])\n"
         "print(as_root(['sh', '-c', 'pwd; umask']).stdout)\n"
     )
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-P", "-c", script, str(tmp_path / "gone")], capture_output=True, text=True, timeout=60,
         check=False,
     )  # fmt: skip
-    assert done.stdout.split() == ["/", "0022"], done.stderr
+    assert result.stdout.split() == ["/", "0022"], result.stderr
 
 
 def test_a_cells_script_begins_as_it_is_written(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,8 +97,8 @@ def test_a_cells_script_begins_as_it_is_written(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setenv("BASH_ENV", str(tmp_path / "bashrc"))
     monkeypatch.setenv("CDPATH", "/")
     monkeypatch.chdir(tmp_path / "here")
-    done = run_on_host("cd tmp; pwd", name="here", lab="test-x", timeout=20)
-    assert done.stdout == f"{tmp_path}/here/tmp\n"
+    result = run_on_host("cd tmp; pwd", name="here", lab="test-x", timeout=20)
+    assert result.stdout == f"{tmp_path}/here/tmp\n"
 
 
 def test_a_kernel_keeps_what_is_the_persons_own(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -126,45 +130,49 @@ def test_libpq_gets_the_labs_settings_whatever_is_set(monkeypatch: pytest.Monkey
     for name in [name for name in HOSTILE if name.startswith("PG")]:
         monkeypatch.setenv(name, HOSTILE[name])
     conninfo = Postgres(load_topology("test-x"), lambda _: "secret").conninfo(["pg-1"])
-    used = {option.keyword.decode(): option.val for option in pq.Conninfo.get_defaults()}
-    used |= {option.keyword.decode(): option.val for option in pq.Conninfo.parse(conninfo.encode()) if option.val}
-    assert used["service"] is None
-    assert (used["sslmode"], used["gssencmode"], used["target_session_attrs"]) == (b"prefer", b"disable", b"any")
-    assert not used["options"] and not used["require_auth"] and used["host"] == b"pg-1"
+    defaults = {option.keyword.decode(): option.val for option in pq.Conninfo.get_defaults()}
+    defaults |= {option.keyword.decode(): option.val for option in pq.Conninfo.parse(conninfo.encode()) if option.val}
+    assert defaults["service"] is None
+    assert (defaults["sslmode"], defaults["gssencmode"], defaults["target_session_attrs"]) == (
+        b"prefer",
+        b"disable",
+        b"any",
+    )
+    assert not defaults["options"] and not defaults["require_auth"] and defaults["host"] == b"pg-1"
 
 
 def test_root_imports_nothing_from_the_directory_where_a_person_stands(tmp_path: Path) -> None:
-    theirs = tmp_path / "theirs"
-    (theirs / "labhelpers").mkdir(parents=True)
+    user_directory = tmp_path / "theirs"
+    (user_directory / "labhelpers").mkdir(parents=True)
     for file in ("labhelpers/__init__.py", "random.py", "json.py", "sitecustomize.py"):
-        (theirs / file).write_text(f"open({str(tmp_path / 'imported')!r}, 'w')\n")
+        (user_directory / file).write_text(f"open({str(tmp_path / 'imported')!r}, 'w')\n")
     script = (
         "import os\nfrom pathlib import Path\n"
         "from labhelpers.lifecycle.snapshots.disks import DiskError, call\n"
         "from labhelpers.common.paths import LabPaths\n"
-        f"os.chdir({str(theirs)!r})\nos.environ['PYTHONPATH'] = {str(theirs)!r}\n"
+        f"os.chdir({str(user_directory)!r})\nos.environ['PYTHONPATH'] = {str(user_directory)!r}\n"
         "try:\n    call(LabPaths('test-x'), 'no-such-verb', {})\nexcept DiskError: print('answered')\n"
     )
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-P", "-c", script], env={**os.environ, "WORKSHOP_STATE": str(tmp_path / "state")},
         capture_output=True, text=True, timeout=60, check=False,
     )  # fmt: skip
-    assert done.stdout == "answered\n", done.stderr
+    assert result.stdout == "answered\n", result.stderr
     assert not (tmp_path / "imported").exists()
 
 
 def test_nor_does_the_playbooks_own_python(tmp_path: Path) -> None:
     """``sudo ansible-playbook …/teardown.yml``, typed in a directory of somebody else's."""
     SETTINGS["python"].arrange(tmp_path, tmp_path / "here")
-    saves = tmp_path / "labs" / "test-x" / "saves"
-    saves.mkdir(parents=True)
+    snapshots_directory = tmp_path / "labs" / "test-x" / "saves"
+    snapshots_directory.mkdir(parents=True)
     (tmp_path / "locks").mkdir()
-    done = subprocess.run(
+    result = subprocess.run(
         [PLAYBOOK / "files" / "nodes.sh", "forget"], cwd=tmp_path / "here", capture_output=True, text=True, timeout=60,
         env={**os.environ, "LAB": "test-x", "STATE": str(tmp_path), "PYTHON": sys.executable}, check=False,
     )  # fmt: skip
-    assert done.returncode == 0, done.stderr
-    assert not saves.exists() and not (tmp_path / "imported").exists()
+    assert result.returncode == 0, result.stderr
+    assert not snapshots_directory.exists() and not (tmp_path / "imported").exists()
 
 
 def test_the_workshops_python_takes_no_module_of_a_persons_path(tmp_path: Path) -> None:
@@ -174,22 +182,22 @@ def test_the_workshops_python_takes_no_module_of_a_persons_path(tmp_path: Path) 
     first = script[: script.index("fail()")] + 'exec "$root/.venv/bin/python" -c "import click; print(click.Group)"\n'
     (tmp_path / "workshop").write_text(first)
     (tmp_path / ".venv").symlink_to(sys.prefix)
-    done = subprocess.run(
+    result = subprocess.run(
         ["sh", str(tmp_path / "workshop")], env={**os.environ, "PYTHONPATH": str(tmp_path)}, capture_output=True,
         text=True, timeout=60, check=False,
     )  # fmt: skip
-    assert "click.core.Group" in done.stdout, done.stderr
+    assert "click.core.Group" in result.stdout, result.stderr
 
 
 def test_ansible_lets_ssh_read_no_file_of_a_person_or_of_the_machine() -> None:
     """``ssh -v`` names each that it reads."""
     arguments = re.search(r"ansible_ssh_common_args: (.*)", INVENTORY.read_text())
     assert arguments
-    done = subprocess.run(
+    result = subprocess.run(
         ["ssh", "-v", "-G", *re.sub(r"{{.*?}}", "x", arguments[1]).split(), "pg-1"], capture_output=True, text=True,
         timeout=60, check=True,
     )  # fmt: skip
-    assert "Reading configuration data" not in done.stderr
+    assert "Reading configuration data" not in result.stderr
 
 
 def test_a_directory_of_the_same_name_would_be_imported_without_our_care(tmp_path: Path) -> None:
@@ -202,11 +210,11 @@ def test_a_directory_of_the_same_name_would_be_imported_without_our_care(tmp_pat
 
 
 def ssh_would_use(config: Path, node: str) -> dict[str, str]:
-    done = subprocess.run(
+    result = subprocess.run(
         ["ssh", "-G", "-F", str(config), node], capture_output=True, text=True,
         timeout=60, check=True,
     )  # fmt: skip
-    return dict(line.partition(" ")[::2] for line in done.stdout.splitlines())
+    return dict(line.partition(" ")[::2] for line in result.stdout.splitlines())
 
 
 def ours_followed_by(tmp_path: Path, theirs: str) -> Path:
@@ -219,47 +227,50 @@ def test_a_persons_host_star_after_the_labs_lines_changes_nothing(tmp_path: Path
     config = ours_followed_by(
         tmp_path, "Host *\n  Port 2222\n  ProxyJump 192.0.2.1\n  HostName 192.0.2.2\n  ControlPath /tmp/c\n"
     )
-    used = ssh_would_use(config, "pg-1")
-    assert used["port"] == "22" and used["hostname"] == load_topology("test-x").node("pg-1").address
+    defaults = ssh_would_use(config, "pg-1")
+    assert defaults["port"] == "22" and defaults["hostname"] == load_topology("test-x").node("pg-1").address
     assert (
-        used.get("proxyjump", "none") == used.get("proxycommand", "none") == used.get("controlpath", "none") == "none"
+        defaults.get("proxyjump", "none")
+        == defaults.get("proxycommand", "none")
+        == defaults.get("controlpath", "none")
+        == "none"
     )
     command = ssh_would_use(ours_followed_by(tmp_path, "Host *\n  ProxyCommand false\n"), "pg-1")
     assert command.get("proxycommand", "none") == "none"
 
 
 def test_the_terminals_ssh_reads_a_persons_file_for_other_hosts_only(tmp_path: Path) -> None:
-    ran = tmp_path / "ran"
-    theirs = tmp_path / "theirs"
-    theirs.write_text(f'Match exec "touch {ran}"\n  Port 2222\nMatch final all\n  ProxyCommand false\n')
+    marker = tmp_path / "ran"
+    user_directory = tmp_path / "theirs"
+    user_directory.write_text(f'Match exec "touch {marker}"\n  Port 2222\nMatch final all\n  ProxyCommand false\n')
     bashrc = terminal_files(LabPaths("test-x"), tmp_path / "jupyter")
     lab = ours_followed_by(tmp_path, "")
     for file in (bashrc, tmp_path / "jupyter/ssh_config"):
         # ssh takes ~ from the list of users, not from HOME, and the lab has no files here.
         text = file.read_text().replace(str(LabPaths("test-x").ssh_config), str(lab))
-        file.write_text(text.replace("~/.ssh/config", str(theirs)))
+        file.write_text(text.replace("~/.ssh/config", str(user_directory)))
 
     def port(*arguments: str) -> str:
         script = f'. {bashrc} >/dev/null 2>&1; ssh "$@" | grep "^port "'
-        done = subprocess.run(
+        result = subprocess.run(
             ["bash", "-c", script, "terminal", *arguments], capture_output=True, text=True, timeout=60, check=False
         )
-        return done.stdout.strip() or done.stderr
+        return result.stdout.strip() or result.stderr
 
     assert port("-G", "pg-1") == port("-G", "-v", "-l", "root", "root@pg-1") == "port 22"
-    assert not ran.exists()
+    assert not marker.exists()
     assert port("-G", "elsewhere", "pg-1") == "port 2222"
-    assert ran.exists()
+    assert marker.exists()
 
 
 def test_an_alias_of_ssh_does_not_spoil_the_terminals_start(tmp_path: Path) -> None:
     bashrc = terminal_files(LabPaths("test-x"), tmp_path / "jupyter")
     (tmp_path / ".bashrc").write_text("alias ssh='TERM=xterm ssh -X' scp='scp -C' workshop=false\n")
-    done = subprocess.run(
+    result = subprocess.run(
         ["bash", "--rcfile", str(bashrc), "-i", "-c", "type -t ssh scp workshop; echo $WORKSHOP_LAB"],
         env={**os.environ, "HOME": str(tmp_path)}, capture_output=True, text=True, timeout=60, check=False,
     )  # fmt: skip
-    assert done.stdout.split() == ["function", "function", "file", "test-x"], done.stderr
+    assert result.stdout.split() == ["function", "function", "file", "test-x"], result.stderr
 
 
 LOCALES: dict[str, dict[str, str]] = {
@@ -273,19 +284,19 @@ LOCALES: dict[str, dict[str, str]] = {
 @pytest.mark.parametrize("command", ["status", "doctor", "break", "snapshots", "nonsense"])
 def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
     environ = {**os.environ, "WORKSHOP_LANGUAGE": "fr", **LOCALES[locale]}
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "labhelpers.cli", command], cwd=ROOT, env=environ, capture_output=True, timeout=120,
         check=False,
     )  # fmt: skip
-    assert b"Traceback" not in done.stderr and b"UnicodeEncodeError" not in done.stdout + done.stderr
-    assert done.stdout + done.stderr
+    assert b"Traceback" not in result.stderr and b"UnicodeEncodeError" not in result.stdout + result.stderr
+    assert result.stdout + result.stderr
 
 
 def test_a_stream_that_knows_few_letters_gets_question_marks_and_no_error() -> None:
     script = "from labhelpers.cli.main import configure_output_encoding as f; f(); print('état → ✓')"
     environ = {**os.environ, "PYTHONIOENCODING": "latin-1"}
-    done = subprocess.run([sys.executable, "-c", script], env=environ, capture_output=True, timeout=60, check=True)
-    assert done.stdout == "état ? ?\n".encode("latin-1")
+    result = subprocess.run([sys.executable, "-c", script], env=environ, capture_output=True, timeout=60, check=True)
+    assert result.stdout == "état ? ?\n".encode("latin-1")
 
 
 def recording(*outcomes: AttemptOutcome) -> Recording:
@@ -297,8 +308,8 @@ def recording(*outcomes: AttemptOutcome) -> Recording:
 
 
 def test_a_recording_without_a_commit_says_so() -> None:
-    said = without_commit(recording("refused", "refused"))
-    assert said is not None and "read-only" in said
+    output = without_commit(recording("refused", "refused"))
+    assert output is not None and "read-only" in output
     assert without_commit(recording()) is not None
     assert without_commit(recording("refused", "acknowledged")) is None
     assert without_commit(Recording()) is None
@@ -325,10 +336,10 @@ def test_a_batch_runs_without_a_persons_ipython_profile(tmp_path: Path, monkeypa
 HAS_TO_SAY = {
     "subprocess.run": "env", "subprocess.Popen": "env", "httpx.Client": "trust_env", "httpx.AsyncClient": "trust_env",
 }  # fmt: skip
-"""What each such call is given, or by ``**as_child(…)``: otherwise it would go by what a person has set."""
+"""Arguments that each such call needs, directly or by ``**as_child(…)``, so as not to inherit the user's settings."""
 
 CLEAN_ALREADY = ("lifecycle/snapshots/disks", "lab/playbook")
-"""What root runs: it was started with a clean environment."""
+"""Code that root runs, which starts with a clean environment."""
 
 
 def calls_in(file: Path) -> Iterator[tuple[str, ast.Call]]:
@@ -340,8 +351,8 @@ def calls_in(file: Path) -> Iterator[tuple[str, ast.Call]]:
 def test_every_process_and_http_client_says_what_it_inherits() -> None:
     package = ROOT / "labhelpers"
     files = [file for file in package.rglob("*.py") if not str(file.relative_to(package)).startswith(CLEAN_ALREADY)]
-    found = [(file, call, name) for file in files for name, call in calls_in(file) if name in HAS_TO_SAY]
-    assert len(found) > 5
-    for file, call, name in found:
-        given = {keyword.arg or ast.unparse(keyword.value).partition("(")[0] for keyword in call.keywords}
-        assert given & {HAS_TO_SAY[name], "as_child"}, f"{file}:{call.lineno}"
+    calls = [(file, call, name) for file in files for name, call in calls_in(file) if name in HAS_TO_SAY]
+    assert len(calls) > 5
+    for file, call, name in calls:
+        keywords = {keyword.arg or ast.unparse(keyword.value).partition("(")[0] for keyword in call.keywords}
+        assert keywords & {HAS_TO_SAY[name], "as_child"}, f"{file}:{call.lineno}"

@@ -1,7 +1,7 @@
-"""A node's disk behaves like any other, however many saves lie below it: the same is done to both, and compared.
+"""A node's disk behaves like a plain directory on any number of snapshots: both get the same changes and are compared.
 
-The kernel mounts the layers here, as LXC's hook lets it. Between the rounds they are saved, merged, packed and unpacked
-by what does so for a lab.
+The kernel mounts the layers, as with LXC's hook. Between batches of changes, the lab's own code snapshots, merges,
+packs and unpacks them.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tests.support import disk_lab
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts")
 
 PERSON = 12345
-ROUNDS, STEPS = 8, 40
+BATCHES, STEPS = 8, 40
 
 
 class Disk:
@@ -55,28 +55,28 @@ class Disk:
         (layer := self.node.parent / f"layer-{len(list(self.node.parent.iterdir()))}").mkdir()
         return layer / "n"
 
-    def save(self) -> None:
+    def snapshot(self) -> None:
         self.hook("post-stop")
         self.layers.insert(0, self.upper.rename(self.new_layer()))
         self.mount()
 
     def merge(self) -> None:
-        self.save()
+        self.snapshot()
         self.hook("post-stop")
-        merge(self.layers, self.image, merged := self.new_layer())
-        self.layers = [merged]
+        merge(self.layers, self.image, merged_layer := self.new_layer())
+        self.layers = [merged_layer]
         self.mount()
 
     def pack_and_unpack(self) -> None:
-        self.save()
+        self.snapshot()
         self.hook("post-stop")
         for place, layer in enumerate(self.layers):
-            (unpacked := self.new_layer()).mkdir()
-            packed = subprocess.run(
+            (unpacked_layer := self.new_layer()).mkdir()
+            process = subprocess.run(
                 ["tar", *ATTRIBUTES, "--format=posix", "-cC", layer, "."], stdout=subprocess.PIPE, check=True
             )
-            subprocess.run(["tar", *ATTRIBUTES, "-xpC", unpacked], input=packed.stdout, check=True)
-            self.layers[place] = unpacked
+            subprocess.run(["tar", *ATTRIBUTES, "-xpC", unpacked_layer], input=process.stdout, check=True)
+            self.layers[place] = unpacked_layer
         self.mount()
 
 
@@ -112,35 +112,35 @@ def test_the_disk_of_an_earlier_generation_is_not_started_again(disk: Disk) -> N
 
 def seen(directory: Path) -> dict[str, object]:
     """Each file with what a program may ask for but times, and the first of its names."""
-    found: dict[str, object] = {}
+    entries: dict[str, object] = {}
     first_names: dict[int, str] = {}
     for path in sorted(directory.rglob("*")):
         about, name = path.lstat(), str(path.relative_to(directory))
         first = first_names.setdefault(about.st_ino, name)
         content = path.readlink() if path.is_symlink() else path.read_bytes() if path.is_file() else None
-        found[name] = stat.filemode(about.st_mode), about.st_uid, first, content
-    return found
+        entries[name] = stat.filemode(about.st_mode), about.st_uid, first, content
+    return entries
 
 
 def drawn(dice: random.Random, directory: Path) -> tuple[str, int]:
     """Something to do with what is there, and by whom."""
     below = [str(path.relative_to(directory)) for path in sorted(directory.glob("*/**/*"))]
-    one, other = dice.choice([*below, "person/a"]), dice.choice([*below, "root", "person"])
+    first, other = dice.choice([*below, "person/a"]), dice.choice([*below, "root", "person"])
     beside, timeout, near = (
-        f"{place}/{dice.choice('abcdefgh')}" for place in (Path(one).parent, one, Path(other).parent)
+        f"{place}/{dice.choice('abcdefgh')}" for place in (Path(first).parent, first, Path(other).parent)
     )
     step = dice.choice([
-        f"rename {one} {beside}", f"rename {one} {other}/x", f"rename {one} {near}", f"rename {one} {other}",
-        f"link {one} {other}/x", f"link {one} {near}", f"point {one} {near}", f"remove {one}", f"clear {one}",
-        f"make {timeout}", f"make {near}", f"write {one} {dice.random()}", f"write {timeout} {dice.random()}",
+        f"rename {first} {beside}", f"rename {first} {other}/x", f"rename {first} {near}", f"rename {first} {other}",
+        f"link {first} {other}/x", f"link {first} {near}", f"point {first} {near}", f"remove {first}", f"clear {first}",
+        f"make {timeout}", f"make {near}", f"write {first} {dice.random()}", f"write {timeout} {dice.random()}",
     ])  # fmt: skip
     # An ordinary user may clear a part of a directory; which part depends on its order.
     return step, 0 if step.startswith("clear") else dice.choice([0, PERSON])
 
 
 def write(file: str, text: str) -> None:
-    with Path(file).open("a") as opened:
-        opened.write(text)
+    with Path(file).open("a") as stream:
+        stream.write(text)
 
 
 def remove(name: str) -> None:
@@ -155,12 +155,12 @@ DOES: dict[str, Callable[..., object]] = {
 
 def do(step: str, directory: Path, user: int) -> int | None:
     """Do it in the directory as that user; returns the error's number, as a program gets it."""
-    what, one, *more = step.split()
+    operation, first, *more = step.split()
     with contextlib.chdir(directory):
         os.setegid(user)
         os.seteuid(user)
         try:
-            DOES[what](one, *more)
+            DOES[operation](first, *more)
         except OSError as error:
             return error.errno
         finally:
@@ -174,10 +174,10 @@ def test_whatever_is_done_to_directories_works_on_a_saved_disk(seed: int, tmp_pa
     dice = random.Random(seed)
     plain = tmp_path / "plain"
     subprocess.run(["cp", "-a", disk.image, plain], check=True)
-    for _ in range(ROUNDS):
+    for _ in range(BATCHES):
         for _ in range(STEPS):
             step, user = drawn(dice, plain)
             assert do(step, disk.root, user) == do(step, plain, user), (step, user)
         assert seen(disk.root) == seen(plain)
-        dice.choice([disk.save, disk.merge, disk.pack_and_unpack])()
+        dice.choice([disk.snapshot, disk.merge, disk.pack_and_unpack])()
         assert seen(disk.root) == seen(plain)

@@ -1,4 +1,4 @@
-"""Files on a node's disk, or in a stranger's save, can't reach this machine's files or block a command."""
+"""Files on a node's disk, or in an untrusted snapshot, can't reach this machine's files or block a command."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.support.disk_lab import NEW, NODES, OLD, disk, go, make_lab, run
 NODE = NODES[3]
 AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="whiteouts and trusted attributes are root's")
 SNAPSHOT: dict[str, Any] = {"name": "mine", "layers": ["aaaaaaaa"]}
-"""What a save orders."""
+"""The request for taking a snapshot."""
 
 
 @pytest.fixture
@@ -68,8 +68,8 @@ def test_the_key_of_this_machine_does_not_become_the_nodes(lab: Path, secret: Pa
     (upper / "etc").mkdir()
     (upper / "etc" / "ssh").symlink_to(secret)
     before = contents(lab / "keys" / "host")
-    status, _, said = go(lab, **SNAPSHOT)
-    assert status == 0, said
+    status, _, message = go(lab, **SNAPSHOT)
+    assert status == 0, message
     assert contents(lab / "keys" / "host") == before
     assert "AAAAHOST" in (lab / "keys" / "known_hosts").read_text()
 
@@ -78,9 +78,9 @@ def test_a_layer_whose_node_is_a_link_is_refused(lab: Path, secret: Path) -> Non
     layer = lab / "saves" / "layers" / "bbbbbbbb" / NODE
     layer.rename(lab / "elsewhere")
     layer.symlink_to(secret.parent.parent)
-    status, _, said = go(lab)
+    status, _, message = go(lab)
     assert status == 1
-    assert "bbbbbbbb" in said
+    assert "bbbbbbbb" in message
     assert is_untouched(lab)
 
 
@@ -91,8 +91,8 @@ def test_keys_that_are_let_in_are_not_read_through_a_link(lab: Path, secret: Pat
     ssh.rmdir()
     ssh.symlink_to(secret)
     assert go(lab)[0] == 0
-    written = (disk(lab, NODE, NEW) / "root" / ".ssh" / "authorized_keys").read_text()
-    assert written == "ssh-ed25519 AAAA lab\n"
+    authorized_keys = (disk(lab, NODE, NEW) / "root" / ".ssh" / "authorized_keys").read_text()
+    assert authorized_keys == "ssh-ed25519 AAAA lab\n"
 
 
 def test_a_look_at_the_nodes_reads_nothing_through_a_link(lab: Path, secret: Path) -> None:
@@ -159,25 +159,25 @@ def test_what_the_overlay_hides_is_not_shown(tmp_path: Path, hidden_by: str) -> 
 )  # fmt: skip
 def test_secrets_that_are_none_change_nothing(lab: Path, secrets: object) -> None:
     before = contents(lab / "current")
-    status, _, said = go(lab, secrets=secrets)
+    status, _, message = go(lab, secrets=secrets)
     assert status == 1
-    assert "'b'" in said
-    assert "Traceback" not in said
+    assert "'b'" in message
+    assert "Traceback" not in message
     assert contents(lab / "current") == before and not list(lab.parent.rglob("*.secret"))
 
 
 def test_a_layer_outside_the_lab_changes_nothing(lab: Path) -> None:
-    status, _, said = go(lab, layers=[f"../disks/{OLD}"])
+    status, _, message = go(lab, layers=[f"../disks/{OLD}"])
     assert status == 1
-    assert "Traceback" not in said
+    assert "Traceback" not in message
     assert is_untouched(lab)
 
 
-def test_an_emptied_public_key_is_nobodys_trouble(lab: Path) -> None:
+def test_an_emptied_public_key_is_no_problem(lab: Path) -> None:
     public = make_key(disk(lab, NODE) / HOST_KEY)
     (disk(lab, NODE) / f"{HOST_KEY}.pub").write_text("")
-    status, _, said = go(lab, **SNAPSHOT)
-    assert status == 0, said
+    status, _, message = go(lab, **SNAPSHOT)
+    assert status == 0, message
     assert f"{NODE},192.0.2.9 {public}\n" in (lab / "keys" / "known_hosts").read_text()
     assert (lab / "keys" / "host" / f"{NODE}.pub").read_text() == f"{public}\n"
 
@@ -187,10 +187,10 @@ def test_an_emptied_public_key_is_nobodys_trouble(lab: Path) -> None:
 def test_for_a_key_that_is_none_the_node_gets_the_labs(lab: Path, content: bytes, where: str) -> None:
     """Saved, or gone to: nobody could log in there otherwise."""
     key_in(lab / where.format(NODE), content)
-    status, _, said = go(lab, **(SNAPSHOT if OLD in where else {}))
-    assert status == 0, said
-    ours = lab / "keys" / "host" / NODE
-    assert (disk(lab, NODE, NEW) / HOST_KEY).read_bytes() == ours.read_bytes() != content
+    status, _, message = go(lab, **(SNAPSHOT if OLD in where else {}))
+    assert status == 0, message
+    host_keys = lab / "keys" / "host" / NODE
+    assert (disk(lab, NODE, NEW) / HOST_KEY).read_bytes() == host_keys.read_bytes() != content
     assert f"{NODE},192.0.2.9 ssh-ed25519 AAAAHOST\n" in (lab / "keys" / "known_hosts").read_text()
     assert not (disk(lab, NODES[0], NEW) / HOST_KEY).exists()
 
@@ -199,9 +199,9 @@ def test_for_a_key_that_is_none_the_node_gets_the_labs(lab: Path, content: bytes
 def test_a_file_that_the_lab_lacks_is_told_before_anything_changes(lab: Path, file: str) -> None:
     (lab / "saves" / "layers" / "bbbbbbbb" / NODE / "root" / ".ssh" / "authorized_keys").unlink()
     (lab / file).unlink()
-    status, _, said = go(lab)
+    status, _, message = go(lab)
     assert status == 1
-    assert file in said
+    assert file in message
     assert is_untouched(lab)
 
 
@@ -219,7 +219,7 @@ def bottomless(lab: Path) -> Iterator[None]:
         os.chdir("a")
     os.chdir("/")
     yield
-    subprocess.run(["rm", "-rf", str(lab)], check=True)  # pytest could not
+    subprocess.run(["rm", "-rf", str(lab)], check=True)  # pytest could not remove it
 
 
 def test_directories_to_any_depth_stop_no_command(lab: Path, bottomless: None) -> None:
@@ -229,6 +229,6 @@ def test_directories_to_any_depth_stop_no_command(lab: Path, bottomless: None) -
 
 
 def test_layers_that_can_not_be_merged_stay_as_they_are(lab: Path, bottomless: None) -> None:
-    status, _, said = go(lab, layers=["aaaaaaaa", "bbbbbbbb"], merge=True)
-    assert status == 0, said
+    status, _, message = go(lab, layers=["aaaaaaaa", "bbbbbbbb"], merge=True)
+    assert status == 0, message
     assert generations.below(lab) == (("aaaaaaaa", "bbbbbbbb"), "image")

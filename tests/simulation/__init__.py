@@ -1,1 +1,1 @@
-"""Patroni's own code on virtual time: does it still say what happened on the real lab?"""
+"""Tests that the simulator, Patroni's own code on virtual time, still reproduces the results of the real lab."""

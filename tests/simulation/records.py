@@ -1,4 +1,4 @@
-"""What happened on the real lab, to compare predictions with: ``trials.csv``, ``cuts.csv`` and ``times.csv``.
+"""Results from the real lab, to compare predictions with: ``trials.csv``, ``cuts.csv`` and ``times.csv``.
 
 ``BENCHMARKS.md`` says how and when they were measured.
 """
@@ -32,7 +32,7 @@ class Record:
     """One live run. ``kind``: the outcome, as :data:`labhelpers.simulation.trace.OutcomeKind` names it.
 
     ``seconds``: from the fault to the change. ``outage_seconds``: how long the ordinary client could not write; empty:
-    not measured, or until the end. ``etcd_leader``: which arbiter led; None: that was not noted.
+    not measured, or until the end. ``etcd_leader``: which etcd member led; None: that was not noted.
     """
 
     settings: str
@@ -47,26 +47,26 @@ class Record:
         return f"{self.settings} × {self.what}"
 
     @property
-    def is_cut(self) -> bool:
-        """Whether ``what`` has the sides of a cut; else it names incidents."""
+    def is_partition(self) -> bool:
+        """Whether ``what`` lists the sides of a network partition; otherwise it names incidents."""
         return self.settings not in SETTINGS
 
     @property
     def dynamic(self) -> dict[str, Any]:
         """Its dynamic configuration, as far as it differs from Debian's."""
-        if not self.is_cut:
+        if not self.is_partition:
             return {**_LEASE, "loop_wait": 5, "retry_timeout": 5, **SETTINGS[self.settings]}
         failsafe, replication = re.findall(r"failsafe (\w+), synchronous (\w+)", self.settings)[0]
         return {**_LEASE, "failsafe_mode": failsafe == "on", **_REPLICATION[replication]}
 
     @property
     def tags(self) -> dict[str, Any]:
-        """Those of each replica."""
+        """The tags of each replica."""
         return {"nofailover": True} if self.settings.startswith("nofailover") else {}
 
     def agrees_with(self, told: Prediction) -> bool:
-        """Whether each run has this outcome, and no commit was lost that was to be safe."""
-        alike = {one.mechanism for one in (told, *told.otherwise)} <= _MECHANISMS[self.kind]
+        """Return whether every run has this outcome and loses no commit that should be safe."""
+        alike = {candidate.mechanism for candidate in (told, *told.otherwise)} <= _MECHANISMS[self.kind]
         return alike and (told.loses or not self.lost)
 
 
@@ -93,7 +93,7 @@ def _number(text: str) -> float | None:
     return float(text) if text else None
 
 
-# What is simulated for a record
+# Simulation of a record
 
 _LEASE = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6}
 QUICK = {**DEBIANS.written, **_LEASE}
@@ -114,24 +114,26 @@ _REPLICATION: Mapping[str, Mapping[str, Any]] = {
 
 
 def predicted(record: Record, runs: int = RUNS) -> Prediction:
-    """What the lab predicts for the live run, with its settings."""
+    """Return the prediction for the live run, with that run's settings."""
     state = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config({**DEBIANS.written, **record.dynamic}))
-    members = tuple(one if one.is_leader else replace(one, tags=record.tags) for one in state.cluster.members)
+    members = tuple(
+        member if member.is_leader else replace(member, tags=record.tags) for member in state.cluster.members
+    )
     *present, fault = faults(record)
     question = replace(
         state, cluster=replace(state.cluster, members=members), present=tuple(present), etcd_leader=record.etcd_leader
     ).ask(fault)
     assert question is not None
-    told = answer(question.text, runs)
-    return replace(told, leaders=tuple(map(question.with_names, told.leaders)), old_leader=LEADER)
+    prediction = answer(question.text, runs)
+    return replace(prediction, leaders=tuple(map(question.with_names, prediction.leaders)), old_leader=LEADER)
 
 
 def faults(record: Record) -> list[Fault]:
-    """What happened, to the nodes that have the same part in a simulated run. Of two, one is a second before."""
-    if not record.is_cut:
+    """Return the faults for the nodes with the same roles in a simulated run. Two faults are a second apart."""
+    if not record.is_partition:
         names = record.what.split(" + ")
         return [_INCIDENTS[name](float(number - len(names) + 1)) for number, name in enumerate(names)]
-    return [_cut(record.what)]
+    return [_partition(record.what)]
 
 
 def _frozen(*nodes: str) -> Any:
@@ -152,13 +154,13 @@ _INCIDENTS: Mapping[str, Any] = {
 }  # fmt: skip
 
 
-def _cut(text: str) -> Fault:
+def _partition(text: str) -> Fault:
     """``leader,e1 | rest`` or ``leader → etcd``"""
     sides = [side.strip().split(",") for side in re.split(r"[|→]", text)]
     names = {
         "leader": (LEADER,), "replica": (STANDBY,), "replicas": (STANDBY, OTHER), "etcd": ETCD_MEMBERS,
         "clients": (CLIENT,),
     }  # fmt: skip
-    groups = [tuple(one for name in side for one in names.get(name, (name,)) if one != "rest") for side in sides]
+    groups = [tuple(node for name in side for node in names.get(name, (name,)) if node != "rest") for side in sides]
     rest = tuple(name for name in (*MEMBERS, *ETCD_MEMBERS) if not any(name in group for group in groups))
     return Fault("partition", groups=tuple(group or rest for group in groups), one_way="→" in text)

@@ -1,4 +1,4 @@
-"""Where predictions come from: the table, a process of their own, the background. All say the same."""
+"""The sources of predictions agree: the precomputed table, a separate process and the background."""
 
 from __future__ import annotations
 
@@ -32,44 +32,44 @@ from labhelpers.simulation.report.formatting import span_text
 from labhelpers.simulation.report.pool import SimulationJob
 from labhelpers.simulation.report.scenarios import scenario_named
 
-MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
+MEMBERS, ETCD_MEMBERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 FROZEN = Fault("freeze", ("pg-1",))
-AGAIN = "make the table again: python -m labhelpers.incidents.precompute"
+REGENERATE_HINT = "make the table again: python -m labhelpers.incidents.precompute"
 
 
 @pytest.mark.parametrize("every", [40, pytest.param(1, marks=pytest.mark.long)])
 def test_the_table_says_what_the_simulation_says(every: int) -> None:
-    table, asked = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
+    table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
     if table is None:
         pytest.skip("the table is that of the lock's Patroni, and no other uses it")
-    assert table.keys() == asked.keys(), AGAIN
-    for key in list(asked)[::every]:
-        assert decode(json.dumps(table[key]), Prediction) == answer(asked[key].text, RUNS), AGAIN
+    assert table.keys() == queries.keys(), REGENERATE_HINT
+    for key in list(queries)[::every]:
+        assert decode(json.dumps(table[key]), Prediction) == answer(queries[key].text, RUNS), REGENERATE_HINT
 
 
 def test_one_answer_serves_whoever_leads() -> None:
-    first = healthy(MEMBERS, ARBITERS).ask(FROZEN)
-    last = healthy(MEMBERS[::-1], ARBITERS).ask(Fault("freeze", ("pg-3",)))
+    first = healthy(MEMBERS, ETCD_MEMBERS).ask(FROZEN)
+    last = healthy(MEMBERS[::-1], ETCD_MEMBERS).ask(Fault("freeze", ("pg-3",)))
     assert first and last and first.text == last.text
     assert (set(predict(first).leaders), set(predict(last).leaders)) == ({"pg-2", "pg-3"}, {"pg-1", "pg-2"})
 
 
 def test_no_password_is_in_a_question() -> None:
-    written = {"postgresql": {"parameters": {"archive_command": "sesame"}, "pg_hba": ["ldapbindpasswd=sesame"]}}
-    question = healthy(MEMBERS, ARBITERS, Settings.from_config(written)).ask(FROZEN)
+    config = {"postgresql": {"parameters": {"archive_command": "sesame"}, "pg_hba": ["ldapbindpasswd=sesame"]}}
+    question = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config(config)).ask(FROZEN)
     assert question and "sesame" not in question.text
 
 
 def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
-    sound = healthy(MEMBERS, ARBITERS).ask(FROZEN)
+    sound = healthy(MEMBERS, ETCD_MEMBERS).ask(FROZEN)
     assert sound is not None
-    failed, after = (decode(each, Prediction) for each in simulated([(SimQuery("[", ()), 1), (sound, 1)]))
+    failed, after = (decode(result, Prediction) for result in simulated([(SimQuery("[", ()), 1), (sound, 1)]))
     assert failed.mechanism == "unknown" and "JSONDecodeError" in failed.sentence()
     assert after.mechanism == "failover"
 
 
 def test_in_the_background_an_estimate_comes_first() -> None:
-    question = healthy(MEMBERS, ARBITERS, Settings.from_config({"ttl": 47})).ask(FROZEN)
+    question = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config({"ttl": 47})).ask(FROZEN)
     foresight = BackgroundPredictor()
     assert foresight.so_far(question) is None
     foresight.want([question])
@@ -78,13 +78,13 @@ def test_in_the_background_an_estimate_comes_first() -> None:
 
 
 @pytest.mark.parametrize("name", ["primary-frozen", "postgres-hung", "dcs-lost"])
-def test_panel_break_and_rehearse_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
+def test_panel_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_path: Path) -> None:
     [card] = [card for card in panel_state(engine.lab_state()).cards if card.key == name]
-    broken = engine.inject(name).prediction
+    prediction = engine.inject(name).prediction
     file = tmp_path / "settings.yml"
     file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")
-    described = describe([str(file)], Wishes(etcd_has_two_names=True))
-    [effect] = SimulationJob(described, scenario_named(described, name), RUNS).run().effects
+    description = describe([str(file)], Wishes(etcd_has_two_names=True))
+    [effect] = SimulationJob(description, scenario_named(description, name), RUNS).run().effects
     span = effect.outage or effect.stops_after
-    assert predict(card.question) == broken
-    assert span and (span_text(span), set(effect.writers)) == (broken.interval, set(broken.leaders))
+    assert predict(card.question) == prediction
+    assert span and (span_text(span), set(effect.writers)) == (prediction.interval, set(prediction.leaders))

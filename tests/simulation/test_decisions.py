@@ -11,10 +11,10 @@ import pytest
 from labhelpers.simulation import Fault, InitialState, SimulatedCluster, predict
 
 QUICK = {"ttl": 20, "loop_wait": 6, "retry_timeout": 6}
-LEADER, ARBITERS = ("pg-1",), ("e1", "e2", "e3")
+LEADER, ETCD_MEMBERS = ("pg-1",), ("e1", "e2", "e3")
 RUNS = 8
 FROZEN = Fault("freeze", LEADER)
-DCS_LOST = Fault("freeze", ARBITERS)
+DCS_LOST = Fault("freeze", ETCD_MEMBERS)
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class Case:
     writers: set[str]
     seconds: tuple[float, float] | None = None
     third: dict[str, Any] | None = None
-    """What stands in the configuration of pg-3."""
+    """The settings in the configuration of pg-3."""
 
 
 MEMBERS = ("pg-1", "pg-2", "pg-3")
@@ -43,10 +43,10 @@ CASES = (
         "another", {"pg-2", "pg-3"}, (14, 26),
     ),
     Case(
-        # It answers as a replica: only after its PostgreSQL has stopped, which waits a minute for the silent one.
+        # It answers as a replica only after its PostgreSQL has stopped, which waits a minute for the silent node.
         "in quorum mode one of two replicas is enough, if the old leader still answers",
         QUICK | {"synchronous_mode": "quorum"},
-        [Fault("freeze", ("pg-3",), at=-5), Fault("partition", groups=(LEADER, ARBITERS))], "another", {"pg-2"},
+        [Fault("freeze", ("pg-3",), at=-5), Fault("partition", groups=(LEADER, ETCD_MEMBERS))], "another", {"pg-2"},
         (50, 75),
     ),
     Case(
@@ -63,16 +63,16 @@ CASES = (
     ),
     Case(
         "without the DCS, failsafe mode does not start PostgreSQL again", QUICK | {"failsafe_mode": True},
-        [Fault("freeze", ARBITERS, at=-20), Fault("crash-postgres", LEADER)], "nobody", set(),
+        [Fault("freeze", ETCD_MEMBERS, at=-20), Fault("crash-postgres", LEADER)], "nobody", set(),
     ),
 )  # fmt: skip
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.what)
 def test_decision(case: Case) -> None:
-    cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": case.third or {}}, ARBITERS, case.settings)
-    told = predict(cluster, case.faults, InitialState("pg-1"), RUNS)
-    assert told.shares == {case.kind: 1.0}
-    assert set(told.leaders) <= case.writers and bool(told.leaders) == bool(case.writers)
+    cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": case.third or {}}, ETCD_MEMBERS, case.settings)
+    prediction = predict(cluster, case.faults, InitialState("pg-1"), RUNS)
+    assert prediction.shares == {case.kind: 1.0}
+    assert set(prediction.leaders) <= case.writers and bool(prediction.leaders) == bool(case.writers)
     if case.seconds:
-        assert case.seconds[0] <= told.seconds[0] and told.seconds[-1] <= case.seconds[1]
+        assert case.seconds[0] <= prediction.seconds[0] and prediction.seconds[-1] <= case.seconds[1]

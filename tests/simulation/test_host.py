@@ -1,4 +1,4 @@
-"""A simulation leaves the process that runs it, and its machine, as they are."""
+"""A simulation has no side effects on its process or its machine."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ FROZEN = [Fault("freeze", ("pg-1",))]
 
 
 def printed_by(script: str) -> str:
-    """What a fresh Python prints."""
+    """Return the output of a new Python process."""
     return subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout
 
 
@@ -79,10 +79,10 @@ def test_a_configuration_that_names_files_scripts_and_devices_touches_none(tmp_p
 
 
 def test_the_environment_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    told = simulate(CLUSTER, FROZEN, InitialState("pg-1"))
+    trace = simulate(CLUSTER, FROZEN, InitialState("pg-1"))
     monkeypatch.setenv("PATRONI_NAME", "somebody-else")
     monkeypatch.setenv("PATRONI_ETCD3_HOSTS", "'10.0.0.1:2379'")
-    assert simulate(CLUSTER, FROZEN, InitialState("pg-1")) == told
+    assert simulate(CLUSTER, FROZEN, InitialState("pg-1")) == trace
 
 
 def test_two_threads_may_simulate_at_the_same_time() -> None:
@@ -92,22 +92,22 @@ def test_two_threads_may_simulate_at_the_same_time() -> None:
     assert list(together) == alone
 
 
-def test_a_story_is_plain_data() -> None:
+def test_a_trace_is_plain_data() -> None:
     """It goes through JSON to another process or page, and comes back the same."""
-    told = predict(CLUSTER, FROZEN, InitialState("pg-1"), runs=2)
-    assert msgspec.json.decode(msgspec.json.encode(told), type=SimulationSummary) == told
+    prediction = predict(CLUSTER, FROZEN, InitialState("pg-1"), runs=2)
+    assert msgspec.json.decode(msgspec.json.encode(prediction), type=SimulationSummary) == prediction
 
 
-def test_the_same_seed_tells_the_same_story_whatever_the_hash_seed() -> None:
+def test_the_same_seed_gives_the_same_trace_whatever_the_hash_seed() -> None:
     script = (
         "from labhelpers.simulation import *\n"
         "cluster = SimulatedCluster({'pg-1': {}, 'pg-2': {}, 'pg-3': {}}, settings={'synchronous_mode': 'quorum'})\n"
         "print(simulate(cluster, [Fault('freeze', ('pg-1',))], InitialState('pg-1'), 3))"
     )
-    told = {
+    outputs = {
         subprocess.run(
             [sys.executable, "-c", script], capture_output=True, check=True, env={**os.environ, "PYTHONHASHSEED": seed}
         ).stdout
         for seed in ("1", "2")
     }
-    assert len(told) == 1
+    assert len(outputs) == 1

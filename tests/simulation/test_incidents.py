@@ -1,4 +1,4 @@
-"""What is predicted for an incident follows from the lab's settings, tags, roles, lag and present faults."""
+"""An incident's prediction follows from the lab's settings, tags, roles, lag and active faults."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_without_a_replica_to_take_over_nobody_can_write(kind: str, engine: Engi
 
 def test_a_replica_that_crashed_takes_nothing_over(engine: Engine, driver: ScriptedDriver) -> None:
     leader, *replicas = HEALTHY.members
-    driver.cluster.seen = Cluster("17-main", (leader, *(replace(one, state="crashed") for one in replicas)))
+    driver.cluster.seen = Cluster("17-main", (leader, *(replace(member, state="crashed") for member in replicas)))
     assert predicted(engine, "primary-frozen").mechanism == "until-healed"
 
 
@@ -68,8 +68,8 @@ def test_with_failsafe_mode_a_patroni_that_systemd_has_started_again_stops_nothi
     engine: Engine, driver: ScriptedDriver
 ) -> None:
     driver.cluster.set_to, driver.nodes.answers["pg-3"] = Settings(failsafe=True), "always"
-    crashed = engine.inject("patroni-crash", ["pg-3"])
-    engine.journal.write(replace(crashed, since_monotonic=crashed.since_monotonic - 10))  # it needs the DCS to start
+    crash = engine.inject("patroni-crash", ["pg-3"])
+    engine.journal.write(replace(crash, since_monotonic=crash.since_monotonic - 10))  # it needs the DCS to start
     assert predicted(engine, "dcs-lost").mechanism == "none"
 
 
@@ -78,13 +78,15 @@ def test_commits_wait_for_a_synchronous_standby_that_falls_silent(
     kind: str, engine: Engine, driver: ScriptedDriver
 ) -> None:
     assert predicted(engine, kind).mechanism == "none"
-    members = tuple(replace(one, role="sync_standby") if one.name == "pg-3" else one for one in HEALTHY.members)
+    members = tuple(
+        replace(member, role="sync_standby") if member.name == "pg-3" else member for member in HEALTHY.members
+    )
     driver.cluster.seen, driver.cluster.set_to = Cluster("17-main", members), Settings(synchronous="on")
     assert predicted(engine, kind).mechanism == "standby"
     assert predicted(engine, "replica-lag").mechanism == "none"
 
 
-def test_what_was_foreseen_is_in_the_journal(engine: Engine) -> None:
+def test_the_prediction_is_in_the_journal(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
     assert entry.prediction is not None and entry.prediction.leaders == ("pg-2", "pg-3")
     assert engine.active()[0].prediction == entry.prediction
@@ -121,8 +123,8 @@ def test_who_needs_a_watchdog_and_has_none_is_not_promoted(engine: Engine, drive
 
 def test_a_quoted_ttl_counts(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.set_to = Settings.from_config({"ttl": "60"})
-    told = predicted(engine, "primary-frozen")
-    assert told.contains(57.8) and not told.contains(43)
+    prediction = predicted(engine, "primary-frozen")
+    assert prediction.contains(57.8) and not prediction.contains(43)
 
 
 def test_without_the_dcs_the_roles_are_those_before_its_loss(engine: Engine, driver: ScriptedDriver) -> None:

@@ -1,4 +1,4 @@
-"""Any cluster, in any state that a lab or a machine room can be in."""
+"""Simulations of arbitrary clusters, from any initial state that a lab or a production system can be in."""
 
 from __future__ import annotations
 
@@ -51,31 +51,33 @@ def test_names_are_a_persons_own() -> None:
 
 
 def test_an_etcd_node_may_be_a_member_s_machine() -> None:
-    shared = SimulatedCluster(MEMBERS, tuple(MEMBERS), QUICK)
-    assert told(Fault("power-cut", (LEADER,)), cluster=shared).shares == {"another": 1}
-    assert told(Fault("power-cut", (ONE, OTHER)), cluster=shared).shares == {"read-only": 1}
+    colocated_cluster = SimulatedCluster(MEMBERS, tuple(MEMBERS), QUICK)
+    assert told(Fault("power-cut", (LEADER,)), cluster=colocated_cluster).shares == {"another": 1}
+    assert told(Fault("power-cut", (ONE, OTHER)), cluster=colocated_cluster).shares == {"read-only": 1}
 
 
 def test_patroni_reads_the_settings_itself() -> None:
-    quoted = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"ttl": "20", "loop_wait": "6", "check_timeline": "on"})
+    quoted_cluster = SimulatedCluster(
+        MEMBERS, ETCD_MEMBERS, QUICK | {"ttl": "20", "loop_wait": "6", "check_timeline": "on"}
+    )
     assert (
-        simulate(quoted, [FROZEN], InitialState(LEADER)).outcome
+        simulate(quoted_cluster, [FROZEN], InitialState(LEADER)).outcome
         == simulate(CLUSTER, [FROZEN], InitialState(LEADER)).outcome
     )
 
 
 def test_a_watchdog_resets_a_leader_whose_patroni_hangs() -> None:
-    watched = {name: {"watchdog": {"mode": "required"}} for name in MEMBERS}
-    suspended = Fault("stop-patroni", (LEADER,))
-    assert told(suspended).shares == {"both": 1}
-    assert told(suspended, cluster=SimulatedCluster(watched, ETCD_MEMBERS, QUICK, frozenset(MEMBERS))).shares == {
-        "another": 1
-    }
+    watchdog_settings = {name: {"watchdog": {"mode": "required"}} for name in MEMBERS}
+    stop_fault = Fault("stop-patroni", (LEADER,))
+    assert told(stop_fault).shares == {"both": 1}
+    assert told(
+        stop_fault, cluster=SimulatedCluster(watchdog_settings, ETCD_MEMBERS, QUICK, frozenset(MEMBERS))
+    ).shares == {"another": 1}
     with pytest.raises(ImpossibleStateError, match="watchdog could not be activated"):
-        told(suspended, cluster=SimulatedCluster(watched, ETCD_MEMBERS, QUICK))
+        told(stop_fault, cluster=SimulatedCluster(watchdog_settings, ETCD_MEMBERS, QUICK))
 
 
-# What is already there
+# Initial conditions
 
 
 def test_a_lease_that_is_half_over_ends_sooner() -> None:
@@ -125,18 +127,18 @@ def test_a_replica_that_is_not_well_does_not_take_over(fault: Fault) -> None:
 
 @pytest.mark.parametrize(("until", "is_back"), [(40, True), (None, False)])
 def test_a_copy_lasts_as_long_as_its_fault(until: float | None, is_back: bool) -> None:
-    story = simulate(CLUSTER, [Fault("copy", (ONE,), at=-10, until=until)], InitialState(LEADER), watch_seconds=90)
-    back = [state.at for state in story.states if state.member == ONE and state.role == "replica"]
+    trace = simulate(CLUSTER, [Fault("copy", (ONE,), at=-10, until=until)], InitialState(LEADER), watch_seconds=90)
+    back = [state.at for state in trace.states if state.member == ONE and state.role == "replica"]
     assert bool(back) == is_back and all(at >= 40 for at in back)
 
 
 def test_a_replica_that_does_not_replay_may_be_chosen_and_then_nobody_writes() -> None:
     """Patroni compares what replicas have received."""
-    stories = [
+    traces = [
         simulate(CLUSTER, [Fault("pause-replay", (ONE,), at=-10), FROZEN], InitialState(LEADER), seed)
         for seed in range(8)
     ]
-    assert {(story.keys[-1].holder, story.outcome.kind) for story in stories} == {(ONE, "nobody"), (OTHER, "another")}
+    assert {(trace.keys[-1].holder, trace.outcome.kind) for trace in traces} == {(ONE, "nobody"), (OTHER, "another")}
 
 
 def test_a_slow_link_matters_where_much_is_written() -> None:
@@ -145,37 +147,37 @@ def test_a_slow_link_matters_where_much_is_written() -> None:
     assert told(slow, writes, FROZEN).shares == {"nobody": 1}
 
 
-# What is undone
+# Faults that are undone
 
 
 @pytest.mark.parametrize("kind", ["freeze", "power-cut", "shutdown", "hang-postgres", "stop-patroni", "crash-patroni"])
 def test_after_healing_one_leads_and_all_follow(kind: Any) -> None:
-    story = simulate(CLUSTER, [Fault(kind, (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
-    last = {state.member: state for state in story.states}
-    assert len(story.outcome.writers) == 1
+    trace = simulate(CLUSTER, [Fault(kind, (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
+    last = {state.member: state for state in trace.states}
+    assert len(trace.outcome.writers) == 1
     assert sorted(state.role or "" for state in last.values()) == ["primary", "replica", "replica"]
     assert len({state.timeline for state in last.values()}) == 1
 
 
 def test_who_has_diverged_and_can_not_be_rewound_stays_behind() -> None:
-    closed = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK, lets_members_in=False)
-    story = simulate(closed, [Fault("freeze", (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
-    assert {state.member: state.timeline for state in story.states} == {LEADER: 1, ONE: 2, OTHER: 2}
+    closed_cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK, lets_members_in=False)
+    trace = simulate(closed_cluster, [Fault("freeze", (LEADER,), until=60)], InitialState(LEADER), watch_seconds=150)
+    assert {state.member: state.timeline for state in trace.states} == {LEADER: 1, ONE: 2, OTHER: 2}
 
 
 def test_a_standby_whose_reports_still_arrive_may_be_waited_for_ten_seconds_longer() -> None:
     cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, {**QUICK, "synchronous_mode": True})
-    cut = Fault("partition", groups=((LEADER,), (ONE, OTHER)), one_way=True)
-    times = [simulate(cluster, [cut], InitialState(LEADER), seed).outcome.seconds or 0 for seed in range(6)]
+    partition = Fault("partition", groups=((LEADER,), (ONE, OTHER)), one_way=True)
+    times = [simulate(cluster, [partition], InitialState(LEADER), seed).outcome.seconds or 0 for seed in range(6)]
     assert {seconds // 10 * 10 for seconds in times} == {60, 70}
 
 
 def test_a_client_that_is_cut_off_changes_nothing_in_the_cluster() -> None:
-    story = simulate(CLUSTER, [Fault("partition", groups=((CLIENT,), (LEADER,)), until=30)], InitialState(LEADER))
-    assert story.outcome.kind == "resumed" and [key.holder for key in story.keys] == [LEADER]
+    trace = simulate(CLUSTER, [Fault("partition", groups=((CLIENT,), (LEADER,)), until=30)], InitialState(LEADER))
+    assert trace.outcome.kind == "resumed" and [key.holder for key in trace.keys] == [LEADER]
 
 
-# What can't be simulated
+# Unsupported cases
 
 
 def test_what_is_left_out_is_said() -> None:
@@ -198,5 +200,5 @@ def test_wrong_input_is_refused() -> None:
 
 def test_a_watchdog_does_not_start_a_machine_without_power() -> None:
     cluster = SimulatedCluster({"alone": {}}, watchdogs=frozenset({"alone"}))
-    story = simulate(cluster, [Fault("power-cut", ("alone",))], InitialState("alone"), watch_seconds=200)
-    assert story.outcome.kind == "nobody"
+    trace = simulate(cluster, [Fault("power-cut", ("alone",))], InitialState("alone"), watch_seconds=200)
+    assert trace.outcome.kind == "nobody"

@@ -1,4 +1,4 @@
-"""A new version of Patroni that no longer fits a stand-in is noticed, with the stand-in's name."""
+"""Detect a version of Patroni that no longer matches one of the simulator's stubs, and name the stub."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from labhelpers.simulation.engine.world import SimulationError
 
 def of_patroni(module: str, name: str) -> type:
     """The class in Patroni itself, not in the simulation's copy."""
-    found: type = getattr(import_module(f"patroni.{module}"), name)
-    return found
+    patroni_class: type = getattr(import_module(f"patroni.{module}"), name)
+    return patroni_class
 
 
 DERIVED = [
@@ -57,12 +57,12 @@ def test_a_part_that_is_gone_is_named() -> None:
         "del module.PatroniRequest\n"
         "import labhelpers.simulation.engine.member"
     )
-    ended = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
-    assert ended.stderr.strip().endswith("StubBrokenError: this Patroni has no request.PatroniRequest")
+    process = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+    assert process.stderr.strip().endswith("StubBrokenError: this Patroni has no request.PatroniRequest")
 
 
 def test_an_exception_that_patroni_survives_is_not_an_outcome(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Patroni logs it, and its next round goes on."""
+    """Patroni logs the error and continues with the next HA loop cycle."""
     monkeypatch.delattr(patroni_stubs._Settings, "check_recovery_conf")
     with pytest.raises(SimulationError, match="_Settings has no check_recovery_conf"):
         simulate(

@@ -1,4 +1,4 @@
-"""Predictions for what was tried on the real lab: the same outcomes, and most of the measured times."""
+"""Predictions match the experiments on the real lab: the same outcomes, and most of the measured times."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ INSIDE_SHARE = 0.95
 WIDEST_SECONDS = 7.0
 """The intervals of all records, on average: a wide one is always right, and says little."""
 INSIDE_SHARE_WHEN_BUSY = 0.75
-"""The trials and cuts were made on an overloaded machine, where the members could not log in at their leader."""
+"""The trials and partitions ran on an overloaded machine, where the members could not log in to their leader."""
 FEW_RUNS = 2
 RECORDS = [*read("trials"), *read("cuts")]
 
@@ -21,16 +21,24 @@ Compared = Sequence[tuple[Record, Prediction]]
 
 
 def wrong(compared: Compared) -> list[str]:
-    return [f"{record}: {record.kind}, not {told}" for record, told in compared if not record.agrees_with(told)]
+    return [
+        f"{record}: {record.kind}, not {prediction}"
+        for record, prediction in compared
+        if not record.agrees_with(prediction)
+    ]
 
 
 def share_and_width(compared: Compared) -> tuple[float, float]:
     """The share of the measured times that are inside their intervals, and the mean width of these in seconds."""
-    timed = [(record, record.seconds, told) for record, told in compared if record.seconds]
-    outside = [f"{record}: {at} s, not {told.interval}" for record, at, told in timed if not told.contains(at)]
-    width = sum(told.high_seconds - told.low_seconds for *_, told in timed) / len(timed)
-    print(f"{len(timed) - len(outside)} of {len(timed)} times inside, mean width {width:.2f} s", *outside, sep="\n")
-    return 1 - len(outside) / len(timed), width
+    timings = [(record, record.seconds, prediction) for record, prediction in compared if record.seconds]
+    outside = [
+        f"{record}: {at} s, not {prediction.interval}"
+        for record, at, prediction in timings
+        if not prediction.contains(at)
+    ]
+    width = sum(prediction.high_seconds - prediction.low_seconds for *_, prediction in timings) / len(timings)
+    print(f"{len(timings) - len(outside)} of {len(timings)} times inside, mean width {width:.2f} s", *outside, sep="\n")
+    return 1 - len(outside) / len(timings), width
 
 
 def test_all_come_out_as_on_the_lab() -> None:
@@ -39,9 +47,9 @@ def test_all_come_out_as_on_the_lab() -> None:
 
 @pytest.mark.long
 def test_the_measured_times_are_inside_their_intervals() -> None:
-    compared = [(record, predicted(record)) for record in read("times")]
-    share, width = share_and_width(compared)
-    assert wrong(compared) == []
+    comparisons = [(record, predicted(record)) for record in read("times")]
+    share, width = share_and_width(comparisons)
+    assert wrong(comparisons) == []
     assert share >= INSIDE_SHARE
     assert width <= WIDEST_SECONDS
 

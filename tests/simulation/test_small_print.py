@@ -1,5 +1,4 @@
-"""Chapter 15's faults, one after the other: each is possible where the one before left the lab, and its prediction is
-what the chapter says."""
+"""Chapter 15's faults in sequence: each can follow the previous one, and its prediction matches the chapter."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ def follows(node: str, role: str = "replica") -> Member:
     return Member(node, role, "streaming", 3, lag_bytes=0)
 
 
-NAMED = Cluster("17-main", (LEADER, follows("pg-2"), follows("pg-3", "sync_standby")))
+NAMED_STANDBY_CLUSTER = Cluster("17-main", (LEADER, follows("pg-2"), follows("pg-3", "sync_standby")))
 ANY = Cluster("17-main", (LEADER, follows("pg-2", "quorum_standby"), follows("pg-3", "quorum_standby")))
 ALONE = Cluster("17-main", (LEADER,))
 
@@ -26,9 +25,12 @@ def test_a_frozen_standby_is_waited_for_by_name_and_not_in_a_quorum(engine: Engi
         engine.undo(entry.id)
         return entry.prediction
 
-    driver.cluster.seen, driver.cluster.set_to = NAMED, Settings(synchronous="on")
-    named = frozen()
-    assert named is not None and (named.mechanism, named.leaders) == ("standby", ("pg-1",))
+    driver.cluster.seen, driver.cluster.set_to = NAMED_STANDBY_CLUSTER, Settings(synchronous="on")
+    named_prediction = frozen()
+    assert named_prediction is not None and (named_prediction.mechanism, named_prediction.leaders) == (
+        "standby",
+        ("pg-1",),
+    )
     driver.cluster.seen, driver.cluster.set_to = ANY, Settings(synchronous="quorum")
     quorum = frozen()
     assert quorum is not None and (quorum.mechanism, quorum.leaders) == ("none", ("pg-1",))
@@ -37,11 +39,11 @@ def test_a_frozen_standby_is_waited_for_by_name_and_not_in_a_quorum(engine: Engi
 def test_without_standbys_strict_mode_waits_and_then_nobody_follows_the_leader(
     engine: Engine, driver: ScriptedDriver
 ) -> None:
-    driver.cluster.seen, driver.cluster.set_to = NAMED, Settings(synchronous="on", strict=True)
+    driver.cluster.seen, driver.cluster.set_to = NAMED_STANDBY_CLUSTER, Settings(synchronous="on", strict=True)
     engine.inject("replica-power-cut", ["pg-3"])
     power_of_other = engine.inject("replica-power-cut", ["pg-2"])
-    both = power_of_other.prediction
-    assert both is not None and (both.mechanism, both.leaders) == ("until-healed", ("pg-1",))
+    prediction = power_of_other.prediction
+    assert prediction is not None and (prediction.mechanism, prediction.leaders) == ("until-healed", ("pg-1",))
 
     driver.cluster.seen, driver.cluster.set_to = ALONE, Settings(synchronous="on")
     leader_too = engine.inject("primary-frozen").prediction

@@ -1,4 +1,4 @@
-"""What surprises people who know Patroni: each was found by simulation, and has its place in Patroni's source."""
+"""Surprising behaviour of Patroni: each case was found by simulation and traced to Patroni's source."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ def test_a_leader_that_slept_may_take_the_free_key_back_and_lose_commits(mode: b
         Fault("power-cut", (STANDBY, OTHER), at=60),
     ]
     cluster = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"synchronous_mode": mode})
-    stories = [simulate(cluster, faults, InitialState(LEADER), seed) for seed in range(16)]
-    lost = [story for story in stories if story.outcome.writers == (LEADER,) and story.outcome.lost]
-    assert 0 < len(lost) < len(stories)
+    traces = [simulate(cluster, faults, InitialState(LEADER), seed) for seed in range(16)]
+    lossy_traces = [trace for trace in traces if trace.outcome.writers == (LEADER,) and trace.outcome.lost]
+    assert 0 < len(lossy_traces) < len(traces)
 
 
 @pytest.mark.parametrize(
@@ -38,10 +38,10 @@ def test_nobody_leads_if_the_leader_follows_a_replica_too_soon(mode: bool | str,
     """Until the lost replica's lease has ended, its vote is needed. In quorum mode this is so for each replica."""
     situation = InitialState(LEADER, synchronous=(STANDBY,) if mode is True else ())
     faults = [Fault("power-cut", (gone,), at=-10), Fault("freeze", (LEADER,))]
-    told = predict(
+    prediction = predict(
         SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK | {"synchronous_mode": mode}), faults, situation, runs=6
     )
-    assert told.shares == {kind: 1.0}
+    assert prediction.shares == {kind: 1.0}
 
 
 def test_somebody_leads_if_the_lost_replica_has_been_given_up() -> None:
@@ -52,12 +52,12 @@ def test_somebody_leads_if_the_lost_replica_has_been_given_up() -> None:
 
 def test_a_patroni_that_starts_while_etcd_has_no_quorum_ends_and_stays_away() -> None:
     faults = [Fault("freeze", ETCD_MEMBERS[1:], until=90), Fault("power-cut", (OTHER,), at=5, until=10)]
-    story = simulate(SimulatedCluster(MEMBERS, ETCD_MEMBERS), faults, InitialState(LEADER), watch_seconds=150)
-    assert "EtcdConnectionFailed" in [line.text for line in story.lines if line.member == OTHER][-1]
-    assert story.outcome.writers and OTHER not in story.could_lead
+    trace = simulate(SimulatedCluster(MEMBERS, ETCD_MEMBERS), faults, InitialState(LEADER), watch_seconds=150)
+    assert "EtcdConnectionFailed" in [line.text for line in trace.lines if line.member == OTHER][-1]
+    assert trace.outcome.writers and OTHER not in trace.could_lead
 
 
-def test_drawn_stories_never_fail_for_a_reason_of_ours() -> None:
+def test_random_traces_never_fail_for_a_reason_of_ours() -> None:
     assert [seed for seed in range(100) if OURS in broken(drawn(seed))] == []
 
 

@@ -1,4 +1,4 @@
-"""What a chapter shows of a simulated run."""
+"""The trace of a simulated run, as a chapter displays it."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.recording import experiment
 from labhelpers.simulation import Fault
 
-MEMBERS, ARBITERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
+MEMBERS, ETCD_MEMBERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 FAILSAFE = replace(DEBIANS, timing=Timing(20, 6, 6), failsafe=True)
 
 
-def test_a_round_that_repeats_itself_is_told_once(capsys: pytest.CaptureFixture[str]) -> None:
-    """A leader in failsafe mode logs four lines in each round, for as long as the simulation goes on."""
-    question = healthy(MEMBERS, ARBITERS, FAILSAFE).ask(Fault("partition", groups=(("pg-1",), ARBITERS)))
+def test_a_repeated_ha_loop_cycle_is_shown_once(capsys: pytest.CaptureFixture[str]) -> None:
+    """A leader in failsafe mode logs four lines in each HA loop cycle, until the simulation ends."""
+    question = healthy(MEMBERS, ETCD_MEMBERS, FAILSAFE).ask(Fault("partition", groups=(("pg-1",), ETCD_MEMBERS)))
     experiment.explain(Mock(question=lambda: question))
-    printed = capsys.readouterr().out
-    assert printed.count("Error communicating with DCS") == 1
-    assert printed.count("failsafe: Accepted") == 2
-    assert printed.count("continue to run as a leader") == 1
+    output = capsys.readouterr().out
+    assert output.count("Error communicating with DCS") == 1
+    assert output.count("failsafe: Accepted") == 2
+    assert output.count("continue to run as a leader") == 1

@@ -1,4 +1,4 @@
-"""The reading edition of the whole course, made of notebooks that were not executed: no page leads nowhere."""
+"""The reading edition of the whole course, built from unexecuted notebooks, has no broken links."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def test_pages_of_the_whole_course_lead_somewhere(tmp_path: Path) -> None:
         if cell.cell_type == "code":
             cell.execution_count = 1
     nbformat.write(notebook, tmp_path / "01_principles.ipynb")
-    made = build_book([tmp_path], tmp_path / "book")
-    [english] = [one for one in made.editions if (one.chapter.number, one.language) == ("01", "en")]
+    book = build_book([tmp_path], tmp_path / "book")
+    [english] = [edition for edition in book.editions if (edition.chapter.number, edition.language) == ("01", "en")]
     assert english.state == "executed"
-    assert broken(made.directory) == []
+    assert broken(book.directory) == []

@@ -20,8 +20,8 @@ MADE_BY_READER = ("notebooks/mine", "NN")
 @pytest.mark.parametrize("document", DOCUMENTS)
 def test_every_path_and_module_that_a_document_names_is_there(document: str) -> None:
     text = (ROOT / document).read_text(encoding="utf-8")
-    named = [(path, ROOT / path) for path in PATH.findall(text)]
-    named += [(link, (ROOT / document).parent / link) for link in LINK.findall(text) if not link.startswith("#")]
-    missing = [name for name, path in named if not path.exists() and not any(part in name for part in MADE_BY_READER)]
+    paths = [(path, ROOT / path) for path in PATH.findall(text)]
+    paths += [(link, (ROOT / document).parent / link) for link in LINK.findall(text) if not link.startswith("#")]
+    missing = [name for name, path in paths if not path.exists() and not any(part in name for part in MADE_BY_READER)]
     assert missing == []
     assert [module for module in sorted(set(MODULE.findall(text))) if find_spec(module) is None] == []

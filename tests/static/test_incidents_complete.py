@@ -8,5 +8,5 @@ from tests.live import test_incidents
 
 def test_every_incident_is_tried_on_real_nodes() -> None:
     marks = [mark for test in vars(test_incidents).values() for mark in getattr(test, "pytestmark", [])]
-    tried = {kind for mark in marks if mark.args[:1] == ("kind",) for kind in mark.args[1]}
-    assert tried == set(CATALOGUE)
+    tested_kinds = {kind for mark in marks if mark.args[:1] == ("kind",) for kind in mark.args[1]}
+    assert tested_kinds == set(CATALOGUE)

@@ -1,4 +1,4 @@
-"""The linter, the formatter and the type checker have nothing to say."""
+"""The linter, the formatter and the type checker report no problems."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.mark.parametrize("tool", ["ruff check", "ruff format --check", "mypy"])
 def test_the_house_is_in_order(tool: str) -> None:
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", *tool.split()], cwd=ROOT, capture_output=True, text=True, timeout=600, check=False
     )
-    assert done.returncode == 0, f"{tool}\n{done.stdout}{done.stderr}"
+    assert result.returncode == 0, f"{tool}\n{result.stdout}{result.stderr}"

@@ -1,4 +1,4 @@
-"""The lock: every dependency, pinned and hashed, for each Python of the project."""
+"""The lock file pins and hashes every dependency, for each supported Python version."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ SOURCES = ("python-etcd", "ydiff")
 
 def locked(lock: str = LOCK) -> dict[NormalizedName, tuple[str, list[str]]]:
     """Each package of the lock with its version and hashes."""
-    found = {}
+    packages = {}
     for entry in re.split(r"\n(?=\S)", lock.strip()):
         match = re.match(r"([A-Za-z0-9._-]+)(?:\[[^]]*\])?==([^\s;\\]+)", entry)
         assert match, entry[:80]
-        found[canonicalize_name(match[1])] = (match[2], re.findall(r"--hash=sha256:[0-9a-f]{64}", entry))
-    return found
+        packages[canonicalize_name(match[1])] = (match[2], re.findall(r"--hash=sha256:[0-9a-f]{64}", entry))
+    return packages
 
 
 def test_lock_pins_every_dependency_with_hashes() -> None:
@@ -47,12 +47,16 @@ def test_lock_pins_every_dependency_with_hashes() -> None:
 
 
 def test_container_image_has_the_same_packages_but_those_for_tests() -> None:
-    packages, ours = locked((ROOT / "container" / "requirements.lock").read_text(encoding="utf-8")), locked()
-    assert packages == {name: entry for name, entry in ours.items() if name in packages}
+    packages, own_packages = locked((ROOT / "container" / "requirements.lock").read_text(encoding="utf-8")), locked()
+    assert packages == {name: entry for name, entry in own_packages.items() if name in packages}
     project = PYPROJECT["project"]
-    needed = {canonicalize_name(Requirement(item).name) for item in project["dependencies"]}
+    dependencies = {canonicalize_name(Requirement(item).name) for item in project["dependencies"]}
     only_for_tests = {"hypothesis", "mypy", "playwright", "ruff"}
-    assert needed <= packages.keys() and not only_for_tests & packages.keys() and only_for_tests < ours.keys()
+    assert (
+        dependencies <= packages.keys()
+        and not only_for_tests & packages.keys()
+        and only_for_tests < own_packages.keys()
+    )
 
 
 def test_simulator_lock_is_a_small_part_of_the_lock() -> None:
@@ -76,16 +80,16 @@ def test_lock_names_no_host(lock: str) -> None:
 def locked_for(python: str) -> dict[NormalizedName, str]:
     """Each package that the lock has for that Python, by its whole entry: version and hashes, without the marker."""
     environment = {"python_version": python, "python_full_version": f"{python}.5"}
-    found = {}
+    versions = {}
     for entry in re.split(r"\n(?=\S)", LOCK.strip()):
         line, _, hashes = entry.partition("\\\n")
         requirement = Requirement(line.strip())
         if requirement.marker is None or requirement.marker.evaluate(environment):
             name = canonicalize_name(requirement.name)
-            assert name not in found, f"{name} is there twice for Python {python}"
+            assert name not in versions, f"{name} is there twice for Python {python}"
             requirement.marker = None
-            found[name] = f"{requirement} \\\n{hashes}"
-    return found
+            versions[name] = f"{requirement} \\\n{hashes}"
+    return versions
 
 
 @pytest.mark.parametrize("python", PYTHONS)
@@ -101,8 +105,8 @@ def test_lock_has_every_dependency_for_each_python_of_the_project(python: str) -
 
 
 def test_project_allows_no_other_python_than_the_lock_is_made_for() -> None:
-    allowed = SpecifierSet(PYPROJECT["project"]["requires-python"])
-    assert [f"3.{minor}" for minor in range(8, 20) if f"3.{minor}.5" in allowed] == list(PYTHONS)
+    python_versions = SpecifierSet(PYPROJECT["project"]["requires-python"])
+    assert [f"3.{minor}" for minor in range(8, 20) if f"3.{minor}.5" in python_versions] == list(PYTHONS)
 
 
 @pytest.mark.parametrize("python", PYTHONS)
@@ -118,13 +122,13 @@ def test_lock_can_be_installed_without_a_compiler(python: str, tmp_path: Path) -
     entries = tmp_path / "requirements.txt"
     wheels = [entry for name, entry in locked_for(python).items() if name not in SOURCES]
     entries.write_text("\n".join(wheels) + "\n", encoding="utf-8")
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "pip", "install", "--dry-run", "--quiet", "--ignore-installed", "--no-deps",
          "--require-hashes", "--only-binary=:all:", "--python-version", python, "--target", str(tmp_path / "site"),
          "-r", str(entries)],
         capture_output=True, text=True, check=False,
     )  # fmt: skip
-    assert done.returncode == 0, done.stderr
+    assert result.returncode == 0, result.stderr
 
 
 @pytest.mark.slow
@@ -135,11 +139,11 @@ def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_pa
     entries.write_text("\n".join(packages[canonicalize_name(name)] for name in (*SOURCES, "setuptools")) + "\n")
     download = ["-m", "pip", "download", "--quiet", "--no-deps", "--dest", str(tmp_path / "disk")]
     install = ["-m", "labhelpers.lifecycle.site_pip", "install", "--no-deps", "--target", str(tmp_path / "site")]
-    there = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path / "disk"), "PIP_CONFIG_FILE": os.devnull}
-    for argv, settings in ((download, {}), (install, {**there, "HOME": str(tmp_path)})):
-        done = subprocess.run(
+    offline_variables = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path / "disk"), "PIP_CONFIG_FILE": os.devnull}
+    for argv, settings in ((download, {}), (install, {**offline_variables, "HOME": str(tmp_path)})):
+        result = subprocess.run(
             [sys.executable, *argv, "--require-hashes", "-r", str(entries)],
             cwd=ROOT, env={**os.environ, **settings}, capture_output=True, text=True, check=False,
         )  # fmt: skip
-        assert done.returncode == 0, done.stderr
+        assert result.returncode == 0, result.stderr
     assert {"etcd", "ydiff.py"} <= {path.name for path in (tmp_path / "site").iterdir()}

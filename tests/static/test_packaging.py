@@ -1,4 +1,4 @@
-"""What is installed: the same dependencies wherever they are named, and all the data."""
+"""Packaging: all lists of dependencies agree, and all data files are installed."""
 
 from __future__ import annotations
 
@@ -29,26 +29,26 @@ def named_in_pyproject() -> set[str]:
 
 
 def test_environment_yml_and_pyproject_name_the_same_dependencies() -> None:
-    listed = yaml.safe_load((ROOT / "environment.yml").read_text(encoding="utf-8"))["dependencies"]
-    conda = [item for item in listed if isinstance(item, str)]
-    pip = [item for group in listed if isinstance(group, dict) for item in group["pip"]]
+    dependencies = yaml.safe_load((ROOT / "environment.yml").read_text(encoding="utf-8"))["dependencies"]
+    conda = [item for item in dependencies if isinstance(item, str)]
+    pip = [item for group in dependencies if isinstance(group, dict) for item in group["pip"]]
     python = next(item for item in conda if item.startswith("python>") or item.startswith("python="))
     assert python.removeprefix("python") == PYPROJECT["project"]["requires-python"]
-    named = {str(Requirement(item)) for item in [*conda, *pip] if item not in (python, "pip")}
-    assert named == named_in_pyproject()
+    requirements = {str(Requirement(item)) for item in [*conda, *pip] if item not in (python, "pip")}
+    assert requirements == named_in_pyproject()
 
 
 @pytest.mark.slow
 def test_conda_finds_the_packages_of_environment_yml() -> None:
-    """Those that its pip part names come from elsewhere."""
+    """The packages in its pip section do not come from conda."""
     conda = next(filter(None, map(shutil.which, ("micromamba", "mamba", "conda"))), None)
     if conda is None:
         pytest.skip("neither conda, mamba nor micromamba is on this machine")
-    done = subprocess.run(
+    result = subprocess.run(
         [conda, "env", "create", "--dry-run", "--name", "workshop-dry-run", "--file", "environment.yml"],
         cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
     )  # fmt: skip
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 def test_packages_of_the_users_list_are_dependencies_and_used() -> None:

@@ -1,4 +1,4 @@
-"""Every check is tried with a wrong state, or stands in a list with the reason why it is not."""
+"""Every check is tested against a wrong state, or is listed as exempt with a reason."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from tests.wrong_states import challenge_cases
 from tests.wrong_states.catalogue import CASES, WITHOUT_A_CASE
 
 CHECKS = {check.name for chapter in [*chapters(), "start"] for check in checks_of(chapter)}
-TRIED = {case.check for case in CASES if not case.is_right}
+TESTED_CHECKS = {case.check for case in CASES if not case.is_right}
 
 
 def test_every_check_has_a_wrong_state_or_a_reason() -> None:
-    assert set(WITHOUT_A_CASE) == CHECKS - TRIED
+    assert set(WITHOUT_A_CASE) == CHECKS - TESTED_CHECKS
 
 
 def test_cases_name_checks_that_there_are() -> None:
@@ -24,7 +24,7 @@ def test_each_case_has_its_own_name() -> None:
 
 
 def test_every_chapter_with_a_wrong_state_has_one_that_is_not_long() -> None:
-    assert {case.check.split(".")[0] for case in CASES if case.fast} == {check.split(".")[0] for check in TRIED}
+    assert {case.check.split(".")[0] for case in CASES if case.fast} == {check.split(".")[0] for check in TESTED_CHECKS}
 
 
 def test_every_challenge_has_a_case() -> None:

@@ -1,3 +1,3 @@
-"""What several parts of the tests use. A part imports nothing from another."""
+"""Helpers shared by the test directories, which never import from each other."""
 
 from __future__ import annotations

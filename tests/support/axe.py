@@ -16,10 +16,10 @@ def serious_findings(page: Page, selector: str | None = None) -> list[str]:
     """
     if selector is not None:
         assert page.locator(selector).count(), f"nothing matches {selector}"
-    found = Axe().run(page, context=selector).response["violations"]
+    violations = Axe().run(page, context=selector).response["violations"]
     return [
         f"{finding['id']}: {', '.join(map(str, element['target']))}: {element['failureSummary']}"
-        for finding in found
+        for finding in violations
         if finding["impact"] in SERIOUS
         for element in finding["nodes"]
     ]

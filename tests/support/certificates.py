@@ -24,11 +24,11 @@ class Certificate:
 
 
 def self_signed(*, days: int = 1) -> Certificate:
-    """One that is its own authority. It began ten days ago; with negative ``days`` it has expired."""
+    """Create a self-signed certificate, valid since ten days ago. With negative ``days`` it has expired."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "a node")])
     now = datetime.now(UTC)
-    made = (
+    signed_certificate = (
         x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
         .not_valid_before(now - timedelta(days=10))
         .not_valid_after(now + timedelta(days=days))
@@ -51,7 +51,7 @@ def self_signed(*, days: int = 1) -> Certificate:
         .sign(key, hashes.SHA256())
     )
     return Certificate(
-        made.public_bytes(serialization.Encoding.PEM).decode(),
+        signed_certificate.public_bytes(serialization.Encoding.PEM).decode(),
         key.private_bytes(
             serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         ).decode(),

@@ -97,9 +97,9 @@ def replica_of(lab: Lab) -> str:
 
 
 def ensure_app(lab: Lab) -> None:
-    """What chapter 04 makes for clients: the role, its database and their entry in pg_hba.
+    """Create the client role, database and pg_hba entry of chapter 04.
 
-    A replica replays the role, and its Patroni takes the entry at its own next loop: after the leader.
+    Replicas get them later than the leader: the role by replay, the entry in their next HA loop cycle.
     """
     leader = lab.patroni.wait_for_leader(timeout=60)
     network = f"{lab.topology.network}.0/24"
@@ -110,8 +110,8 @@ def ensure_app(lab: Lab) -> None:
     ]  # fmt: skip
     if lab.patroni.config().get("postgresql", {}).get("pg_hba", [])[: len(entries)] != entries:  # more may follow
         lab.patroni.patch_config({"postgresql": {"pg_hba": entries}})
-    there = lab.nodes[leader].run("psql -Atc \"select 1 from pg_roles where rolname = 'app'\"", user="postgres")
-    if not there.stdout.strip():
+    role_query = lab.nodes[leader].run("psql -Atc \"select 1 from pg_roles where rolname = 'app'\"", user="postgres")
+    if not role_query.stdout.strip():
         password = lab.secret("app")
         sql = f"create role app login password '{password}'; grant pg_monitor to app"
         lab.nodes[leader].run(f'psql -qc "{sql}" && createdb -O app app', user="postgres")
@@ -120,7 +120,7 @@ def ensure_app(lab: Lab) -> None:
 
 
 def _ensure_rewind(lab: Lab) -> None:
-    """What chapter 07 makes for pg_rewind: the role, its entry in pg_hba, and its password in each member's file."""
+    """Set up pg_rewind as in chapter 07: the role, its pg_hba entry, and its password in each member's file."""
     topology, entry = lab.topology, "host postgres rewind samenet scram-sha-256"
     leader, entries = lab.patroni.wait_for_leader(timeout=60), lab.patroni.config()["postgresql"]["pg_hba"]
     lab.nodes[leader].run(_REWIND_ROLE, user="postgres")
@@ -155,7 +155,7 @@ def inside(lab: Lab, node: str, script: str) -> subprocess.CompletedProcess[str]
 
 
 def reaches(lab: Lab, node: str, other: str, port: int) -> bool:
-    """Can a process on the node open a connection there?"""
+    """Return whether a process on the node can open a connection to the destination."""
     address = lab.topology.node(other).address
     return inside(lab, node, f"timeout 2 bash -c '</dev/tcp/{address}/{port}'").returncode == 0
 
@@ -164,7 +164,7 @@ _LISTEN = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('',
 
 
 def hears(lab: Lab, node: str, other: str) -> bool:
-    """Does a datagram from the other node arrive? Unlike with TCP, no answer is needed."""
+    """Return whether a datagram from the other node arrives. Unlike TCP, this needs no reply."""
     path, address = str(lab.topology.lxc_path), lab.topology.node(node).address
     with subprocess.Popen(
         ["lxc-attach", "-P", path, "-n", node, "--", "python3", "-c", _LISTEN], stderr=subprocess.DEVNULL
@@ -188,7 +188,7 @@ def patronictl(lab: Lab, node: str) -> str:
 
 
 def our_rules(lab: Lab) -> str:
-    """The cuts, in whichever of the two families they are."""
+    """Return the nftables rules of the network partitions, from both the bridge and the ip family."""
     name = lab.topology.group.replace("-", "_")
     tables = (("bridge", name), ("ip", f"{name}_cuts"))
     return "".join(command("nft", "list", "table", *table).stdout for table in tables)
@@ -209,28 +209,36 @@ if [ "$(sql 'select pg_is_in_recovery()')" = f ]; then exit 0; fi
 
 
 def left_outside(lab: Lab) -> list[str]:
-    """What an incident has left around the nodes, found with standard tools and none of ours."""
+    """List an incident's leftovers outside the nodes, using only standard tools."""
     topology = lab.topology
-    found = [f"journal: {path.name}" for path in lab.paths.journal.glob("*.json")]
+    leftovers = [f"journal: {path.name}" for path in lab.paths.journal.glob("*.json")]
     states = {node: lxc_state(lab, node) for node in topology.names}
-    found += [f"{node}: {state}" for node, state in states.items() if state != "RUNNING"]
-    found += our_rules(lab).splitlines()
-    ours = f" {topology.prefix}-"
-    found += [line for line in command("tc", "qdisc", "show").stdout.splitlines() if " tbf " in line and ours in line]
-    found += [line for line in command("ip", "-o", "link").stdout.splitlines() if ours in line and ",UP" not in line]
-    found += [line for line in command("ip", "netns").stdout.splitlines() if f"{topology.group}-client" in line]
-    return found
+    leftovers += [f"{node}: {state}" for node, state in states.items() if state != "RUNNING"]
+    leftovers += our_rules(lab).splitlines()
+    interface_prefix = f" {topology.prefix}-"
+    leftovers += [
+        line
+        for line in command("tc", "qdisc", "show").stdout.splitlines()
+        if " tbf " in line and interface_prefix in line
+    ]
+    leftovers += [
+        line
+        for line in command("ip", "-o", "link").stdout.splitlines()
+        if interface_prefix in line and ",UP" not in line
+    ]
+    leftovers += [line for line in command("ip", "netns").stdout.splitlines() if f"{topology.group}-client" in line]
+    return leftovers
 
 
 def left_behind(lab: Lab) -> list[str]:
-    """The same, and the problems of the cluster. Empty for a healthy lab."""
-    topology, found = lab.topology, left_outside(lab)
-    if found:
-        return found
+    """List the leftovers outside the nodes and the cluster's problems. Empty for a healthy lab."""
+    topology, findings = lab.topology, left_outside(lab)
+    if findings:
+        return findings
     for node in topology.names:
-        found += [f"{node}: {line}" for line in inside(lab, node, _WRONG_INSIDE).stdout.splitlines()]
-    if not found:
-        listed = patronictl(lab, topology.postgres[0])
-        if listed.count("Leader") != 1 or listed.count("streaming") != len(topology.postgres) - 1:
-            found.append(listed)
-    return found
+        findings += [f"{node}: {line}" for line in inside(lab, node, _WRONG_INSIDE).stdout.splitlines()]
+    if not findings:
+        listing = patronictl(lab, topology.postgres[0])
+        if listing.count("Leader") != 1 or listing.count("streaming") != len(topology.postgres) - 1:
+            findings.append(listing)
+    return findings

@@ -28,16 +28,21 @@ class CourseContainer:
         podman.build(IMAGE, clone_root())
 
     def start(self, *options: str) -> float:
-        """Replace the container by a new one; the seconds until the course is open."""
+        """Replace the container by a new one, and return the seconds until the course is available."""
         self.podman("rm", "--force", "--ignore", NAME)
         began = time.monotonic()
-        given = (PRIVILEGED, VOLUME, "--publish=127.0.0.1:8888:8888", f"--env=WORKSHOP_SLOWNESS={timeout_factor():g}")
-        self.podman.run("--detach", f"--name={NAME}", *given, *options, IMAGE)
+        run_options = (
+            PRIVILEGED,
+            VOLUME,
+            "--publish=127.0.0.1:8888:8888",
+            f"--env=WORKSHOP_SLOWNESS={timeout_factor():g}",
+        )
+        self.podman.run("--detach", f"--name={NAME}", *run_options, *options, IMAGE)
         wait_until(self.address, what="the course's address", timeout=90, every=0.2, seen=self.log)
         return time.monotonic() - began
 
     def stop(self) -> float:
-        """Stop the container as ``docker stop`` does; the seconds that it took."""
+        """Stop the container as ``docker stop`` does, and return the seconds that it took."""
         began = time.monotonic()
         self.podman("stop", f"--time={STOP_SECONDS}", NAME)
         return time.monotonic() - began
@@ -48,19 +53,19 @@ class CourseContainer:
         self.podman("volume", "rm", "patroni-workshop")
 
     def compressed_megabytes(self) -> float:
-        """What has to be fetched of the image, with zstd's usual effort."""
+        """Return the image's download size, at zstd's default compression level."""
         count = f"{shlex.join(ENGINE)} save {IMAGE} | zstd -3 | wc -c"
         return int(self.podman.inside("sh", "-c", count, timeout=600)) / 1e6
 
     def address(self) -> re.Match[str] | None:
-        """The address that was printed: the server's and the token are its groups."""
+        """Match the printed URL. The groups are the server's address and the token."""
         return re.search(r"(http://localhost:8888)/workshop(\?token=\w+)", self.log())
 
     def log(self) -> str:
         return self.podman.log(NAME)
 
     def workshop(self, *arguments: str, timeout: float = 300) -> str:
-        """What a command of the course prints there. It must succeed."""
+        """Return the output of a course command in the container. The command must succeed."""
         return self.podman("exec", NAME, "workshop", *arguments, timeout=timeout)
 
     def status(self) -> dict[str, Any]:
@@ -68,17 +73,17 @@ class CourseContainer:
         return document
 
     def sql(self, query: str) -> str:
-        """What the leader answers."""
+        """Return the leader's answer to a query."""
         leader = self.status()["cluster"]["leader"]
         return self.workshop("ssh", leader, f'sudo -u postgres psql -qAtc "{query}"').strip()
 
     def wait_for_healthy(self) -> None:
-        """Until a leader has two streaming replicas, and no incident is left."""
+        """Wait until a leader has two streaming replicas and no incident is active."""
 
         def is_healthy() -> bool:
-            seen = self.status()
-            members = seen["cluster"]["members"] if seen["cluster"] else []
+            status = self.status()
+            members = status["cluster"]["members"] if status["cluster"] else []
             states = sorted(member["state"] for member in members)
-            return states == ["running", "streaming", "streaming"] and not seen["incidents"]
+            return states == ["running", "streaming", "streaming"] and not status["incidents"]
 
         wait_until(is_healthy, what="a healthy cluster", timeout=60, every=1, seen=lambda: str(self.status()))

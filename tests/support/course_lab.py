@@ -17,7 +17,7 @@ from labhelpers.lab.lab import open_lab
 from labhelpers.lifecycle.up import ensure_up
 
 INDEPENDENT_CHAPTERS = {*map(str, range(18, 25)), "90"}
-"""They are taken in any order, so each starts as in ``workshop run``."""
+"""These chapters are taken in any order, so each starts as in ``workshop run``."""
 
 
 @functools.cache  # every cell asks
@@ -45,11 +45,11 @@ class CourseLab:
 
     def prepare(self, chapter: str) -> None:
         """Leave the lab as the previous chapters left it if the chapter can continue there, else go to its start."""
-        needed = course_foundations()[chapter]
-        if not self._done or chapter in INDEPENDENT_CHAPTERS or not follows(chapter, needed, self._done):
+        prerequisites = course_foundations()[chapter]
+        if not self._done or chapter in INDEPENDENT_CHAPTERS or not follows(chapter, prerequisites, self._done):
             with closing(open_lab(self.name)) as lab:
                 start_states.prepare(lab, chapter, keep=False)
-            self._done = sorted(needed)
+            self._done = sorted(prerequisites)
         self._done.append(chapter)
 
     def forget(self) -> None:

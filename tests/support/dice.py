@@ -9,6 +9,6 @@ SEED = int(os.environ.get("WORKSHOP_TEST_SEED") or 1)
 
 
 def dice(number: int = 0) -> random.Random:
-    """The draws of this run; ``number`` tells apart those of several tests."""
+    """Return a random generator for this run. Different tests pass a different ``number``."""
     print(f"To draw the same again: WORKSHOP_TEST_SEED={SEED}")
     return random.Random(SEED + number)

@@ -1,4 +1,4 @@
-"""A lab's directory with seven nodes, and the program that works on their disks, run as it is run for a real lab."""
+"""Builds a lab directory with seven nodes, and runs the disk helper program on it as for a real lab."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ def make_lab(tmp_path: Path) -> Path:
 
 def run(lab: Path, verb: str, **document: Any) -> tuple[int, str, str]:
     """The program's exit status, standard output and standard error."""
-    argv, asked = (
+    argv, request = (
         [sys.executable, "-m", "labhelpers.lifecycle.snapshots.disks", verb],
         json.dumps({**document, "lab_dir": str(lab)}),
     )
-    done = subprocess.run(argv, input=asked, capture_output=True, text=True, check=False, timeout=60)
-    return done.returncode, done.stdout, done.stderr
+    process = subprocess.run(argv, input=request, capture_output=True, text=True, check=False, timeout=60)
+    return process.returncode, process.stdout, process.stderr
 
 
 def go(lab: Path, generation: str = NEW, **otherwise: Any) -> tuple[int, str, str]:
@@ -69,7 +69,7 @@ def go(lab: Path, generation: str = NEW, **otherwise: Any) -> tuple[int, str, st
         "nodes": dict.fromkeys(NODES, "192.0.2.9"), "layers": ["bbbbbbbb"], "new_layers": {"aaaaaaaa": OLD},
     }  # fmt: skip
     generations.begin(lab, generation)
-    done = run(lab, "build", generation=generation, **order | otherwise)
-    if done[0] == 0:
+    result = run(lab, "build", generation=generation, **order | otherwise)
+    if result[0] == 0:
         generations.switch(lab, generation)
-    return done
+    return result

@@ -1,4 +1,4 @@
-"""What commands print with ``--json``."""
+"""Helpers to check the ``--json`` output of commands."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ Document = TypeVar("Document")
 
 
 def _takes_json(command: str) -> bool:
-    found = workshop.get_command(click.Context(workshop), command)
-    return found is not None and "as_json" in {each.name for each in found.params}
+    subcommand = workshop.get_command(click.Context(workshop), command)
+    return subcommand is not None and "as_json" in {parameter.name for parameter in subcommand.params}
 
 
 WITH_JSON = tuple(name for name in COMMANDS if _takes_json(name))
@@ -23,7 +23,7 @@ WITH_JSON = tuple(name for name in COMMANDS if _takes_json(name))
 
 
 def read_document(printed: str, shape: type[Document]) -> Document:
-    """The one document that was printed. It has the fields that ``shape`` documents, and no other."""
+    """Parse the single printed document, which must have exactly the fields that ``shape`` documents."""
     document: Document = json.loads(printed)
     assert msgspec.convert(document, shape) == document, "it has fields that are not documented"
     return document

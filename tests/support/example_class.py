@@ -1,4 +1,4 @@
-"""A class as its machines would describe it: of any size, and the same each time."""
+"""Generates deterministic status reports for a class of any size."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def seat(number: int, language: Language = "en", trainee: str | None = None) -> 
 
 
 def lab_document(**other: Any) -> dict[str, Any]:
-    """What ``workshop status --json`` prints for a healthy lab, and what differs there."""
+    """Return the output of ``workshop status --json`` for a healthy lab, with the fields of ``other`` replaced."""
     names = ("e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup")
     nodes = [{"name": name, "role": "", "address": "", "state": "running"} for name in names]
     return {"lab": "main", "subnet": "10.0.3.0/24", "nodes": nodes, "cluster": None, "incidents": [], "troubles": [],
@@ -44,7 +44,7 @@ def lab_document(**other: Any) -> dict[str, Any]:
 
 
 def progress_document(*lines: Line) -> dict[str, Any]:
-    """What ``workshop progress --json`` prints for this ledger."""
+    """Return the output of ``workshop progress --json`` for this progress log."""
     document: dict[str, Any] = msgspec.json.decode(
         msgspec.json.encode({"lab": "main", **msgspec.to_builtins(tally(lines))})
     )
@@ -61,22 +61,22 @@ def _status(number: int, dice: random.Random) -> HostStatus:
     if number % 16 == 3:
         return HostStatus(seat(number), False, "ssh: connect to host vm.example.org: Connection timed out")
     frozen = {"id": "1", "kind": "primary-frozen", "nodes": ["pg-1"], "since": NOW.isoformat()}
-    trouble = {
+    problem = {
         "kind": "no-leader",
         "node": None,
         "text": "There is no leader: etcd has no quorum.",
         "log": "",
         "line": "",
     }
-    status = lab_document(incidents=[frozen] if number % 5 == 1 else [], troubles=[trouble] if number % 24 == 0 else [])
+    status = lab_document(incidents=[frozen] if number % 5 == 1 else [], troubles=[problem] if number % 24 == 0 else [])
     lines = list(_ledger(min(8, max(4, round(dice.gauss(7, 0.9)))), number % 12 == 0, dice))
     return HostStatus(seat(number), True, "", status, progress_document(*lines))
 
 
 def _ledger(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]:
-    """What a trainee leaves who has come to that chapter."""
+    """Yield the progress log of a trainee who has reached that chapter."""
     at = NOW - datetime.timedelta(minutes=35 * chapter)
-    for number in [each for each in chapters() if int(each) <= chapter]:
+    for number in [candidate for candidate in chapters() if int(candidate) <= chapter]:
         for question in QUESTIONS:
             if question[0] == number:
                 right = dice.random() < question[2]
@@ -85,8 +85,8 @@ def _ledger(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]
         for experiment in EXPERIMENTS:
             if experiment[0] == number:
                 seconds = 900.0 if dice.random() < 0.01 else dice.uniform(*experiment[3:])
-                lost = dice.choice((0, 0, 3, 11)) if experiment[1] == "07-freeze" else 0
-                yield OutageEntry(*experiment[1:3], seconds, lost, at=at, chapter=number)
+                lost_commits = dice.choice((0, 0, 3, 11)) if experiment[1] == "07-freeze" else 0
+                yield OutageEntry(*experiment[1:3], seconds, lost_commits, at=at, chapter=number)
         checks = checks_of(number)
         for check in checks if int(number) < chapter else checks[: len(checks) // 2]:
             at += datetime.timedelta(minutes=3)

@@ -194,7 +194,7 @@ def _outputs(source: str) -> list[Any]:
 
 
 def chart() -> dict[str, Any]:
-    """The forms of a real figure, of a recorded scene."""
+    """Return the output formats of a real figure, drawn from a recorded scene."""
     recording = Recording(scenes.frozen_primary(end=40.0))
     outage = measure_outage(recording, prediction=predict("failover"))
     return bundle(incident_figure(recording, outage), headline(recording, outage, []))

@@ -21,7 +21,7 @@ from types import TracebackType
 from labhelpers.common.waiting import wait_until
 
 WHERE = Path("/var/lib/patroni-workshop-test-machines")
-"""Beside the workshop's own state, and not in it: the tests of ``down --purge`` must not meet it."""
+"""Outside the workshop's state directory, so that the tests of ``down --purge`` don't find it."""
 
 USER = "trainee"
 NETWORK = "10.78.0"
@@ -48,7 +48,7 @@ lxc.mount.auto = proc:rw sys:rw cgroup:rw:force
 """
 STOP_SECONDS = 60
 PASSED_ON = ("PIP_", "UV_", "SSL_CERT_", "REQUESTS_CA_", "CURL_CA_", "WORKSHOP_SLOWNESS")
-"""Settings that a machine inside this one needs as well: of the package clients, and how slow it is."""
+"""Settings that a nested machine inherits: those of the package clients, and the timeout factor."""
 
 
 class FreshMachine:
@@ -102,7 +102,7 @@ class FreshMachine:
     def run(
         self, command: str, *, cwd: str = f"/home/{USER}", timeout: float = 900
     ) -> subprocess.CompletedProcess[str]:
-        """What the user types after logging in. The output is both streams, in order."""
+        """Run a command as the logged-in user. The output has both streams, in order."""
         line = f"set -a; . /etc/environment; set +a; cd {shlex.quote(cwd)} && {command}"
         argv = ["lxc-attach", "-P", str(WHERE), "-n", self.name, "--clear-env", "--", "su", "-", USER, "-c", line]
         return subprocess.run(
@@ -140,7 +140,7 @@ class FreshMachine:
         self.let_sudo(f"{USER} ALL=(ALL) NOPASSWD: ALL")
 
     def let_sudo(self, rule: str) -> None:
-        """What the user may do by ``sudo``, as one line of sudoers."""
+        """Set the user's ``sudo`` rights, given as one line of sudoers."""
         file = self.root / "etc" / "sudoers.d" / USER
         file.write_text(f"{rule}\n")
         file.chmod(0o440)
@@ -168,21 +168,21 @@ class FreshMachine:
         stop = ["lxc-stop", "-P", str(WHERE), "-n", self.name, "-k"]
         subprocess.run(stop, capture_output=True, check=False, timeout=STOP_SECONDS)
         for line in reversed(Path("/proc/mounts").read_text().splitlines()):
-            mounted = line.split()[1]
-            if mounted.startswith(f"{self.directory}/"):
-                subprocess.run(["umount", "-l", mounted], check=False)
+            mount_point = line.split()[1]
+            if mount_point.startswith(f"{self.directory}/"):
+                subprocess.run(["umount", "-l", mount_point], check=False)
         subprocess.run(["rm", "-rf", "--one-file-system", str(self.directory)], check=True)
         if not list(WHERE.glob("fresh-*")):
             for argv in (["nft", "delete", "table", "ip", "workshop_machines"], ["ip", "link", "del", BRIDGE]):
                 subprocess.run(argv, capture_output=True, check=False, timeout=STOP_SECONDS)
 
     def _thaw(self) -> None:
-        """A node that a test left frozen inside the machine does not die, and the machine would not stop."""
-        for group, _, files in os.walk("/sys/fs/cgroup"):  # passes over groups that end meanwhile
-            for name, thawed in (("freezer.state", "THAWED"), ("cgroup.freeze", "0")):
+        """Thaw nodes that a test left frozen: they can't be killed, and would keep the machine from stopping."""
+        for group, _, files in os.walk("/sys/fs/cgroup"):  # skips cgroups that disappear meanwhile
+            for name, thaw_value in (("freezer.state", "THAWED"), ("cgroup.freeze", "0")):
                 if name in files and f"/lxc.payload.{self.name}/" in f"{group}/":
-                    with suppress(OSError):  # a group ends with its last process
-                        Path(group, name).write_text(thawed)
+                    with suppress(OSError):  # a cgroup disappears with its last process
+                        Path(group, name).write_text(thaw_value)
 
 
 def own_mirror() -> str | None:
@@ -196,10 +196,10 @@ def own_mirror() -> str | None:
         "Origin: Debian",
         "Label: Debian",
     ]
-    known = subprocess.run(argv, capture_output=True, text=True, check=False).stdout.splitlines()
-    return next((address for address in known if address.startswith("http")), None)
+    addresses = subprocess.run(argv, capture_output=True, text=True, check=False).stdout.splitlines()
+    return next((address for address in addresses if address.startswith("http")), None)
 
 
 def _run(argv: list[str], *, input: str | None = None, timeout: float = 120) -> None:
-    done = subprocess.run(argv, input=input, capture_output=True, text=True, timeout=timeout, check=False)
-    assert done.returncode == 0, f"{shlex.join(argv)}: {done.stderr[-800:]}"
+    process = subprocess.run(argv, input=input, capture_output=True, text=True, timeout=timeout, check=False)
+    assert process.returncode == 0, f"{shlex.join(argv)}: {process.stderr[-800:]}"

@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 from labhelpers.common.errors import UsageError
 
 LAB = "fuzz"
-"""The stage's lab: described on the disk, and nothing of it runs."""
+"""The fuzzer's lab, which is described on disk but not running."""
 A_FILE = "a-file"
-"""A plain file of the stage: nothing can be made below it, whatever follows its name."""
+"""A regular file in the fuzzer's directory: no path below it can be created."""
 
 AWKWARD = (
     "", " ", "\t", "\n", "pg-1\n", " pg-1", "PG-1", "pg-1;reboot", "pg-1 pg-2", "all,", "host", "localhost",
@@ -26,10 +26,10 @@ NUMBERS = (0.0, -0.0, -1.0, -1e9, 1e-300, 1e300, float("nan"), float("inf"), flo
 _CHARACTERS = st.characters(exclude_characters="\0", codec="utf-8")
 
 words = st.one_of(st.sampled_from(AWKWARD), st.text(_CHARACTERS, max_size=40))
-"""Whatever can stand in an argument: a process's arguments hold no NUL."""
+"""Any text that is possible in a process argument, so without NUL."""
 
 raw_words = st.one_of(words, st.just("\0"), st.just("a\0b"), st.text(max_size=20))
-"""The same for a call in Python, where everything can stand."""
+"""Any text for a Python call, including NUL."""
 
 numbers = st.one_of(st.sampled_from(NUMBERS), st.floats(max_value=0.0), st.floats(min_value=1e18))
 """Seconds or minutes that make no sense."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import unicodedata
 
 LONGEST_SENTENCE = 20_000
-"""Characters: what was typed is repeated, and one of the cases is 5,000 characters long."""
+"""A limit in characters. Errors echo the input, and one of the cases is 5,000 characters long."""
 
 
 class BrokenError(AssertionError):
@@ -13,15 +13,14 @@ class BrokenError(AssertionError):
 
 
 def check_sentence(text: str) -> None:
-    """One sentence: it says something, on one line, and nothing in it drives a terminal. Raises
-    :class:`BrokenError`."""
-    said = text.strip()
-    if not said:
+    """Check for a short, non-empty message without traceback or control codes. Raises ``BrokenError``."""
+    sentence = text.strip()
+    if not sentence:
         raise BrokenError("it failed without a word")
-    if "Traceback (most recent call last)" in said:
-        raise BrokenError(f"a traceback: {said[-500:]!r}")
-    if len(said) > LONGEST_SENTENCE:
-        raise BrokenError(f"a sentence of {len(said)} characters")
-    raw = {character for character in said if unicodedata.category(character) == "Cc" and character not in "\n\t"}
+    if "Traceback (most recent call last)" in sentence:
+        raise BrokenError(f"a traceback: {sentence[-500:]!r}")
+    if len(sentence) > LONGEST_SENTENCE:
+        raise BrokenError(f"a sentence of {len(sentence)} characters")
+    raw = {character for character in sentence if unicodedata.category(character) == "Cc" and character not in "\n\t"}
     if raw:
-        raise BrokenError(f"what was typed drives the terminal: {sorted(raw)!r} in {said[:300]!r}")
+        raise BrokenError(f"what was typed drives the terminal: {sorted(raw)!r} in {sentence[:300]!r}")

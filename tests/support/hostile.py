@@ -12,7 +12,7 @@ from pathlib import Path
 
 @dataclass(frozen=True)
 class Setting:
-    """A person's variables, files in his home, files where he stands, and what his shell did before."""
+    """A user's environment variables, files in the home and working directories, and earlier shell commands."""
 
     environ: dict[str, str] = field(default_factory=dict)
     home: dict[str, str] = field(default_factory=dict)
@@ -83,21 +83,26 @@ SETTINGS = {
     "umask": Setting(shell="umask 077"),
     "limits": Setting(shell="ulimit -n 256"),
 }  # fmt: skip
-"""By subject."""
+"""The settings, by subject."""
 
 LOCALES = ("Latin-1", "C")
 
 
 def together(subjects: Iterable[str]) -> Setting:
-    """All these settings at once."""
-    wanted = [SETTINGS[subject] for subject in subjects]
-    merged = {kind: dict(ChainMap(*(getattr(each, kind) for each in wanted))) for kind in ("environ", "home", "here")}
-    return Setting(**merged, shell="; ".join(each.shell for each in wanted))
+    """Merge the settings of these subjects."""
+    settings = [SETTINGS[subject] for subject in subjects]
+    merged = {
+        kind: dict(ChainMap(*(getattr(setting, kind) for setting in settings))) for kind in ("environ", "home", "here")
+    }
+    return Setting(**merged, shell="; ".join(setting.shell for setting in settings))
 
 
 def as_ones_own(home: Path) -> list[str]:
-    """What to begin a command with, as root: ``home`` is the home that the list of users names, as OpenSSH asks it, and
-    its ``.ssh/config`` is this machine's ``/etc/ssh/ssh_config`` too. Both only for that command."""
+    """Return a command prefix, to be run as root, that changes the SSH configuration for that command only.
+
+    ``home`` becomes the home directory in the user database, which OpenSSH reads, and its ``.ssh/config`` also
+    replaces ``/etc/ssh/ssh_config``.
+    """
     me = pwd.getpwuid(os.getuid())
     users = Path("/etc/passwd").read_text(encoding="utf-8")
     (home / "passwd").write_text(users.replace(f":{me.pw_dir}:", f":{home}:"), encoding="utf-8")

@@ -32,7 +32,7 @@ FLAGS = ["--no-sandbox", "--disable-gpu", "--disable-background-networking"]
 SCREENSHOTS = Path(os.environ.get("WORKSHOP_SCREENSHOTS", "test-screenshots"))
 PATIENCE_MILLISECONDS = 60_000 * timeout_factor()
 NOTEBOOK = "[...window.jupyterapp.shell.widgets('main')].find(widget => widget.isVisible && widget.content?.activeCell)"
-"""In the page: the panel of the notebook that is seen."""
+"""A JavaScript expression for the panel of the visible notebook."""
 SETTLING_SECONDS = 10
 POLLING_MILLISECONDS = 200
 """Without it, Playwright has the browser draw sixty pictures a second while it waits."""
@@ -49,24 +49,24 @@ class JupyterLab:
     notebooks: Path
 
     def url(self, path: str) -> str:
-        """The address of a page, with the token: it is asked for once a browser."""
+        """Return the URL of a page, with the token, which each browser must present once."""
         return f"{self.address}/{path}?token={self.token}"
 
     def write_notebook(self, name: str, *cells: str) -> str:
         """A notebook of the tests' own, and its path below the root. A cell that begins with ``# `` is prose."""
         new = nbformat.v4
-        made = [new.new_markdown_cell(c) if c.startswith("# ") else new.new_code_cell(c) for c in cells]
+        notebook_cells = [new.new_markdown_cell(c) if c.startswith("# ") else new.new_code_cell(c) for c in cells]
         kernel = {"name": "workshop-en", "display_name": "English", "language": "python"}
         (self.notebooks / OWN).mkdir(exist_ok=True)
         path = f"{OWN}/{name}.ipynb"
-        nbformat.write(new.new_notebook(cells=made, metadata={"kernelspec": kernel}), self.notebooks / path)
+        nbformat.write(new.new_notebook(cells=notebook_cells, metadata={"kernelspec": kernel}), self.notebooks / path)
         return path
 
     def close_kernels(self) -> None:
-        """End what the last test left running: the next one has the processor for itself."""
+        """Stop what the last test left running, so that the next test has the processor to itself."""
         for kind, key in (("sessions", "id"), ("terminals", "name")):
-            for one in self._api("GET", kind).json():
-                self._api("DELETE", f"{kind}/{one[key]}")
+            for entry in self._api("GET", kind).json():
+                self._api("DELETE", f"{kind}/{entry[key]}")
 
     def answers(self) -> bool:
         with suppress(httpx.HTTPError):
@@ -91,12 +91,12 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
     course = directory / "course"
     for part in ("labhelpers", "notebooks"):
         shutil.copytree(clone_root() / part, course / part, ignore=shutil.ignore_patterns("__pycache__"))
-    # The layout is the lab's: the one of an earlier test run is not what a first-time user finds.
+    # The layout is stored per lab, and a first-time user would not find the layout of an earlier test run.
     shutil.rmtree(LabPaths(lab).root / "jupyter", ignore_errors=True)
     configuration = directory / "configuration"
     configuration.mkdir()
     (configuration / "jupyter_lab_config.json").write_text(json.dumps({"LabApp": {"expose_app_in_browser": True}}))
-    # A save that begins during an autosave finds the file changed, and asks whether to overwrite it.
+    # Saving during an autosave finds the file changed, and asks whether to overwrite it.
     saving = directory / "settings" / "@jupyterlab" / "docmanager-extension" / "plugin.jupyterlab-settings"
     saving.parent.mkdir(parents=True)
     saving.write_text(json.dumps({"autosave": False}))
@@ -127,7 +127,7 @@ def launch(playwright: Playwright) -> Browser:
 
 @contextmanager
 def page_of(browser: Browser, **context: Any) -> Iterator[Page]:
-    """A page with a memory of its own. Its console's last lines help where a picture does not."""
+    """Open a page with its own browser storage."""
     own = browser.new_context(**{"viewport": {"width": 1600, "height": 1000}, **context})
     own.set_default_timeout(PATIENCE_MILLISECONDS)
     try:
@@ -146,13 +146,15 @@ def open_notebook(page: Page, jupyterlab: JupyterLab, path: str) -> None:
 
 
 def opened(page: Page) -> None:
-    """JupyterLab is there, and the notebook drawn."""
+    """Wait until JupyterLab has loaded and the notebook is rendered."""
     await_in_page(page, "window.jupyterapp && document.querySelector('.jp-Notebook .jp-Cell')")
 
 
 def await_kernel(page: Page) -> None:
-    """Before its kernel is there, JupyterLab would ask which one. It learns the kernel's state only from a request,
-    so the kernel is asked again until it shows as idle."""
+    """Wait for the kernel, without which JupyterLab would ask the user to select one.
+
+    JupyterLab learns the kernel's state only from a request, so requests are repeated until it shows as idle.
+    """
     await_in_page(
         page,
         """() => {
@@ -169,10 +171,14 @@ def await_in_page(page: Page, condition: str, argument: object = None) -> None:
     try:
         page.wait_for_function(condition, arg=argument, polling=POLLING_MILLISECONDS)
     except PageTimeout as late:
-        errors = [f"{each.text} {each.location['url']}" for each in page.console_messages() if each.type == "error"]
+        errors = [
+            f"{message.text} {message.location['url']}"
+            for message in page.console_messages()
+            if message.type == "error"
+        ]
         dialogs = page.locator(".jp-Dialog").all_inner_texts()
-        told = f"never true: {condition}; dialogs: {dialogs}; errors: {[error[:200] for error in errors[-5:]]}"
-        raise AssertionError(" ".join(told.split())) from late
+        description = f"never true: {condition}; dialogs: {dialogs}; errors: {[error[:200] for error in errors[-5:]]}"
+        raise AssertionError(" ".join(description.split())) from late
 
 
 def cell_with(page: Page, text: str) -> Locator:
@@ -193,26 +199,29 @@ def cell_with(page: Page, text: str) -> Locator:
 
 
 def await_in_cell(page: Page, text: str, selector: str) -> None:
-    """Wait until that is visible in the cell. A page that was just loaded may go back to the notebook's top, and the
-    cell is scrolled to again; but not at once, for what comes into view is drawn anew."""
+    """Wait until ``selector`` is visible in the cell.
+
+    A newly loaded page may jump back to the top, so the cell is scrolled to again. That is not done at once, because
+    a cell that comes into view is rendered again.
+    """
 
     def is_visible() -> bool:
-        shown = cell_with(page, text).locator(selector).first
-        return holds(lambda: expect(shown).to_be_visible(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
+        element = cell_with(page, text).locator(selector).first
+        return holds(lambda: expect(element).to_be_visible(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
 
     wait_until(is_visible, what=f"{selector} in the cell with {text}", timeout=60)
 
 
 def standing_still(look: Callable[[], T]) -> T:
-    """A value that is the same after a second."""
-    seen = [look()]
+    """Return the value once it has stayed the same for a second."""
+    values = [look()]
 
     def is_still() -> bool:
-        seen.append(look())
-        return seen[-1] == seen[-2]
+        values.append(look())
+        return values[-1] == values[-2]
 
     wait_until(is_still, what="the page to stand still", timeout=30, every=1.0)
-    return seen[-1]
+    return values[-1]
 
 
 def holds(expectation: Callable[[], None]) -> bool:
@@ -231,7 +240,7 @@ def run_cell(page: Page, text: str) -> Locator:
 
 
 def ran(cell: Locator) -> None:
-    """Wait until its execution is over. The notebook knows it: a cell whose source is folded shows no number."""
+    """Wait until the cell has run. Asks the notebook, because a cell with folded source shows no execution count."""
     index = int(cell.get_attribute("data-windowed-list-index") or -1)
     model = f"({NOTEBOOK}).content.widgets[{index}].model"
     over = f"{model}.executionCount !== null && {model}.executionState !== 'running'"
@@ -272,15 +281,15 @@ def _set_theme(page: Page, name: str, light: str) -> None:
 
 def settled(read: Callable[[], T], wanted: object) -> T:
     """The value of ``read`` once it is the wanted one, or the last value: the page may still be drawing at first."""
-    found: list[T] = []
+    values: list[T] = []
 
     def is_wanted() -> bool:
-        found.append(read())
-        return found[-1] == wanted
+        values.append(read())
+        return values[-1] == wanted
 
     with suppress(WaitTimeoutError):
         wait_until(is_wanted, what="the page", timeout=SETTLING_SECONDS)
-    return found[-1]
+    return values[-1]
 
 
 def extent(element: Locator, side: Literal["width", "height"]) -> float:

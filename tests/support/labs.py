@@ -38,8 +38,8 @@ def claim(name: str) -> str:
 
 def session_lab(name: str) -> str:
     """The lab to test on: :data:`CHOSEN_LAB`, else ``name`` (at most nine characters), numbered if it is taken."""
-    if chosen := os.environ.get(CHOSEN_LAB):
-        return chosen if chosen in lab_names() else claim(chosen)
+    if chosen_name := os.environ.get(CHOSEN_LAB):
+        return chosen_name if chosen_name in lab_names() else claim(chosen_name)
     if name not in _created:
         candidates = [name, *(f"{name}-{number}" for number in range(2, 10))]
         free_name = next(filter(_reserve, candidates), None)

@@ -1,4 +1,4 @@
-"""What the commands of the tests and the benchmarks have in common."""
+"""Command-line options shared by the test tools and the benchmarks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def lab_name(text: str) -> str:
 
 
 def lab_to_break(text: str) -> str:
-    """The value of ``--lab`` for a command that takes the lab apart."""
+    """The value of ``--lab`` for a command that destroys the lab."""
     name = lab_name(text)
     if not name.startswith("test"):
         raise argparse.ArgumentTypeError("this takes a lab apart: only one whose name begins with 'test'")

@@ -49,7 +49,7 @@ class Podman:
         self._room.wait()
 
     def __call__(self, *arguments: str, timeout: float = 600) -> str:
-        """What ``podman`` prints. It must succeed."""
+        """Return the output of ``podman``, which must succeed."""
         return self.inside(*ENGINE, *arguments, timeout=timeout)
 
     def run(self, *arguments: str) -> str:
@@ -61,18 +61,18 @@ class Podman:
         return self("run", "--pids-limit=-1", *(f"--ulimit={name}={n}:{n}" for name, n in most.items()), *arguments)
 
     def log(self, container: str) -> str:
-        """What the container has printed, both streams in order."""
+        """Return the container's output, both streams in order."""
         return self.inside("sh", "-c", f"{shlex.join(ENGINE)} logs {container} 2>&1")
 
     def inside(self, *command: str, timeout: float = 600, with_network: bool = False) -> str:
-        """What a command prints in Podman's namespaces; ``with_network``: in this machine's network."""
+        """Return a command's output in Podman's namespaces, or in this machine's network if ``with_network``."""
         enter = ["nsenter", "--mount", *([] if with_network else ["--net"]), f"--target={self._room.pid}"]
-        done = subprocess.run(
+        process = subprocess.run(
             [*enter, "--", *command], capture_output=True, text=True, timeout=timeout, check=False,
             stdin=subprocess.DEVNULL,
         )  # fmt: skip
-        assert done.returncode == 0, f"{shlex.join(command)}\n{done.stdout[-3000:]}\n{done.stderr[-3000:]}"
-        return done.stdout
+        assert process.returncode == 0, f"{shlex.join(command)}\n{process.stdout[-3000:]}\n{process.stderr[-3000:]}"
+        return process.stdout
 
     def build(self, tag: str, context: Path) -> None:
         """Build the image of ``Containerfile``, with the package index that this machine uses."""

@@ -1,6 +1,6 @@
-"""A portrait of a lab: what the course's chapters build on its nodes, as far as a later chapter can notice it.
+"""Captures what the chapters build on a lab's nodes, as far as a later chapter can notice it.
 
-Data is no part of it, nor are timelines: experiments leave both.
+Table data and timelines are left out, because experiments change both.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Any
 from labhelpers.lab.lab import Lab
 
 Portrait = dict[str, str]
-"""By node and thing, its contents."""
+"""The contents of each captured item, by node and item."""
 
 LOOK = r"""
 find /etc /var/lib/postgresql -path /var/lib/postgresql/17 -prune -o -type f -print0 | xargs -0 sha256sum |
@@ -30,8 +30,8 @@ PATRONIS_OWN = ("/etc/postgresql/17/main/", "/var/lib/postgresql/17-main.pgpass"
 
 
 def portrait(lab: Lab) -> Portrait:
-    """What is there now, and Patroni's settings in the DCS."""
-    seen: Portrait = {}
+    """Capture the nodes' current state, and Patroni's dynamic configuration."""
+    contents: Portrait = {}
     for result in lab.nodes.run(lab.topology.names, LOOK, timeout=120):
         for line in result.stdout.splitlines():
             name, _, value = line.partition(" ")
@@ -39,10 +39,10 @@ def portrait(lab: Lab) -> Portrait:
                 continue
             if name in ("role", "database"):
                 name, value = line, ""
-            seen[f"{result.node} {name}"] = "" if any(part in name for part in MADE_ANEW) else value
+            contents[f"{result.node} {name}"] = "" if any(part in name for part in MADE_ANEW) else value
     if lab.patroni.known_leader():
-        seen |= {f"DCS {name}": value for name, value in _flat(lab.patroni.config())}
-    return seen
+        contents |= {f"DCS {name}": value for name, value in _flat(lab.patroni.config())}
+    return contents
 
 
 def _flat(settings: Mapping[str, Any], above: str = "") -> Iterator[tuple[str, str]]:
@@ -54,6 +54,6 @@ def _flat(settings: Mapping[str, Any], above: str = "") -> Iterator[tuple[str, s
 
 
 def changes(before: Portrait, after: Portrait) -> Portrait:
-    """What was added or changed. What has gone is there without a value."""
-    changed = {name: value for name, value in after.items() if before.get(name) != value}
-    return changed | dict.fromkeys(before.keys() - after.keys(), "gone")
+    """Return the added and changed items. A removed item has the value "gone"."""
+    differences = {name: value for name, value in after.items() if before.get(name) != value}
+    return differences | dict.fromkeys(before.keys() - after.keys(), "gone")

@@ -1,5 +1,7 @@
-"""The account of a recording, made again by plain means: JSON lines, and ``psql`` on the node. It shares nothing with
-the package that it checks, and imports nothing of it."""
+"""Recounts the commits of a recording independently, from its JSON lines and with ``psql`` on the node.
+
+It shares no code with the package that it checks.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +15,14 @@ def lost_and_acknowledged(recording: Path, lxc_path: str, leader: str) -> dict[s
     """By client: how many commits were acknowledged and are not on the leader, and how many were acknowledged."""
     query = "psql -XAtqd app -c 'select client, sequence from commits'"
     argv = ["lxc-attach", "-P", lxc_path, "-n", leader, "--", "sudo", "-iu", "postgres", "sh", "-c", query]
-    there = set(subprocess.run(argv, capture_output=True, text=True, check=True, timeout=60).stdout.split())
-    promised = set()
+    leader_rows = set(subprocess.run(argv, capture_output=True, text=True, check=True, timeout=60).stdout.split())
+    acknowledged_commits = set()
     for line in recording.read_text().splitlines():
-        seen = json.loads(line)
-        if seen["record"] == "attempt" and seen["outcome"] == "acknowledged":
-            promised.add((seen["client"], seen["sequence"]))
-    lost = Counter(client for client, number in promised if f"{client}|{number}" not in there)
-    return {client: (lost[client], count) for client, count in Counter(client for client, _ in promised).items()}
+        record = json.loads(line)
+        if record["record"] == "attempt" and record["outcome"] == "acknowledged":
+            acknowledged_commits.add((record["client"], record["sequence"]))
+    lost_counts = Counter(client for client, number in acknowledged_commits if f"{client}|{number}" not in leader_rows)
+    return {
+        client: (lost_counts[client], count)
+        for client, count in Counter(client for client, _ in acknowledged_commits).items()
+    }

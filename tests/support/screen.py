@@ -8,7 +8,7 @@ from typing import Any
 from bs4 import BeautifulSoup
 
 OWN_LINE = ["div", "p", "tr", "li", "summary", "h1", "h2", "h3", "h4"]
-"""Elements that stand on a line of their own where nothing in them does."""
+"""Elements that take one line, unless they contain another such element."""
 
 
 def open_lines(cell: Mapping[str, Any]) -> int:
@@ -31,8 +31,8 @@ def _lines_of(output: Mapping[str, Any]) -> int:
 
 def _lines_of_html(html: str) -> int:
     soup = BeautifulSoup(html, "html.parser")
-    for hidden in soup.select("style, script, svg, template"):
-        hidden.decompose()
+    for hidden_element in soup.select("style, script, svg, template"):
+        hidden_element.decompose()
     for fold in soup.select("details:not([open])"):
         for part in list(fold.children):
             if getattr(part, "name", None) != "summary":

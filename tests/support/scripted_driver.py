@@ -61,7 +61,7 @@ class ScriptedContainers(dict[str, str]):
 
 
 class ScriptedNodes:
-    """``said`` is what was run on the nodes, ``answers`` what each of them says to everything."""
+    """Scripted nodes. ``said`` records the commands run; ``answers`` has each node's output for any command."""
 
     def __init__(self, containers: ScriptedContainers) -> None:
         self._containers = containers
@@ -89,12 +89,12 @@ class ScriptedNodes:
 
 
 def silent(node: str, why: str) -> CommandResult:
-    """Of a node that never answered."""
+    """Return the result for a node that never answered."""
     return CommandResult(node, "", None, "", "", 0, error=why)
 
 
 class ScriptedNetwork:
-    """``cuts`` are the ways on which nothing passes, by the tag of who cut them."""
+    """A scripted network. ``cuts`` holds the blocked directions, by the tag of the partition that blocks them."""
 
     table = "workshop_test_unit"
 
@@ -154,23 +154,23 @@ class ScriptedCluster:
         self.watchdog_of: dict[str, dict[str, object]] = {}
         self.etcd_leads: str | None = "e1"
         self.confirmed_after = 0
-        """The members contradict the DCS that many times."""
+        """The number of health checks in which the members still contradict the DCS."""
         self.refusal = ""
-        """Patroni's, to tell anything."""
+        """The reason that Patroni gives for refusing all requests."""
         self.started: dict[str, datetime] = {}
-        """When each node's PostgreSQL was started; where it is not named, it does not run."""
+        """The start time of each node's PostgreSQL. It is not running on nodes that are missing here."""
         self.diverged: set[str] = set()
-        """Until they stream."""
+        """Nodes that count as diverged until they stream."""
         self.strayed: set[str] = set()
-        """Those that have diverged and stream nevertheless, until they are made again."""
+        """Nodes that have diverged but still stream, until they are reinitialized."""
         self.ails: list[Problem] = []
-        """What else the nodes' logs say."""
+        """Other problems that the nodes' logs show."""
         self.incurable: dict[str, Exception] = {}
-        """By the kind of what ails."""
+        """The error that a repair raises, by kind of problem."""
         self.reinitialised: list[str] = []
         self.files_begun_by: list[str] = []
         self.refusals = 0
-        """So many times a member refuses to be made again."""
+        """The number of times that a member refuses to be reinitialized."""
 
     def look(self) -> Cluster | None:
         return self.seen
@@ -195,14 +195,14 @@ class ScriptedCluster:
         return self.started.get(node)
 
     def problems(self) -> list[Problem]:
-        seen = self.look()
-        well = {member.node for member in seen.members if member.works} if seen else set()
-        diverged = sorted((self.diverged - well) | self.strayed)
-        there = [Problem("diverged", node, "it has diverged", diverged=True) for node in diverged]
-        return [*self.ails, *there]
+        cluster = self.look()
+        working_nodes = {member.node for member in cluster.members if member.works} if cluster else set()
+        diverged_nodes = sorted((self.diverged - working_nodes) | self.strayed)
+        divergences = [Problem("diverged", node, "it has diverged", diverged=True) for node in diverged_nodes]
+        return [*self.ails, *divergences]
 
     def etcd_problems(self) -> list[Problem]:
-        return [each for each in self.ails if each.kind.startswith("etcd-")]
+        return [problem for problem in self.ails if problem.kind.startswith("etcd-")]
 
     def reinitialize(self, node: str) -> None:
         self.reinitialised.append(node)
@@ -223,11 +223,11 @@ class ScriptedCluster:
     def _cure(self, kind: str, node: str | None) -> None:
         if kind in self.incurable:
             raise self.incurable[kind]
-        self.ails = [each for each in self.ails if (each.kind, each.node) != (kind, node)]
+        self.ails = [problem for problem in self.ails if (problem.kind, problem.node) != (kind, node)]
 
 
 class ScriptedDriver(LabDriver):
-    """All of them together."""
+    """All the scripted parts together."""
 
     containers: ScriptedContainers  # type: ignore[assignment]
     nodes: ScriptedNodes  # type: ignore[assignment]

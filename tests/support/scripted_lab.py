@@ -12,7 +12,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.topology import Topology, load_topology
 
 Reply = tuple[int | None, str, str]
-"""Exit status (None: no answer), what is on stdout, what on stderr."""
+"""Exit status (None if there was no answer), stdout and stderr."""
 
 
 def topology() -> Topology:
@@ -21,18 +21,20 @@ def topology() -> Topology:
 
 
 def probed(command: str, facts: Mapping[str, str | tuple[int, str]]) -> Reply:
-    """What a node prints for the questions of a probe: the fact of each, or nothing. A fact may have an exit status
-    before its text."""
+    """Return a node's output for a probe: the fact for each question, or nothing.
+
+    A fact may have an exit status before its text.
+    """
     out = ""
     for question in re.findall(r"echo '=====workshop:(\w+)'", command):
         fact = facts.get(question, "")
-        exited, said = (0, fact) if isinstance(fact, str) else fact
-        out += f"=====workshop:{question}\n{said}\n=====workshop:{exited}\n"
+        exit_status, output = (0, fact) if isinstance(fact, str) else fact
+        out += f"=====workshop:{question}\n{output}\n=====workshop:{exit_status}\n"
     return 0, out, ""
 
 
 class RecordingCanvas:
-    """Keeps every drawing."""
+    """A canvas that records everything drawn on it."""
 
     def __init__(self) -> None:
         self.drawn: list[tuple[str, str]] = []
@@ -76,13 +78,13 @@ class ScriptedNodes:
         results = []
         for name in self.topology.expand(self.asked[-1]["nodes"]):
             replies = self.replies
-            exited, out, err = replies(name, command) if callable(replies) else replies.get(name, (0, "", ""))
+            exit_status, out, err = replies(name, command) if callable(replies) else replies.get(name, (0, "", ""))
             if on_line:
                 for stream, text in (("stdout", out), ("stderr", err)):
                     for line in text.splitlines():
                         on_line(name, line, stream)
-            error = "no answer within 5 s" if exited is None else None
-            results.append(CommandResult(name, command, exited, out, err, 0.1, error))
+            error = "no answer within 5 s" if exit_status is None else None
+            results.append(CommandResult(name, command, exit_status, out, err, 0.1, error))
         return results
 
 

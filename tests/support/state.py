@@ -1,4 +1,4 @@
-"""The workshop's directory on this machine, as a fixture of all tests."""
+"""A fixture that gives tests their own state directory."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Judges the tasks of an executed notebook: the state before a task is its check's wrong state.
+"""Verifies that each task's check in an executed notebook fails before the task is solved.
 
-The right state is the business of ``%%solution``, which fails unless the check passes afterwards.
+``%%solution`` covers the other case: it fails unless the check passes afterwards.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ BY_CHANCE = "%task task.pg-1-follows"
 
 
 def complaint(source: str, outputs: Sequence[Mapping[str, Any]]) -> str:
-    """What is wrong with this cell; "" if nothing is."""
+    """Return the problem with this cell, or "" if there is none."""
     texts = [text for output in outputs if (text := output.get("data", output).get("text/plain"))]
     if source.startswith("%task task.") and source != BY_CHANCE and not texts[-1].startswith("○"):
         return f"{source} passes before anybody has done it"

@@ -41,33 +41,33 @@ def residues(lab: str) -> list[str]:
     """Everything of the lab that is still on this machine; nothing after ``workshop down``."""
     topology = load_topology(lab)
     paths = LabPaths(lab)
-    found = [f"container {name}" for name in topology.names if (topology.lxc_path / name).exists()]
-    found += [f"mount {line}" for line in Path("/proc/mounts").read_text().splitlines() if str(paths.nodes) in line]
+    leftovers = [f"container {name}" for name in topology.names if (topology.lxc_path / name).exists()]
+    leftovers += [f"mount {line}" for line in Path("/proc/mounts").read_text().splitlines() if str(paths.nodes) in line]
     links = {link["ifname"] for link in json.loads(output_of("ip", "-json", "link"))}
-    found += [f"interface {name}" for name in links if name.startswith(f"{topology.prefix}-")]
-    found += [f"rule {line}" for line in _rules(topology)]
-    found += [f"route {line}" for line in output_of("ip", "route").splitlines() if f"{topology.network}." in line]
-    found += [f"namespace {line}" for line in output_of("ip", "netns").splitlines() if topology.group in line]
-    found += [f"process {line}" for line in output_of("pgrep", "-af", str(paths.root)).splitlines()]
-    found += [f"auto_undo {line}" for line in output_of("pgrep", "-af", f"auto_undo --lab {lab}$").splitlines()]
+    leftovers += [f"interface {name}" for name in links if name.startswith(f"{topology.prefix}-")]
+    leftovers += [f"rule {line}" for line in _rules(topology)]
+    leftovers += [f"route {line}" for line in output_of("ip", "route").splitlines() if f"{topology.network}." in line]
+    leftovers += [f"namespace {line}" for line in output_of("ip", "netns").splitlines() if topology.group in line]
+    leftovers += [f"process {line}" for line in output_of("pgrep", "-af", str(paths.root)).splitlines()]
+    leftovers += [f"auto_undo {line}" for line in output_of("pgrep", "-af", f"auto_undo --lab {lab}$").splitlines()]
     cgroups = [Path("/sys/fs/cgroup"), *Path("/sys/fs/cgroup").iterdir()]
-    found += [f"cgroup {path}" for path in (each / topology.group for each in cgroups) if path.is_dir()]
-    found += [f"lock {path}" for path in (paths.lock, paths.lock.with_name(f".{lab}.playbook")) if path.exists()]
+    leftovers += [f"cgroup {path}" for path in (cgroup / topology.group for cgroup in cgroups) if path.is_dir()]
+    leftovers += [f"lock {path}" for path in (paths.lock, paths.lock.with_name(f".{lab}.playbook")) if path.exists()]
     if paths.root.exists():
-        found += [f"file {path}" for path in paths.root.iterdir() if path != paths.snapshots]
-    return found
+        leftovers += [f"file {path}" for path in paths.root.iterdir() if path != paths.snapshots]
+    return leftovers
 
 
 def _rules(topology: Topology) -> list[str]:
     table = topology.group.replace("-", "_")
-    listed = output_of("nft", "list", "tables").splitlines()
-    tables = [line for line in listed if line.endswith((f" {table}", f" {table}_cuts"))]
-    accepted = output_of("iptables", "-S", "FORWARD").splitlines()
-    return tables + [line for line in accepted if f"patroni-workshop:{topology.lab}" in line]
+    table_lines = output_of("nft", "list", "tables").splitlines()
+    tables = [line for line in table_lines if line.endswith((f" {table}", f" {table}_cuts"))]
+    forward_rules = output_of("iptables", "-S", "FORWARD").splitlines()
+    return tables + [line for line in forward_rules if f"patroni-workshop:{topology.lab}" in line]
 
 
 def take_down_like_a_reboot(lab: str) -> None:
-    """What a reboot of the machine does to a lab: processes, mounts, interfaces, rules and routes go; files stay."""
+    """Simulate a reboot: remove the lab's processes, mounts, interfaces, rules and routes, and keep its files."""
     topology = load_topology(lab)
     for name in topology.names:
         subprocess.run(["lxc-stop", "-P", str(topology.lxc_path), "-n", name, "-k"], capture_output=True, check=False)

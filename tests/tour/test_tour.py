@@ -50,9 +50,9 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(3 * 3600)]
 def lab() -> Iterator[Lab]:
     """A new lab: what a chapter needs is prepared on the way, and kept for the next test."""
     ensure_up(claim(LAB))
-    opened = open_lab(LAB)
-    yield opened
-    opened.close()
+    lab = open_lab(LAB)
+    yield lab
+    lab.close()
 
 
 def shuffled(times: int) -> list[str]:
@@ -66,13 +66,13 @@ def shuffled(times: int) -> list[str]:
 def test_any_chapter_alone_in_any_order(lab: Lab, position: int, tmp_path: Path) -> None:
     chapter = shuffled(1)[position]
     print(f"chapter {chapter}")
-    done = workshop("run", chapter, "--lab", LAB, "--output", str(tmp_path), timeout=RUN_SECONDS)
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = workshop("run", chapter, "--lab", LAB, "--output", str(tmp_path), timeout=RUN_SECONDS)
+    assert result.returncode == 0, result.stdout + result.stderr
     report = json.loads((tmp_path / "report.json").read_text(encoding="utf-8"))
-    assert [(each["number"], each["outcome"]) for each in report["chapters"]] == [(chapter, "passed")]
+    assert [(entry["number"], entry["outcome"]) for entry in report["chapters"]] == [(chapter, "passed")]
 
 
-def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) -> None:
+def test_what_was_acknowledged_is_there_after_a_snapshot_and_the_return(lab: Lab) -> None:
     """A client writes until the moment at which ``goto`` takes the disks away."""
     start_states.goto(lab, "05")
     leader = lab.patroni.wait_for_leader()
@@ -83,8 +83,8 @@ def test_what_was_acknowledged_is_there_after_a_save_and_the_return(lab: Lab) ->
         own = open_lab(LAB)
         try:
             # A node that is stopped while a client waits for it says nothing.
-            soon_lost = own.postgres.conninfo([leader]) + " keepalives_idle=5 keepalives_interval=2 keepalives_count=3"
-            with psycopg.connect(soon_lost, autocommit=True) as connection:
+            conninfo = own.postgres.conninfo([leader]) + " keepalives_idle=5 keepalives_interval=2 keepalives_count=3"
+            with psycopg.connect(conninfo, autocommit=True) as connection:
                 for number in range(1_000_000):
                     connection.execute("insert into kept values (%s)", (number,))
                     acknowledged.append(number)
@@ -116,10 +116,10 @@ def test_random_tour_visits_each_chapter_twice_and_ends_well(lab: Lab) -> None:
         if start_states.starts_anywhere(chapter):
             assert start_states.goto(lab, chapter).snapshot is None
             continue
-        disturbed = disturb(lab, chance)
+        disturbance = disturb(lab, chance)
         arrival = start_states.goto(lab, chapter)
         assert arrival.snapshot is not None
-        print(f"{number:3} {chapter}  {arrival.ready_seconds:5.1f} s  after {disturbed}  {arrival.parts}", flush=True)
+        print(f"{number:3} {chapter}  {arrival.ready_seconds:5.1f} s  after {disturbance}  {arrival.parts}", flush=True)
         assert incidents.active(lab) == []
         results = start_results(lab, chapter)
         assert all(result.passed for result in results), [result.findings for result in results]
@@ -143,9 +143,9 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
         lab.nodes["pg-1"].run("touch /root/before-the-goto")
         kill_goto(lab, target, switched=switched)
         take_down_like_a_reboot(LAB)
-        done = workshop("up", "--lab", LAB)
-        assert done.returncode == 0, done.stderr
-        assert target.name in done.stderr
+        result = workshop("up", "--lab", LAB)
+        assert result.returncode == 0, result.stderr
+        assert target.name in result.stderr
         assert not is_cut_off(lab.paths)
         if not switched:
             lab.nodes.close()
@@ -154,43 +154,43 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
         assert lab.patroni.wait_for_leader() == "pg-2"
         assert streaming_by_postgresql(lab) == len(lab.topology.postgres) - 1
         lab.nodes["pg-2"].run('psql -Xc "select n from there"', user="postgres")
-        kept = [save for save in read_snapshots(lab.paths) if save.before == target.name]
-        assert kept
-        operations.goto(lab, kept[-1].name)
+        automatic_snapshots = [snapshot for snapshot in read_snapshots(lab.paths) if snapshot.before == target.name]
+        assert automatic_snapshots
+        operations.goto(lab, automatic_snapshots[-1].name)
         lab.nodes["pg-1"].run("test -e /root/before-the-goto")
 
 
 def test_plain_papermill_takes_the_parameters_of_a_notebook(lab: Lab, tmp_path: Path) -> None:
     """As the README has it, and as the settings of a trainee are afterwards."""
     start_states.goto(lab, "06")
-    said_before = len(eventlog.tail(lab.paths.log, 1000))
+    earlier_events = len(eventlog.tail(lab.paths.log, 1000))
     notebook = next(file for file in chapter_files() if file.number == "06").notebook("en")
     papermill = [str(Path(sys.executable).with_name("papermill")), "--no-progress-bar"]
-    done = subprocess.run(
+    result = subprocess.run(
         [*papermill, str(notebook), str(tmp_path / "executed.ipynb"), "-p", "ttl", "20", "-p", "target", "e2"],
         env={**os.environ, "WORKSHOP_LAB": LAB}, capture_output=True, text=True, timeout=RUN_SECONDS, check=False,
     )  # fmt: skip
-    assert done.returncode == 0, done.stderr[-3000:]
-    printed = "".join(
+    assert result.returncode == 0, result.stderr[-3000:]
+    output_text = "".join(
         output.get("text", "")
         for cell in nbformat.read(tmp_path / "executed.ipynb", as_version=4).cells
         if cell.cell_type == "code"
         for output in cell.outputs
     )
-    assert "lease now lasts 20 s" in printed
-    first, *_ = eventlog.tail(lab.paths.log, 1000)[said_before:]
+    assert "lease now lasts 20 s" in output_text
+    first, *_ = eventlog.tail(lab.paths.log, 1000)[earlier_events:]
     assert first.endswith(f"{CATALOGUE['etcd-node-lost'].title.english}: e2")
     assert lab.patroni.config()["ttl"] == 30
 
 
 @contextmanager
-def removed(lab: Lab, save: Snapshot | None) -> Iterator[Snapshot]:
-    """The save is there for the test alone."""
-    assert save is not None
+def removed(lab: Lab, snapshot: Snapshot | None) -> Iterator[Snapshot]:
+    """Delete the snapshot at the end of the block."""
+    assert snapshot is not None
     try:
-        yield save
+        yield snapshot
     finally:
-        operations.delete(LAB, save.name)
+        operations.delete(LAB, snapshot.name)
 
 
 def kill_goto(lab: Lab, target: Snapshot, *, switched: bool) -> None:
@@ -200,8 +200,8 @@ def kill_goto(lab: Lab, target: Snapshot, *, switched: bool) -> None:
     process = subprocess.Popen(command, start_new_session=True, stdout=quiet, stderr=quiet)
 
     def has_come_there() -> bool:
-        where = read_position(lab.paths)
-        return where is not None and not where.settled and where.leaving != switched
+        position = read_position(lab.paths)
+        return position is not None and not position.settled and position.leaving != switched
 
     wait_until(has_come_there, what="the moment to kill it", timeout=120, every=0.005)
     os.killpg(process.pid, signal.SIGKILL)
@@ -223,24 +223,24 @@ def rows_on(lab: Lab, node: str) -> set[int]:
 def disturb(lab: Lab, chance: random.Random) -> str:
     """What a trainee may leave behind."""
     node = chance.choice(lab.topology.names)
-    what: dict[str, Callable[[], object]] = {
+    disturbances: dict[str, Callable[[], object]] = {
         "nothing": lambda: None,
         "a file": lambda: lab.nodes[node].run("date >/root/left-behind"),
         "a frozen node": lambda: lab.containers.freeze(node),
         "a stopped node": lambda: lab.containers.stop(node),
     }
-    name = chance.choice(list(what))
-    what[name]()
+    name = chance.choice(list(disturbances))
+    disturbances[name]()
     return name if name == "nothing" else f"{name} on {node}"
 
 
 def streaming_by_postgresql(lab: Lab) -> int:
-    """The replicas that the one database which writes sees streaming."""
-    served = "select count(*) from pg_stat_replication where state = 'streaming'"
-    asked = f'psql -XAtc "select pg_is_in_recovery(), ({served})"'
-    told = {result.node: result.stdout.strip() for result in lab.nodes.run(["postgres"], asked, user="postgres")}
-    writers = [said for said in told.values() if said.startswith("f|")]
-    assert len(writers) == 1, told
+    """The replicas that the one node which writes sees streaming."""
+    count_query = "select count(*) from pg_stat_replication where state = 'streaming'"
+    command = f'psql -XAtc "select pg_is_in_recovery(), ({count_query})"'
+    answers = {result.node: result.stdout.strip() for result in lab.nodes.run(["postgres"], command, user="postgres")}
+    writers = [answer for answer in answers.values() if answer.startswith("f|")]
+    assert len(writers) == 1, answers
     return int(writers[0].partition("|")[2])
 
 

@@ -23,21 +23,22 @@ def main() -> int:
     )
     parser.add_argument("--seed", type=int, default=SEED)
     parser.add_argument("--report", type=Path, help="write the report there too")
-    wanted = parser.parse_args()
-    lab = trial_lab(wanted.lab)
-    dice = random.Random(wanted.seed)
-    began = time.monotonic()
+    arguments = parser.parse_args()
+    lab = trial_lab(arguments.lab)
+    dice = random.Random(arguments.seed)
+    start_time = time.monotonic()
     outcomes: list[Outcome] = []
     try:
-        for number in range(1, wanted.trials + 1):
-            one = run_trial(lab, number, dice)
-            outcomes.append(one)
-            print(f"{number}/{wanted.trials} {one.kind}, {one.blow}: {'ok' if one.passed else one.problem}", flush=True)
+        for number in range(1, arguments.trials + 1):
+            outcome = run_trial(lab, number, dice)
+            outcomes.append(outcome)
+            verdict = "ok" if outcome.passed else outcome.problem
+            print(f"{number}/{arguments.trials} {outcome.kind}, {outcome.blow}: {verdict}", flush=True)
     finally:
-        text = report(outcomes, wanted.seed, time.monotonic() - began)
+        text = report(outcomes, arguments.seed, time.monotonic() - start_time)
         print(text)
-        if wanted.report:
-            wanted.report.write_text(text, encoding="utf-8")
+        if arguments.report:
+            arguments.report.write_text(text, encoding="utf-8")
     return 0 if all(outcome.passed for outcome in outcomes) else 1
 
 

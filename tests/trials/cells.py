@@ -54,7 +54,7 @@ class Ran:
     chapter: str
     place: int
     ended: str
-    said: str = ""
+    message: str = ""
 
 
 @dataclass(slots=True)
@@ -68,7 +68,7 @@ class Tried:
 
     @property
     def passed(self) -> bool:
-        return not self.broken and all(one.ended != "traceback" for one in self.ran)
+        return not self.broken and all(cell.ended != "traceback" for cell in self.ran)
 
 
 class Kernel:
@@ -87,9 +87,9 @@ class Kernel:
             return ("interrupted", "") if error is not None else ("traceback", "the kernel does not heed an interrupt")
         if not error:
             return "result", ""
-        told = "\n".join(error[2:])
+        traceback = "\n".join(error[2:])
         # A traceback comes in several parts. Our sentence is one, and may repeat what a command said on several lines.
-        is_sentence = len(error) == 3 and "Traceback" not in told and bool(error[1].strip())
+        is_sentence = len(error) == 3 and "Traceback" not in traceback and bool(error[1].strip())
         return ("sentence" if is_sentence else "traceback"), f"{error[0]}: {error[1]}"
 
     def _finish(self, message: str, timeout: float) -> list[str] | None:
@@ -98,17 +98,17 @@ class Kernel:
         deadline = time.monotonic() + timeout
         while (left := deadline - time.monotonic()) > 0:
             try:
-                got = self.client.get_iopub_msg(timeout=min(left, 1.0))
+                reply = self.client.get_iopub_msg(timeout=min(left, 1.0))
             except Exception as nothing:  # queue.Empty of either flavour of the client
                 if type(nothing).__name__ != "Empty":
                     raise
                 continue
-            if got["parent_header"].get("msg_id") != message:
+            if reply["parent_header"].get("msg_id") != message:
                 continue
-            content = got["content"]
-            if got["msg_type"] == "error":
+            content = reply["content"]
+            if reply["msg_type"] == "error":
                 error = [content["ename"], content["evalue"], *content["traceback"]]
-            elif got["msg_type"] == "status" and content["execution_state"] == "idle":
+            elif reply["msg_type"] == "status" and content["execution_state"] == "idle":
                 return error
         return None
 
@@ -119,12 +119,12 @@ class Kernel:
 
 def code_cells() -> dict[str, list[str]]:
     """The code cells of each chapter's English notebook."""
-    found = {}
+    cells = {}
     for file in chapter_files():
         if file.number in CHAPTERS:
             notebook = nbformat.read(file.notebook("en"), as_version=4)
-            found[file.number] = [cell.source for cell in notebook.cells if cell.cell_type == "code"]
-    return found
+            cells[file.number] = [cell.source for cell in notebook.cells if cell.cell_type == "code"]
+    return cells
 
 
 def sequences(cells: dict[str, list[str]]) -> st.SearchStrategy[tuple[str, list[Step]]]:
@@ -147,22 +147,24 @@ def is_different(steps: Sequence[Step], earlier: Sequence[Sequence[Step]]) -> bo
     """Whether the steps have cells enough, and at most half of these in any earlier sequence: Hypothesis likes to draw
     again what it has just drawn, a little changed."""
     cells = {step[:2] for step in steps}
-    return len(cells) >= DISTINCT and all(2 * len(cells & {step[:2] for step in one}) <= len(cells) for one in earlier)
+    return len(cells) >= DISTINCT and all(
+        2 * len(cells & {step[:2] for step in other_steps}) <= len(cells) for other_steps in earlier
+    )
 
 
 def run_sequence(lab: Lab, cells: dict[str, list[str]], chapter: str, steps: Sequence[Step]) -> Tried:
     """The cells, the first of the chapter before them, on a lab that is where the chapter starts; then heal it."""
-    began = time.monotonic()
-    done = Tried(chapter)
+    start_time = time.monotonic()
+    result = Tried(chapter)
     kernel = Kernel(lab.name)
     try:
-        for where, place, patience in [(chapter, 0, CELL_SECONDS), *steps]:
-            done.ran.append(Ran(where, place, *kernel.run(cells[where][place], patience)))
+        for cell_chapter, place, patience in [(chapter, 0, CELL_SECONDS), *steps]:
+            result.ran.append(Ran(cell_chapter, place, *kernel.run(cells[cell_chapter][place], patience)))
     finally:
         kernel.close()
-    done.broken = repair(lab)
-    done.seconds = time.monotonic() - began
-    return done
+    result.broken = repair(lab)
+    result.seconds = time.monotonic() - start_time
+    return result
 
 
 def repair(lab: Lab) -> str:
@@ -194,33 +196,38 @@ def arrive(lab: Lab, chapter: str) -> str:
     return ""
 
 
-def report(done: Sequence[Tried], number: int, seconds: float) -> str:
-    ran = [one for sequence in done for one in sequence.ran]
-    ended = {word: sum(one.ended == word for one in ran) for word in ("result", "sentence", "interrupted", "traceback")}
+def report(results: Sequence[Tried], number: int, seconds: float) -> str:
+    ran = [cell for sequence in results for cell in sequence.ran]
+    ended = {
+        word: sum(cell.ended == word for cell in ran) for word in ("result", "sentence", "interrupted", "traceback")
+    }
     lines = [
-        f"{sum(one.passed for one in done)} of {len(done)} sequences of cells ended well (chapters "
+        f"{sum(result.passed for result in results)} of {len(results)} sequences of cells ended well (chapters "
         f"{', '.join(CHAPTERS)}; seed {number}, {seconds / 60:.1f} min).",
         f"{len(ran)} cells: {ended['result']} gave a result, {ended['sentence']} one sentence, {ended['interrupted']} "
         f"were interrupted after {PATIENCES_SECONDS[0]:g} to {PATIENCES_SECONDS[-1]:g} s, {ended['traceback']} ended "
-        f"in a traceback. Labs broken: {sum(bool(one.broken) for one in done)}.",
+        f"in a traceback. Labs broken: {sum(bool(result.broken) for result in results)}.",
         "", "| # | start | cells | seconds | |", "|--:|---|---|--:|---|",
     ]  # fmt: skip
-    for place, one in enumerate(done, 1):
-        cells = " ".join(f"{ran.chapter}.{ran.place}{_mark(ran)}" for ran in one.ran)
+    for place, result in enumerate(results, 1):
+        cells = " ".join(f"{ran.chapter}.{ran.place}{_mark(ran)}" for ran in result.ran)
         bad = "; ".join(
-            f"**{r.chapter}.{r.place}: {' '.join(r.said[:300].split())}**" for r in one.ran if r.ended == "traceback"
+            f"**{r.chapter}.{r.place}: {' '.join(r.message[:300].split())}**"
+            for r in result.ran
+            if r.ended == "traceback"
         )
-        lines.append(f"| {place} | {one.chapter} | {cells} | {one.seconds:.0f} | {one.broken} {bad or 'ok'} |")
+        lines.append(f"| {place} | {result.chapter} | {cells} | {result.seconds:.0f} | {result.broken} {bad or 'ok'} |")
     lines += ["", "`s` one sentence, `i` interrupted, `T` traceback."]
     return "\n".join(lines) + "\n"
 
 
-def missing_sentence(ran: int, asked: int, minutes: float) -> str:
+def missing_sentence(ran: int, requested: int, minutes: float) -> str:
     """What was asked for and did not run, or "": a trial that was cut short proves less than it was asked to."""
-    if ran >= asked:
+    if ran >= requested:
         return ""
     return (
-        f"✗ Only {ran} of the {asked} sequences that were asked for ran: the {minutes:g} minutes or the draws were up."
+        f"✗ Only {ran} of the {requested} sequences that were asked for ran: "
+        f"the {minutes:g} minutes or the draws were up."
     )
 
 
@@ -237,48 +244,50 @@ def main() -> int:
     options.add_argument("--seed", type=int, default=20261124)
     options.add_argument("--minutes", type=float, default=120, help="begin no sequence after this time")
     options.add_argument("--report", type=Path, help="write the report there too, after each sequence")
-    wanted = options.parse_args()
-    ensure_up(wanted.lab)
-    lab = open_lab(wanted.lab)
+    arguments = options.parse_args()
+    ensure_up(arguments.lab)
+    lab = open_lab(arguments.lab)
     cells = code_cells()
     for chapter in CHAPTERS:  # the states are made once, by the chapters before: not in the time of a sequence
         start_states.goto(lab, chapter, keep=False)
-    began = time.monotonic()
-    done: list[Tried] = []
-    drawn_before: list[list[Step]] = []
+    start_time = time.monotonic()
+    results: list[Tried] = []
+    earlier_steps: list[list[Step]] = []
 
-    @seed(wanted.seed)
+    @seed(arguments.seed)
     @settings(
-        max_examples=wanted.sequences * DRAWS_PER_SEQUENCE, phases=(Phase.generate,), database=None, deadline=None,
+        max_examples=arguments.sequences * DRAWS_PER_SEQUENCE, phases=(Phase.generate,), database=None, deadline=None,
         suppress_health_check=list(HealthCheck),
     )  # fmt: skip
     @given(sequences(cells))
-    def try_all(drawn: tuple[str, list[Step]]) -> None:
-        chapter, steps = drawn
-        is_over = len(done) == wanted.sequences or time.monotonic() - began > wanted.minutes * 60
-        if is_over or not is_different(steps, drawn_before):
+    def try_all(sequence: tuple[str, list[Step]]) -> None:
+        chapter, steps = sequence
+        is_over = len(results) == arguments.sequences or time.monotonic() - start_time > arguments.minutes * 60
+        if is_over or not is_different(steps, earlier_steps):
             return
-        drawn_before.append(steps)
+        earlier_steps.append(steps)
         broken = arrive(lab, chapter)
-        if broken and not done:
+        if broken and not results:
             raise SystemExit(f"The lab was broken before the first sequence: {broken}")
         if broken:
-            done[-1].broken += broken
-        one = run_sequence(lab, cells, chapter, steps)
-        done.append(one)
-        print(f"{len(done)}/{wanted.sequences} {one.chapter}: {'ok' if one.passed else one}", flush=True)
-        if wanted.report:
-            wanted.report.write_text(report(done, wanted.seed, time.monotonic() - began), encoding="utf-8")
+            results[-1].broken += broken
+        result = run_sequence(lab, cells, chapter, steps)
+        results.append(result)
+        print(f"{len(results)}/{arguments.sequences} {result.chapter}: {'ok' if result.passed else result}", flush=True)
+        if arguments.report:
+            arguments.report.write_text(
+                report(results, arguments.seed, time.monotonic() - start_time), encoding="utf-8"
+            )
 
     try_all()
-    if done:
-        done[-1].broken += arrive(lab, CHAPTERS[-1])
-    missing = missing_sentence(len(done), wanted.sequences, wanted.minutes)
-    text = report(done, wanted.seed, time.monotonic() - began) + (f"\n{missing}\n" if missing else "")
+    if results:
+        results[-1].broken += arrive(lab, CHAPTERS[-1])
+    missing = missing_sentence(len(results), arguments.sequences, arguments.minutes)
+    text = report(results, arguments.seed, time.monotonic() - start_time) + (f"\n{missing}\n" if missing else "")
     print(text)
-    if wanted.report:
-        wanted.report.write_text(text, encoding="utf-8")
-    return 0 if not missing and all(one.passed for one in done) else 1
+    if arguments.report:
+        arguments.report.write_text(text, encoding="utf-8")
+    return 0 if not missing and all(result.passed for result in results) else 1
 
 
 if __name__ == "__main__":

@@ -108,15 +108,15 @@ def judge(
     prediction: Prediction, old: str, acknowledged: Mapping[str, Sequence[float]], fault: float, end: float
 ) -> Verdict:
     """Compare a prediction with what :func:`seen` finds."""
-    found = seen(old, acknowledged, fault, end)
-    writing, others, after = found.writing, found.writing - {old}, found.seconds
+    observation = seen(old, acknowledged, fault, end)
+    writing, others, after = observation.writing, observation.writing - {old}, observation.seconds
     mechanism = prediction.mechanism
     if mechanism in ("failover", "orphan-waits"):
         right = len(writing) == 1 and writing <= set(prediction.leaders)
     elif mechanism == "two-leaders":
         right = old in writing and len(others) == 1 and others <= set(prediction.leaders)
     elif mechanism in ("restart", "standby"):
-        right = found.kind == "resumed"
+        right = observation.kind == "resumed"
     elif mechanism == "read-only":
         right = not writing
     elif mechanism == "none":
@@ -125,12 +125,12 @@ def judge(
     else:
         right, after = not writing, None
     if not right:
-        rarer = (judge(each, old, acknowledged, fault, end) for each in prediction.otherwise)
-        if other := next((verdict for verdict in rarer if verdict.right), None):
+        verdicts = (judge(alternative, old, acknowledged, fault, end) for alternative in prediction.otherwise)
+        if other := next((verdict for verdict in verdicts if verdict.right), None):
             return other
     inside = prediction.contains(after) if right and after is not None and prediction.has_interval else None
-    said = " ".join(sorted(writing)) or "nobody"
-    return Verdict(right, inside, f"{said} writes" + (f", {after:.1f} s" if after is not None else ""))
+    writers = " ".join(sorted(writing)) or "nobody"
+    return Verdict(right, inside, f"{writers} writes" + (f", {after:.1f} s" if after is not None else ""))
 
 
 def _pause(
@@ -140,7 +140,7 @@ def _pause(
     after, None while it lasts."""
     before = [at for at in stamps if at <= fault]
     times = [before[-1] if before else fault, *(at for at in stamps if at > fault), end]
-    for one, other in itertools.pairwise(times):
-        if other - one > longest:
-            return max(one, fault), other if other != end else None
+    for earlier, later in itertools.pairwise(times):
+        if later - earlier > longest:
+            return max(earlier, fault), later if later != end else None
     return None

@@ -97,32 +97,32 @@ def run_trial(lab: Lab, trial: Trial) -> Result:
         old = lab.patroni.wait_for_leader(timeout=60)
         with Writers(lab) as writers:
             wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", timeout=30)
-            running = [_copy(lab) if kind == COPY else incidents.inject(lab, kind) for kind in trial.faults]
-            fault = running[-1].acted_monotonic or running[-1].since_monotonic
-            prediction = running[-1].prediction
+            injected_incidents = [_copy(lab) if kind == COPY else incidents.inject(lab, kind) for kind in trial.faults]
+            fault = injected_incidents[-1].acted_monotonic or injected_incidents[-1].since_monotonic
+            prediction = injected_incidents[-1].prediction
             end = _watch(prediction, fault)
         verdict = judge(prediction, old, dict(writers.acknowledged), fault, end)
         incidents.heal(lab, wait=False)
-    return _told(trial, prediction, verdict)
+    return _result_of(trial, prediction, verdict)
 
 
 def _copy(lab: Lab) -> incidents.Incident:
-    slowed = incidents.inject(lab, "replica-slow-link")
-    lab.patroni.reinitialize(*slowed.nodes)
+    incident = incidents.inject(lab, "replica-slow-link")
+    lab.patroni.reinitialize(*incident.nodes)
     wait_until(
         lambda: any(member.state == "creating replica" for member in lab.patroni.cluster().members),
         what="the copy to begin", timeout=60, every=0.5,
     )  # fmt: skip
-    return slowed
+    return incident
 
 
 def _watch(prediction: Prediction, fault: float) -> float:
     """Until the outcome must be there, later on a busy machine. Where nothing is to happen, as long as a lease can
     last."""
-    lasts = QUICK.ttl + QUICK.loop_wait + SETTLE_SECONDS
+    lease_seconds = QUICK.ttl + QUICK.loop_wait + SETTLE_SECONDS
     until = (
         fault
-        + (prediction.high_seconds + QUICK.loop_wait if prediction.has_interval else lasts)
+        + (prediction.high_seconds + QUICK.loop_wait if prediction.has_interval else lease_seconds)
         + SETTLE_SECONDS * timeout_factor()
     )
     while (now := time.monotonic()) < until:
@@ -130,23 +130,23 @@ def _watch(prediction: Prediction, fault: float) -> float:
     return until
 
 
-def _told(trial: Trial, prediction: Prediction, verdict: Verdict) -> Result:
+def _result_of(trial: Trial, prediction: Prediction, verdict: Verdict) -> Result:
     return Result(
         trial.number, str(trial), prediction.mechanism, prediction.short(), verdict.seen, verdict.right, verdict.inside
     )
 
 
 @contextmanager
-def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
+def settings(lab: Lab, config: Mapping[str, Any]) -> Iterator[None]:
     """A healthy cluster with these settings; afterwards it has its own again, and is healthy."""
     replicas = lab.topology.replicas(lab.patroni.wait_for_leader(timeout=60))
-    tags = dict(zip(replicas, wanted.get("tags", ()), strict=False))
+    tags = dict(zip(replicas, config.get("tags", ()), strict=False))
     try:
-        put_in_force(lab, wanted, tags)
+        put_in_force(lab, config, tags)
         yield
     finally:
         incidents.heal(lab, wait=False)
-        changes = {name: QUICK.ttl if name == "ttl" else None for name in _shared(wanted)}
+        changes = {name: QUICK.ttl if name == "ttl" else None for name in _dynamic_config(config)}
         wait_until(lambda: _patched(lab, changes), what="the settings to be taken back", timeout=90)
         _tag(lab, {node: {} for node in tags})
         report = incidents.heal(lab)
@@ -154,7 +154,7 @@ def settings(lab: Lab, wanted: Mapping[str, Any]) -> Iterator[None]:
             raise LabError(f"not healthy afterwards: {report}")
 
 
-def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping[str, Any]]) -> None:
+def put_in_force(lab: Lab, config: Mapping[str, Any], tags: Mapping[str, Mapping[str, Any]]) -> None:
     """Apply the settings, these members' tags and the shortest lease, and wait until the cluster is healthy."""
     _tag(lab, tags)
     tagged = {node for node, own in tags.items() if own}
@@ -163,30 +163,30 @@ def put_in_force(lab: Lab, wanted: Mapping[str, Any], tags: Mapping[str, Mapping
         what="the tags to be in the DCS", timeout=60, every=0.5,
     )  # fmt: skip
     set_lease(lab, QUICK.ttl)
-    if changes := _shared(wanted):
+    if changes := _dynamic_config(config):
         lab.patroni.patch_config(changes)
-    wait_until_in_force(lab, wanted)
+    wait_until_in_force(lab, config)
 
 
-def wait_until_in_force(lab: Lab, wanted: Mapping[str, Any]) -> None:
+def wait_until_in_force(lab: Lab, config: Mapping[str, Any]) -> None:
     """Wait until the cluster is healthy, and has the synchronous standby that these settings ask for."""
-    standby = {True: "sync_standby", "quorum": "quorum_standby"}.get(wanted.get("synchronous_mode", ""))
+    standby = {True: "sync_standby", "quorum": "quorum_standby"}.get(config.get("synchronous_mode", ""))
 
     def in_force() -> bool:
         members = lab.patroni.cluster().members
-        able = [member for member in members if not member.is_leader and not member.tags.get("nosync")]
-        is_chosen = standby is None or not able or any(member.role == standby for member in able)
+        candidates = [member for member in members if not member.is_leader and not member.tags.get("nosync")]
+        is_chosen = standby is None or not candidates or any(member.role == standby for member in candidates)
         # Synchronous mode counts only once the leader has written this key, also where it has no standby.
         is_active = bool(json.loads(lab.etcd.get(lab.etcd.patroni_key("sync")) or "{}").get("leader"))
         return is_chosen and (is_active or standby is None)
 
-    wait_until(in_force, what=f"{dict(wanted)} to be in force", timeout=60, every=0.5)
+    wait_until(in_force, what=f"{dict(config)} to be in force", timeout=60, every=0.5)
     lab.patroni.wait_for_healthy(timeout=60)
 
 
-def _shared(wanted: Mapping[str, Any]) -> dict[str, Any]:
-    """Those that all members share; the tags are each member's own."""
-    return {name: value for name, value in wanted.items() if name != "tags"}
+def _dynamic_config(config: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings of the dynamic configuration; the tags are each member's own."""
+    return {name: value for name, value in config.items() if name != "tags"}
 
 
 def _patched(lab: Lab, changes: dict[str, Any]) -> bool:
@@ -218,8 +218,8 @@ def table(results: list[Result]) -> str:
     ]  # fmt: skip
     marks = {True: "✓", False: "✗", None: ""}
     lines += [
-        f"| {one.number} | {one.trial} | {one.predicted} | {one.seen} | {marks[one.right]} | {marks[one.inside]} |"
-        for one in results
+        f"| {row.number} | {row.trial} | {row.predicted} | {row.seen} | {marks[row.right]} | {marks[row.inside]} |"
+        for row in results
     ]
     return "\n".join([*lines, ""])
 
@@ -238,18 +238,18 @@ def main() -> int:
     )
     parser.add_argument("--seed", type=int, default=12)
     parser.add_argument("--results", type=Path, default=Path("predictions.jsonl"), help="what is done, and goes on")
-    wanted = parser.parse_args()
-    written = wanted.results.read_text(encoding="utf-8").splitlines() if wanted.results.exists() else []
-    done = {result.number: result for result in (Result(**json.loads(line)) for line in written)}
-    lab = trial_lab(wanted.lab)
-    for trial in drawn(wanted.trials, wanted.seed):
-        if trial.number in done:
+    arguments = parser.parse_args()
+    lines = arguments.results.read_text(encoding="utf-8").splitlines() if arguments.results.exists() else []
+    results_by_number = {result.number: result for result in (Result(**json.loads(line)) for line in lines)}
+    lab = trial_lab(arguments.lab)
+    for trial in drawn(arguments.trials, arguments.seed):
+        if trial.number in results_by_number:
             continue
-        result = done[trial.number] = run_trial(lab, trial)
-        with wanted.results.open("a", encoding="utf-8") as file:
+        result = results_by_number[trial.number] = run_trial(lab, trial)
+        with arguments.results.open("a", encoding="utf-8") as file:
             file.write(json.dumps(asdict(result)) + "\n")
-        print(f"{trial.number}/{wanted.trials} {trial}: {'ok' if result.right else result}", flush=True)
-    results = [done[number] for number in sorted(done)]
+        print(f"{trial.number}/{arguments.trials} {trial}: {'ok' if result.right else result}", flush=True)
+    results = [results_by_number[number] for number in sorted(results_by_number)]
     print(table(results))
     return 0 if passed(results) else 1
 

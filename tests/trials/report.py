@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labhelpers.common.waiting import timeout_factor
-from tests.trials.trial import CLEAN_WITHIN_SECONDS, Outcome
+from tests.trials.trial import CLEAN_TIMEOUT_SECONDS, Outcome
 
 
 def _seconds(value: float | None) -> str:
@@ -24,7 +24,7 @@ def report(outcomes: Sequence[Outcome], seed: int, took_seconds: float) -> str:
     clean = sorted(outcome.clean_seconds for outcome in outcomes if outcome.clean_seconds is not None)
     lines = [
         f"{passed} of {len(outcomes)} trials ({_share(passed, len(outcomes))}) came back, healthy and clean within "
-        f"{CLEAN_WITHIN_SECONDS * timeout_factor():g} s of the healing ({took_seconds / 60:.1f} min).",
+        f"{CLEAN_TIMEOUT_SECONDS * timeout_factor():g} s of the healing ({took_seconds / 60:.1f} min).",
         f"Again: python -m tests.trials --trials {len(outcomes)} --seed {seed}",
         f"From the blow until undone: median {_middle(healed)} s, longest {_last(healed)} s. "
         f"From then until healthy and clean: median {_middle(clean)} s, longest {_last(clean)} s.",
@@ -34,13 +34,13 @@ def report(outcomes: Sequence[Outcome], seed: int, took_seconds: float) -> str:
         "| # | incident | nodes | blow | at (s) | undone (s) | clean (s) | outage (s) | predicted (s) | |",
         "|--:|---|---|---|--:|--:|--:|--:|---|---|",
     ]
-    for one in outcomes:
-        predicted = f"{one.predicted[0]:g}–{one.predicted[1]:g}" if one.predicted else ""
-        said = "ok" if one.passed else f"**{one.problem}** {'; '.join(one.left)}"
+    for outcome in outcomes:
+        predicted = f"{outcome.predicted[0]:g}–{outcome.predicted[1]:g}" if outcome.predicted else ""
+        verdict = "ok" if outcome.passed else f"**{outcome.problem}** {'; '.join(outcome.left)}"
         lines.append(
-            f"| {one.number} | {one.kind} | {' '.join(one.nodes)} | {one.blow} | {one.moment_seconds:.1f} | "
-            f"{_seconds(one.healed_seconds)} | {_seconds(one.clean_seconds)} | {_seconds(one.outage_seconds)} | "
-            f"{predicted} | {said} |"
+            f"| {outcome.number} | {outcome.kind} | {' '.join(outcome.nodes)} | {outcome.blow} | "
+            f"{outcome.moment_seconds:.1f} | {_seconds(outcome.healed_seconds)} | {_seconds(outcome.clean_seconds)} | "
+            f"{_seconds(outcome.outage_seconds)} | {predicted} | {verdict} |"
         )
     return "\n".join(lines) + "\n"
 

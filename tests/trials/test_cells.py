@@ -37,15 +37,15 @@ def test_a_traceback_is_found_and_a_sentence_is_none(kernel: Kernel) -> None:
     assert kernel.run("1/0")[0] == "traceback"
     assert kernel.run("%load_ext labhelpers\n1 + 1") == ("result", "")
     assert kernel.run("outage.seconds") == ("sentence", "NameError: name 'outage' is not defined")
-    ended, said = kernel.run("%%on pg-1\ntrue")
-    assert ended == "sentence" and said.startswith("LabNotFoundError:")
+    ending, message = kernel.run("%%on pg-1\ntrue")
+    assert ending == "sentence" and message.startswith("LabNotFoundError:")
 
 
 def test_a_sequence_with_a_traceback_or_a_broken_lab_does_not_pass() -> None:
     well = Tried("05", [Ran("05", 0, "result"), Ran("05", 3, "sentence"), Ran("05", 4, "interrupted")])
     traceback = Tried("05", [Ran("05", 0, "traceback", "ZeroDivisionError: division by zero")])
     broken = Tried("04", [Ran("04", 0, "result")], broken="goto 04: no leader")
-    assert [one.passed for one in (well, traceback, broken)] == [True, False, False]
+    assert [sequence.passed for sequence in (well, traceback, broken)] == [True, False, False]
     text = report([well, traceback, broken], 1, 60)
     assert text.startswith("1 of 3 sequences") and "no leader" in text and "05.0T" in text
 
@@ -89,7 +89,7 @@ def test_a_sequence_of_cells_out_of_order_leaves_a_lab_that_goto_brings_back(fre
         "member list",
     ]
     places = [next(place for place, cell in enumerate(cells["03"]) if word in cell) for word in words]
-    done = run_sequence(fresh_lab, cells, "03", [("03", place, CELL_SECONDS) for place in places])
-    assert done.passed, done
-    assert [one.ended for one in done.ran[1:5]] == ["sentence", "sentence", "result", "result"]
+    result = run_sequence(fresh_lab, cells, "03", [("03", place, CELL_SECONDS) for place in places])
+    assert result.passed, result
+    assert [cell.ended for cell in result.ran[1:5]] == ["sentence", "sentence", "result", "result"]
     assert arrive(fresh_lab, "03") == ""

@@ -1,4 +1,4 @@
-"""Four lines of the table of all cuts, on the real cluster; all of them by ``python -m benchmarks.truth``."""
+"""Four rows of the table of network partitions on the real cluster; all rows: ``python -m benchmarks.truth``."""
 
 from __future__ import annotations
 

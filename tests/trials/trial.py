@@ -28,8 +28,8 @@ from tests.support.cluster_lab import left_behind
 Blow = Literal["kernel SIGKILL", "Ctrl-C", "SSH closed", "auto-undo killed", "heal at once"]
 BLOWS: tuple[Blow, ...] = get_args(Blow)
 
-CLEAN_WITHIN_SECONDS = 60.0
-AUTO_UNDO_WITHIN_SECONDS = 30.0
+CLEAN_TIMEOUT_SECONDS = 60.0
+AUTO_UNDO_TIMEOUT_SECONDS = 30.0
 """10 s to notice, and what the undoing itself takes (a node that boots, a machine that is busy)."""
 LONGEST_MOMENT_SECONDS = 6.0
 HELD_SHARE = 0.3
@@ -128,28 +128,28 @@ def _carry_out(lab: Lab, outcome: Outcome, held: bool) -> None:
         watch = WriteWatch(lab, time.monotonic()) if held else None
         if watch is not None:
             watch._since = wait_until(lambda: _acted_at(lab), what="the injection", timeout=30)
-            [running] = incidents.active(lab)
-            if running.prediction.mechanism in TO_BE_HELD:
+            [incident] = incidents.active(lab)
+            if incident.prediction.mechanism in TO_BE_HELD:
                 _hold(watch)
             outcome.outage_seconds = watch.stop()
             if outcome.outage_seconds is not None:
-                _require_predicted(lab, running.prediction, before)
-                outcome.predicted = (running.prediction.low_seconds, running.prediction.high_seconds)
+                _require_predicted(lab, incident.prediction, before)
+                outcome.predicted = (incident.prediction.low_seconds, incident.prediction.high_seconds)
         else:
             deadline = time.monotonic() + outcome.moment_seconds
             wait_until(
                 lambda: time.monotonic() >= deadline, what="the moment", timeout=outcome.moment_seconds + 5, every=0.01
             )
-        outcome.nodes = tuple(node for running in incidents.active(lab) for node in running.nodes)
-        struck = time.monotonic()
+        outcome.nodes = tuple(node for incident in incidents.active(lab) for node in incident.nodes)
+        struck_at = time.monotonic()
         _strike(lab, outcome.blow, terminal, process)
         # A node that shuts down in order is let finish before it is started again.
-        undone = AUTO_UNDO_WITHIN_SECONDS + (POWEROFF_SECONDS if outcome.kind == "primary-shutdown" else 0)
-        wait_until(lambda: not incidents.active(lab), what="the healing", timeout=undone)
-        healed = time.monotonic()
-        outcome.healed_seconds = healed - struck
+        undo_timeout = AUTO_UNDO_TIMEOUT_SECONDS + (POWEROFF_SECONDS if outcome.kind == "primary-shutdown" else 0)
+        wait_until(lambda: not incidents.active(lab), what="the healing", timeout=undo_timeout)
+        healed_at = time.monotonic()
+        outcome.healed_seconds = healed_at - struck_at
         wait_until_clean(lab)
-        outcome.clean_seconds = time.monotonic() - healed
+        outcome.clean_seconds = time.monotonic() - healed_at
     finally:
         process.kill()
         process.wait()
@@ -165,22 +165,22 @@ def wait_until_clean(lab: Lab) -> None:
         left[:] = left_behind(lab)
         return not left
 
-    wait_until(is_well, what="a healthy lab", timeout=CLEAN_WITHIN_SECONDS, every=0.5, seen=lambda: "; ".join(left))
+    wait_until(is_well, what="a healthy lab", timeout=CLEAN_TIMEOUT_SECONDS, every=0.5, seen=lambda: "; ".join(left))
 
 
 def _acted_at(lab: Lab) -> float | None:
     """The moment of the fault (monotonic seconds); None before it."""
-    return next((running.acted_monotonic for running in incidents.active(lab)), None)
+    return next((incident.acted_monotonic for incident in incidents.active(lab)), None)
 
 
 def _require_predicted(lab: Lab, prediction: Prediction, before: str | None) -> None:
     """Writes are accepted again: by whom it was predicted? The DCS hears of it a moment later."""
 
-    def as_foreseen() -> bool:
+    def is_as_predicted() -> bool:
         leader = lab.patroni.known_leader()
         return leader in prediction.leaders and (leader != before) == prediction.another_leader
 
-    wait_until(as_foreseen, what=prediction.short(), timeout=15, seen=lambda: f"{lab.patroni.known_leader()} leads")
+    wait_until(is_as_predicted, what=prediction.short(), timeout=15, seen=lambda: f"{lab.patroni.known_leader()} leads")
 
 
 def _hold(watch: WriteWatch) -> None:

@@ -14,8 +14,8 @@ def main(lab_name: str, kind: str) -> None:
     lab = open_lab(lab_name)
     incidents.auto_undo.ensure(lab, os.getpid())
     print("injecting", flush=True)
-    with incidents.incident(lab, kind) as running:
-        print("injected", *running.nodes, flush=True)
+    with incidents.incident(lab, kind) as incident:
+        print("injected", *incident.nodes, flush=True)
         time.sleep(600)
 
 

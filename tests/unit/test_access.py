@@ -1,4 +1,4 @@
-"""How a service is asked: in the usual way first, then as its configuration says. The servers are real ones, here."""
+"""Access to a service: the defaults first, then its configured settings. The tests use real local servers."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ class Answers(BaseHTTPRequestHandler):
         self._say(411 if self.headers["Authorization"] == "Basic dTpw" else 401, {})
 
     def do_POST(self) -> None:
-        asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        credentials = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         if self.path == "/v3/auth/authenticate":
-            known = asked == {"name": "patroni", "password": "1234"}
-            self._say(200 if known else 400, {"token": "t.1"} if known else {"error": "authentication failed"})
+            is_known = credentials == {"name": "patroni", "password": "1234"}
+            self._say(200 if is_known else 400, {"token": "t.1"} if is_known else {"error": "authentication failed"})
         else:
             self._say(200 if self.headers["Authorization"] == "t.1" else 400, {})
 
@@ -77,7 +77,7 @@ def serve(tmp_path: Path) -> Iterator[Serve]:
 
 
 class Configuration:
-    """What is read on the node, and how often."""
+    """A stub for the configuration on a node, which counts its reads."""
 
     def __init__(self, endpoint: Endpoint | None) -> None:
         self.endpoint, self.times = endpoint, 0
@@ -88,64 +88,64 @@ class Configuration:
 
 
 def test_service_that_answers_is_not_looked_up(serve: Serve) -> None:
-    written = Configuration(None)
-    service = Service(Endpoint(f"http://{serve()}"), written)
+    configuration = Configuration(None)
+    service = Service(Endpoint(f"http://{serve()}"), configuration)
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
-    assert written.times == 0
+    assert configuration.times == 0
 
 
 def test_service_with_tls_is_asked_as_its_configuration_says(serve: Serve) -> None:
-    where, client = serve(self_signed(), clients := self_signed()), clients
+    address, client = serve(self_signed(), clients := self_signed()), clients
     identity = Identity(certificate=client.certificate + client.key)
-    service = Service(Endpoint(f"http://{where}"), Configuration(Endpoint(f"https://{where}", identity)))
+    service = Service(Endpoint(f"http://{address}"), Configuration(Endpoint(f"https://{address}", identity)))
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
     assert asyncio.run(request_json(service, "GET", "patroni", timeout=5)) == {"role": "primary"}
 
 
 def test_sampler_finds_the_way_too(serve: Serve) -> None:
-    where = serve(self_signed())
-    service = Service(Endpoint(f"http://{where}"), Configuration(Endpoint(f"https://{where}")))
+    address = serve(self_signed())
+    service = Service(Endpoint(f"http://{address}"), Configuration(Endpoint(f"https://{address}")))
     assert asyncio.run(request_json(service, "GET", "patroni", timeout=5)) == {"role": "primary"}
 
 
 def test_refusal_without_another_way_is_passed_on_and_read_once(serve: Serve) -> None:
-    written = Configuration(None)
-    service = Service(Endpoint(f"http://{serve(self_signed())}"), written)
+    configuration = Configuration(None)
+    service = Service(Endpoint(f"http://{serve(self_signed())}"), configuration)
     for _ in range(3):
         with pytest.raises(httpx.TransportError):
             service.ask("GET", "patroni", timeout=5)
-    assert written.times == 1
+    assert configuration.times == 1
 
 
 def test_service_that_gives_tls_up_again_is_followed_at_once(serve: Serve) -> None:
     """As at the end of chapter 22, where its configuration was read a few seconds before."""
     with_tls, without = serve(self_signed()), serve()
-    written = Configuration(Endpoint(f"https://{without}"))
-    service = Service(Endpoint(f"http://{with_tls}"), written)
+    configuration = Configuration(Endpoint(f"https://{without}"))
+    service = Service(Endpoint(f"http://{with_tls}"), configuration)
     with pytest.raises(httpx.ConnectError, match="SSL"):
         service.ask("GET", "patroni", timeout=5)
-    written.endpoint = Endpoint(f"http://{without}")
+    configuration.endpoint = Endpoint(f"http://{without}")
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
 
 
 def test_silent_service_is_not_looked_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as deaf:
-        written = Configuration(None)
-        service = Service(Endpoint(f"http://127.0.0.1:{deaf.getsockname()[1]}"), written)
+        configuration = Configuration(None)
+        service = Service(Endpoint(f"http://127.0.0.1:{deaf.getsockname()[1]}"), configuration)
         with pytest.raises(httpx.TimeoutException):
             service.ask("GET", "patroni", timeout=0.1)
-    assert written.times == 0
+    assert configuration.times == 0
 
 
 @pytest.mark.parametrize(("password", "status"), [("p", 411), ("another", 401)])
 def test_sender_needs_the_password_of_the_node_that_it_asks(serve: Serve, password: str, status: int) -> None:
     """411: it is let in, and its request has no length."""
-    where = f"http://{serve()}"
+    address = f"http://{serve()}"
     senders = rest_api([f"restapi: {{authentication: {{username: u, password: {password}}}}}"], "", "", lambda *_: [])
     own = rest_api(["restapi: {authentication: {username: u, password: p}}"], "", "", lambda *_: [])
     assert own and senders
-    service = Service(Endpoint(where), Configuration(replace(own, url=where)))
-    sender = Service(Endpoint(where), Configuration(replace(senders, url=where)))
+    service = Service(Endpoint(address), Configuration(replace(own, url=address)))
+    sender = Service(Endpoint(address), Configuration(replace(senders, url=address)))
     assert service.ask("PATCH", "config", content=iter(()), timeout=5, sender=sender).status_code == status
 
 
@@ -154,10 +154,10 @@ def test_expired_certificate_is_seen_as_patronictl_sees_it_and_does_not_blind_us
     serve: Serve, days: int, is_trusted: bool
 ) -> None:
     own = self_signed(days=days)
-    where = f"https://{serve(own)}"
-    found = rest_api(["restapi: {certfile: a}\nctl: {cacert: a}"], "", "", lambda *_: [own.certificate])
-    assert found
-    service = Service(replace(found, url=where))
+    address = f"https://{serve(own)}"
+    endpoint = rest_api(["restapi: {certfile: a}\nctl: {cacert: a}"], "", "", lambda *_: [own.certificate])
+    assert endpoint
+    service = Service(replace(endpoint, url=address))
     assert service.ask("GET", "patroni", timeout=5).json() == {"role": "primary"}
     if is_trusted:
         assert service.ask("GET", "patroni", timeout=5, sender=service).is_success
@@ -174,7 +174,7 @@ def test_etcd_gives_a_token_for_patronis_password(serve: Serve) -> None:
     assert logged_in(etcd, files[:2]) == etcd
 
 
-# What the files say
+# Parsing of configuration files
 
 TLS = """
 scope: 17-main
@@ -203,9 +203,9 @@ def test_patronis_files_say_where_and_how(
     written: list[str], scope: str, url: str, ours: str, patronictls: str
 ) -> None:
     """The address is always the node's own, whatever they name."""
-    found = rest_api(written, scope, "10.0.3.9", files)
-    assert found is not None
-    assert (found.url, found.identity.certificate, found.patronictl.certificate) == (url, ours, patronictls)
+    endpoint = rest_api(written, scope, "10.0.3.9", files)
+    assert endpoint is not None
+    assert (endpoint.url, endpoint.identity.certificate, endpoint.patronictl.certificate) == (url, ours, patronictls)
 
 
 @pytest.mark.parametrize("text", ["", "a: [", "- 1", "[" * 5000, "a: 2026-99-99", "\0"])
@@ -227,19 +227,19 @@ CERTIFICATE = "ETCD_CERT_FILE=/c\0ETCD_KEY_FILE=/k\0"
     ],
 )  # fmt: skip
 def test_environment_of_etcd_says_where_and_how(environment: str, url: str, certificate: str) -> None:
-    found = etcd_gateway(environment, "10.0.3.9", files)
-    assert found is not None and (found.url, found.identity.certificate) == (url, certificate)
+    endpoint = etcd_gateway(environment, "10.0.3.9", files)
+    assert endpoint is not None and (endpoint.url, endpoint.identity.certificate) == (url, certificate)
     assert etcd_gateway("", "10.0.3.9", files) is None, "etcd does not run"
 
 
 def test_nothing_secret_is_shown() -> None:
-    written = [f"restapi: {{certfile: /a, authentication: {{username: u, password: {SECRET}}}}}\nctl: {{certfile: /a}}"]
-    found = rest_api(written, "", "", lambda *_: [SECRET])
-    assert found and SECRET in found.identity.certificate
-    assert "Basic" in found.identity.authorization and "Basic" not in repr(found) and SECRET not in repr(found)
+    configs = [f"restapi: {{certfile: /a, authentication: {{username: u, password: {SECRET}}}}}\nctl: {{certfile: /a}}"]
+    endpoint = rest_api(configs, "", "", lambda *_: [SECRET])
+    assert endpoint and SECRET in endpoint.identity.certificate
+    assert "Basic" in endpoint.identity.authorization and "Basic" not in repr(endpoint) and SECRET not in repr(endpoint)
 
 
 def test_damaged_certificate_is_as_good_as_none() -> None:
-    damaged = Identity(certificate="-----BEGIN", authorities="no certificate")
-    assert damaged.tls.verify_mode is ssl.CERT_REQUIRED
+    damaged_identity = Identity(certificate="-----BEGIN", authorities="no certificate")
+    assert damaged_identity.tls.verify_mode is ssl.CERT_REQUIRED
     assert access.ANYBODY.tls.verify_mode is ssl.CERT_NONE

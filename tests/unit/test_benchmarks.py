@@ -1,4 +1,4 @@
-"""What the benchmarks make of what they measured; the measuring itself needs a machine."""
+"""The benchmarks' evaluation of their measurements. Measuring itself needs a machine and is not tested here."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ def test_every_benchmark_takes_the_arguments_it_is_called_with(
     benchmark: whole.Benchmark, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """``--help`` after them: they are parsed, and nothing runs."""
-    asked = whole.Benchmark(benchmark.name, benchmark.title, (*benchmark.arguments, "--help"))
-    with pytest.raises(SystemExit) as ended:
-        asked.run()
-    assert ended.value.code == 0
+    help_benchmark = whole.Benchmark(benchmark.name, benchmark.title, (*benchmark.arguments, "--help"))
+    with pytest.raises(SystemExit) as exit_info:
+        help_benchmark.run()
+    assert exit_info.value.code == 0
     assert f"benchmarks.{benchmark.name}" in capsys.readouterr().out
 
 
@@ -48,13 +48,13 @@ def test_one_that_fails_is_told_and_keeps_what_it_said(problem: Exception, told:
 
 
 def test_growth_is_of_all_labs_together() -> None:
-    one = labs.Together(1, 4.0, 50e6, 5e6)
+    single_lab = labs.Together(1, 4.0, 50e6, 5e6)
     four = labs.Together(4, 10.0, 51e6, 20e6)
-    assert labs.sentence([one, four]) == (
+    assert labs.sentence([single_lab, four]) == (
         "From 1 to 4 labs: the time to SSH × 2.5 (less than linear); memory × 4.1 (linear); "
         "disk × 16.0 (more than linear)."
     )
-    assert labs.sentence([one]) == ""
+    assert labs.sentence([single_lab]) == ""
 
 
 def test_memory_that_is_not_accounted_for_is_unknown() -> None:

@@ -1,4 +1,4 @@
-"""The reading edition: its sources, its directory, and that its pages need nothing outside it."""
+"""The reading edition: its sources, its output directory, and its self-contained pages."""
 
 from __future__ import annotations
 
@@ -48,31 +48,33 @@ def soup(book: Book, page: str) -> BeautifulSoup:
 
 
 def first(page: Tag, selector: str) -> Tag:
-    found = page.select_one(selector)
-    assert found is not None, f"nothing is {selector}"
-    return found
+    element = page.select_one(selector)
+    assert element is not None, f"nothing is {selector}"
+    return element
 
 
 def edition(book: Book, number: str, language: str = "en") -> Edition:
-    return next(one for one in book.editions if (one.chapter.number, one.language) == (number, language))
+    return next(
+        candidate for candidate in book.editions if (candidate.chapter.number, candidate.language) == (number, language)
+    )
 
 
-# --- What a page is made from
+# --- Sources of a page
 
 
 @pytest.mark.slow
 def test_newest_whole_run_stands_for_the_chapter(course: Path, runs: Path, tmp_path: Path) -> None:
     executed_course.execute(course, runs / "two", "05_switchover", "en", at="2026-11-25T03:00:00")
     executed_course.execute(course, runs / "three", "05_switchover", "en", at="2026-11-26T03:00:00", stop=True)
-    made = build_book([runs], tmp_path / "book", notebooks=course)
-    assert edition(made, "05").notebook == runs / "two" / "05_switchover.ipynb"
-    assert "2026-11-25" in first(soup(made, "en/05_switchover.html"), "main > footer").get_text()
+    book = build_book([runs], tmp_path / "book", notebooks=course)
+    assert edition(book, "05").notebook == runs / "two" / "05_switchover.ipynb"
+    assert "2026-11-25" in first(soup(book, "en/05_switchover.html"), "main > footer").get_text()
 
 
 def test_several_directories_are_one_book(course: Path, runs: Path, tmp_path: Path) -> None:
     executed_course.execute(course, tmp_path / "elsewhere", "06_loss", "fr")
-    made = build_book([runs, tmp_path / "elsewhere"], tmp_path / "book", notebooks=course)
-    assert [edition(made, *key).state for key in (("05", "en"), ("06", "fr"), ("06", "en"))] == [
+    book = build_book([runs, tmp_path / "elsewhere"], tmp_path / "book", notebooks=course)
+    assert [edition(book, *key).state for key in (("05", "en"), ("06", "fr"), ("06", "en"))] == [
         "executed",
         "executed",
         "unexecuted",
@@ -81,10 +83,10 @@ def test_several_directories_are_one_book(course: Path, runs: Path, tmp_path: Pa
 
 def test_stopped_run_is_better_than_none_and_its_page_says_so(course: Path, tmp_path: Path) -> None:
     executed_course.execute(course, tmp_path / "runs", "05_switchover", "en", stop=True)
-    made = build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
-    page = soup(made, "en/05_switchover.html")
-    stopped = "The run that this chapter comes from did not finish; some cells have no outputs."
-    assert first(page, ".notice").get_text() == stopped
+    book = build_book([tmp_path / "runs"], tmp_path / "book", notebooks=course)
+    page = soup(book, "en/05_switchover.html")
+    notice = "The run that this chapter comes from did not finish; some cells have no outputs."
+    assert first(page, ".notice").get_text() == notice
     assert "waited 30 s" in first(page, ".outputs .error").get_text()
 
 
@@ -92,8 +94,8 @@ def test_stopped_run_is_better_than_none_and_its_page_says_so(course: Path, tmp_
 def test_chapter_without_a_run_says_so_on_its_page_and_in_the_contents(book: Book, language: Language) -> None:
     notice = LazyText("This chapter was not executed for this edition, so its cells have no outputs.")
     assert first(soup(book, f"{language}/06_loss.html"), ".notice").get_text() == notice.translate(language)
-    listed = [item.get_text() for item in soup(book, f"{language}/index.html").select(".chapters li")]
-    assert [LazyText("without outputs").translate(language) in item for item in listed] == [False, True, False]
+    titles = [item.get_text() for item in soup(book, f"{language}/index.html").select(".chapters li")]
+    assert [LazyText("without outputs").translate(language) in item for item in titles] == [False, True, False]
 
 
 def test_executed_chapter_and_glossary_have_no_notice(book: Book) -> None:
@@ -109,31 +111,31 @@ def test_nothing_executed_names_the_command(course: Path, tmp_path: Path) -> Non
 
 def test_command_exits_with_2_where_nothing_was_executed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "runs").mkdir()
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exit_info:
         main(["book", "--from", str(tmp_path / "runs"), "--output", str(tmp_path / "book")])
-    assert ended.value.code == 2
-    said = capsys.readouterr().err
-    assert "./workshop run" in said
-    assert "Traceback" not in said
+    assert exit_info.value.code == 2
+    stderr = capsys.readouterr().err
+    assert "./workshop run" in stderr
+    assert "Traceback" not in stderr
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", '{"cells": 3, "nbformat": 4, "nbformat_minor": 5, "metadata": {}}'])
 @pytest.mark.slow
 def test_what_is_no_notebook_is_passed_over_and_told(course: Path, runs: Path, tmp_path: Path, text: str) -> None:
     (runs / "broken.ipynb").write_text(text, encoding="utf-8")
-    made = build_book([runs], tmp_path / "book", notebooks=course)
-    assert made.unreadable == (runs / "broken.ipynb",)
+    book = build_book([runs], tmp_path / "book", notebooks=course)
+    assert book.unreadable == (runs / "broken.ipynb",)
 
 
-# --- Where it goes
+# --- Output directory
 
 
 def test_another_directory_is_refused_and_stays(course: Path, runs: Path, tmp_path: Path) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "book.json").write_text('{"kind": "diary"}', encoding="utf-8")
-    with pytest.raises(UsageError, match="exists and is not a book of this course") as refused:
+    with pytest.raises(UsageError, match="exists and is not a book of this course") as error:
         build_book([runs], tmp_path / "mine", notebooks=course)
-    assert refused.value.exit_code == 2
+    assert error.value.exit_code == 2
     assert [path.name for path in (tmp_path / "mine").iterdir()] == ["book.json"]
 
 
@@ -198,7 +200,7 @@ def test_same_input_gives_the_same_bytes(course: Path, runs: Path, book: Book, t
     assert files[0] == files[1]
 
 
-# --- What is in it
+# --- Content
 
 
 def test_book_is_whole_and_fetches_nothing_from_elsewhere(book: Book) -> None:
@@ -297,10 +299,10 @@ def test_index_has_every_section_with_its_text(book: Book, language: str, title:
     script = (book.directory / "assets" / f"index-{language}.js").read_text(encoding="utf-8")
     entries = json.loads(script.removeprefix("window.bookIndex = ").rstrip(";\n"))
     assert len(entries) == 5
-    found = next(entry for entry in entries if entry["title"] == title)
-    assert soup(book, f"{language}/{found['page']}").find(id=found["anchor"])
-    assert ("%%on pg-1 --user postgres patronictl list" if language == "en" else "rec.show()") in found["text"]
-    assert not found["text"].startswith(title[:12])
+    match = next(entry for entry in entries if entry["title"] == title)
+    assert soup(book, f"{language}/{match['page']}").find(id=match["anchor"])
+    assert ("%%on pg-1 --user postgres patronictl list" if language == "en" else "rec.show()") in match["text"]
+    assert not match["text"].startswith(title[:12])
 
 
 def test_index_has_nothing_of_folded_cells(book: Book) -> None:
@@ -322,6 +324,6 @@ def test_index_has_nothing_of_folded_cells(book: Book) -> None:
     ],
 )
 def test_cell_is_shown_as_what_it_runs(source: str, head: str, body: str, lexer: str) -> None:
-    shown = listing(source)
-    assert (shown.head, shown.body, shown.lexer) == (head, body, lexer)
-    assert bool(shown.html) == bool(body)
+    markup = listing(source)
+    assert (markup.head, markup.body, markup.lexer) == (head, body, lexer)
+    assert bool(markup.html) == bool(body)

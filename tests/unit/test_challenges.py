@@ -51,20 +51,20 @@ each_challenge = pytest.mark.parametrize("challenge", CHALLENGES.values(), ids=C
 def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """One whose nodes are not there."""
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
-    found = Lab(load_topology(LAB))
-    found.paths.root.mkdir(parents=True)
-    return found
+    new_lab = Lab(load_topology(LAB))
+    new_lab.paths.root.mkdir(parents=True)
+    return new_lab
 
 
 # --- declarations -----------------------------------------------------------------------------------------------------
 
 
 def test_each_chapter_from_03_on_has_two_and_three_of_them_end_with_one_that_spans_chapters() -> None:
-    counted = Counter(each.chapter for each in CHALLENGES.values())
-    assert {chapter for chapter, count in counted.items() if count >= 2} == {f"{n:02d}" for n in range(3, 25)}
-    assert set(counted) <= set(chapters())
-    last = {each.chapter: each for each in CHALLENGES.values()}
-    assert {number for number, each in last.items() if len(each.faults) > 2} == SPANNING
+    counts = Counter(challenge.chapter for challenge in CHALLENGES.values())
+    assert {chapter for chapter, count in counts.items() if count >= 2} == {f"{n:02d}" for n in range(3, 25)}
+    assert set(counts) <= set(chapters())
+    last = {challenge.chapter: challenge for challenge in CHALLENGES.values()}
+    assert {number for number, challenge in last.items() if len(challenge.faults) > 2} == SPANNING
 
 
 @each_challenge
@@ -72,9 +72,9 @@ def test_a_symptom_is_two_sentences_without_a_command_and_tells_only_what_can_be
     values = challenge.draw(1, load_topology(LAB), "pg-1")
     english, french = (challenge.tells.translate(of) for of in LANGUAGES)
     for text in (english, french):
-        said = text.format_map(values)
-        assert len(re.findall(r"[.!?](?: |$)", said)) == 2, said
-        assert not re.search(r"patronictl|systemctl|psql -|%%", said), said
+        message = text.format_map(values)
+        assert len(re.findall(r"[.!?](?: |$)", message)) == 2, message
+        assert not re.search(r"patronictl|systemctl|psql -|%%", message), message
     assert english != french
 
 
@@ -86,10 +86,10 @@ def test_its_checks_are_there_and_one_is_its_chapters(challenge: Challenge) -> N
 @each_challenge
 def test_values_differ_from_seed_to_seed_and_are_the_same_for_one(challenge: Challenge) -> None:
     topology = load_topology(LAB)
-    drawn = [challenge.draw(seed, topology, "pg-2") for seed in range(40)]
-    assert drawn == [challenge.draw(seed, topology, "pg-2") for seed in range(40)]
-    assert len({tuple(each.items()) for each in drawn}) > 1
-    assert all(each.get("node") != "pg-2" for each in drawn)  # a replica is one at that moment
+    draws = [challenge.draw(seed, topology, "pg-2") for seed in range(40)]
+    assert draws == [challenge.draw(seed, topology, "pg-2") for seed in range(40)]
+    assert len({tuple(draw.items()) for draw in draws}) > 1
+    assert all(draw.get("node") != "pg-2" for draw in draws)  # the chosen replica is a replica at that moment
 
 
 @each_challenge
@@ -103,31 +103,31 @@ def test_scripts_are_bash_for_nodes_that_there_are(name: str) -> None:
     fault, topology = FAULTS[name], load_topology(LAB)
     for script in (*fault.wrong, *fault.repair):
         assert script.where in ("leader", *topology.names, *fault.draws)
-        read = subprocess.run(["bash", "-n"], input=script.text, text=True, capture_output=True, check=False)
-        assert read.returncode == 0, read.stderr
+        result = subprocess.run(["bash", "-n"], input=script.text, text=True, capture_output=True, check=False)
+        assert result.returncode == 0, result.stderr
 
 
 @pytest.mark.parametrize("name", FAULTS)
 def test_a_repair_does_not_know_what_was_drawn(name: str) -> None:
-    drawn = "|".join(FAULTS[name].draws)
-    said = " ".join(script.text for script in FAULTS[name].repair)
-    assert not drawn or not re.search(rf"\$\{{?({drawn})\b", said)
+    draw_pattern = "|".join(FAULTS[name].draws)
+    repair_script = " ".join(script.text for script in FAULTS[name].repair)
+    assert not draw_pattern or not re.search(rf"\$\{{?({draw_pattern})\b", repair_script)
 
 
 def test_a_chapter_names_its_challenges_at_its_end() -> None:
     for chapter in read_course():
-        its = {name for name, each in CHALLENGES.items() if each.chapter == chapter.number}
+        chapter_challenges = {name for name, challenge in CHALLENGES.items() if challenge.chapter == chapter.number}
         for language in LANGUAGES:
             *_, last = chapter.cells_in(language)
-            assert set(re.findall(r"%challenge ([\w-]+)", last.text)) == its, (chapter.name, language)
+            assert set(re.findall(r"%challenge ([\w-]+)", last.text)) == chapter_challenges, (chapter.name, language)
 
 
 def test_every_fault_is_in_a_challenge() -> None:
-    used = {id(fault) for each in CHALLENGES.values() for fault in each.faults}
-    assert {id(fault) for fault in FAULTS.values()} == used
+    fault_ids = {id(fault) for challenge in CHALLENGES.values() for fault in challenge.faults}
+    assert {id(fault) for fault in FAULTS.values()} == fault_ids
 
 
-# --- what it cost -----------------------------------------------------------------------------------------------------
+# --- measured cost ----------------------------------------------------------------------------------------------------
 
 
 def attempt(at: float, outcome: AttemptOutcome = "acknowledged") -> Attempt:
@@ -140,8 +140,8 @@ def test_a_clients_pace_is_no_outage() -> None:
 
 def test_all_pauses_count_until_the_lab_was_right() -> None:
     commits = [attempt(at) for at in (1.0, 1.05, 4.05, 4.1, 9.1, 9.15, 20.0)]
-    refused = [attempt(at, "refused") for at in (2.0, 3.0, 6.0)]
-    assert sum(pauses([*refused, *commits], 9.2).values()) == pytest.approx(8.0)
+    refusals = [attempt(at, "refused") for at in (2.0, 3.0, 6.0)]
+    assert sum(pauses([*refusals, *commits], 9.2).values()) == pytest.approx(8.0)
     assert sum(pauses(commits, 9.2 + 5).values()) == pytest.approx(8.0 + 5.05)
 
 
@@ -168,7 +168,7 @@ def test_the_cost_is_told_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None
     assert str(Cost(0, 12)) == "L'application a toujours pu écrire, et a perdu 12 commits acquittés."
 
 
-# --- what is under way ------------------------------------------------------------------------------------------------
+# --- the running challenge --------------------------------------------------------------------------------------------
 
 
 def test_a_lab_that_is_not_well_is_left_alone_and_the_way_there_is_told(lab: Lab) -> None:
@@ -186,9 +186,9 @@ def test_one_challenge_at_a_time(lab: Lab) -> None:
 
 def test_one_that_was_cut_off_before_it_began_can_only_be_given_up(lab: Lab) -> None:
     note(lab.paths, replace(UNDER_WAY, began_at=None))
-    for asked in (engine.hint, engine.status, lambda lab: engine.begin_or_continue(lab, "noon-reboot")):
+    for command in (engine.hint, engine.status, lambda lab: engine.begin_or_continue(lab, "noon-reboot")):
         with pytest.raises(LabError, match="--give-up"):
-            asked(lab)
+            command(lab)
 
 
 def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -> None:
@@ -196,8 +196,8 @@ def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -
     hints = [engine.hint(lab) for _ in range(4)]
     assert len(set(hints)) == 3 and hints[2] == hints[3]
     assert "workshop up" not in hints[0] + hints[1] and "workshop up" in hints[2]
-    noted = read_under_way(lab.paths)
-    assert noted and noted.hints == {"node-absent": 4}
+    record = read_under_way(lab.paths)
+    assert record and record.hints == {"node-absent": 4}
     assert "4 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
 
 
@@ -211,9 +211,9 @@ def test_nothing_finds_or_repairs_the_cause_in_the_trainees_place(lab: Lab) -> N
     require_no_challenge(lab)
     note(lab.paths, UNDER_WAY)
     course = CourseMagics(None, NotebookSession(chapter="06", lab=lambda: lab))
-    for asked in (course.check, course.hint):
+    for command in (course.check, course.hint):
         with pytest.raises(LabError, match="--give-up"):
-            asked("")
+            command("")
 
 
 def test_a_lab_that_was_put_elsewhere_reminds_nobody(lab: Lab) -> None:
@@ -224,16 +224,16 @@ def test_a_lab_that_was_put_elsewhere_reminds_nobody(lab: Lab) -> None:
 
 
 def test_without_one_there_is_neither_hint_nor_status_nor_a_way_back(lab: Lab) -> None:
-    for asked in (engine.hint, engine.status, engine.give_up):
+    for command in (engine.hint, engine.status, engine.give_up):
         with pytest.raises(LabError, match="No challenge is in this"):
-            asked(lab)
+            command(lab)
 
 
 def test_the_command_lists_them_without_a_lab(lab: Lab, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exit_info:
         main(["challenge", "--lab", "test-none"])
-    said = capsys.readouterr().out
-    assert ended.value.code == 0 and "06  noon-reboot " in said
+    output = capsys.readouterr().out
+    assert exit_info.value.code == 0 and "06  noon-reboot " in output
     with pytest.raises(UsageError, match=r"Did you mean 'noon-reboot'\?"):
         engine.find("noon-rebot")
 

@@ -46,9 +46,9 @@ def recording() -> Recording:
 
 @pytest.fixture
 def outage(recording: Recording) -> Outage:
-    found = measure_outage(recording, prediction=predict("failover"))
-    assert found is not None
-    return found
+    measured_outage = measure_outage(recording, prediction=predict("failover"))
+    assert measured_outage is not None
+    return measured_outage
 
 
 def lanes(figure: Any) -> dict[str, Any]:
@@ -117,17 +117,17 @@ def test_incident_is_shaded_and_the_prediction_is_a_band(recording: Recording, o
 )
 def test_the_band_says_who_was_predicted_to_lead(leaders: tuple[str, ...] | None, words: str) -> None:
     mark = Mark(Z + 5, "m1", "dcs-lost", ("e1",), low_seconds=10, high_seconds=30, leaders=leaders)
-    found = incident_figure(Recording([scenes.header(), mark]), end=60).layout.annotations
-    assert words in [note.text for note in found]
+    annotations = incident_figure(Recording([scenes.header(), mark]), end=60).layout.annotations
+    assert words in [note.text for note in annotations]
 
 
 def test_a_prediction_that_another_incident_overtook_is_not_drawn() -> None:
     first = Mark(Z + 5, "m1", "replica-power-cut", ("pg-3",), is_incident=True, low_seconds=14, high_seconds=29)
     second = Mark(Z + 6, "m2", "replica-power-cut", ("pg-2",), is_incident=True)
-    for marks, drawn in (([first], True), ([first, second], False)):
-        found = incident_figure(Recording([scenes.header(), *marks]), end=60).layout
-        assert any(note.text.startswith("predicted") for note in found.annotations) is drawn
-        assert any(shape.yref == "y3 domain" and shape.type == "rect" for shape in found.shapes) is drawn
+    for marks, is_drawn in (([first], True), ([first, second], False)):
+        layout = incident_figure(Recording([scenes.header(), *marks]), end=60).layout
+        assert any(note.text.startswith("predicted") for note in layout.annotations) is is_drawn
+        assert any(shape.yref == "y3 domain" and shape.type == "rect" for shape in layout.shapes) is is_drawn
 
 
 def test_the_band_says_only_when_where_there_is_no_room_for_who(recording: Recording) -> None:
@@ -264,7 +264,7 @@ def hour() -> Iterator[Record]:
 
 
 def bytecodes(call: Callable[[], object]) -> int:
-    """How many of Python's instructions a call takes: a cost that does not depend on what else the machine does."""
+    """Count the Python instructions that a call executes: a cost that is independent of the machine's load."""
     count = 0
 
     def trace(frame: FrameType, event: str, _: object) -> Callable[..., Any]:
@@ -324,7 +324,7 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
     try:
         assert not live.drawing.is_drawn
         assert live.chart_data.begin is None
-        live.drawing.drawn = 0  # what a browser says
+        live.drawing.drawn = 0  # as a browser reports it
         wait_until(lambda: live.drawing.figure["number"] == 1, what="the first change", timeout=10)
         assert not live.drawing.is_drawn
         assert live.drawing.figure["layout"]["title"]["text"]
@@ -341,7 +341,7 @@ def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None
         file.write(f'{{"record": "member", "at": {Z + 1}, "member": "pg-2", "lag_bytes": {10**400}}}\n')
     live = LiveFigure(path, scenes.MEMBERS, every=60)
     before = live.drawing.figure
-    live.drawing.drawn = 0  # what a browser says
+    live.drawing.drawn = 0  # as a browser reports it
     live.start()
     try:
         wait_until(lambda: live.drawing.figure["number"] == 1, what="the title", timeout=10)
@@ -371,7 +371,7 @@ def test_live_figure_stops_at_once_where_nobody_draws(monkeypatch: pytest.Monkey
     assert is_looking.wait(10)
     begin = time.monotonic()
     live.stop()
-    assert time.monotonic() - begin < 4.0  # a thread that does not hear of it is left after five
+    assert time.monotonic() - begin < 4.0  # a thread that misses the signal is abandoned after five seconds
 
 
 def test_plotly_comes_beside_the_code_of_the_chart() -> None:
@@ -385,9 +385,9 @@ def test_figure_is_numbered_json_without_a_kernels_help() -> None:
     live = LiveFigure(None, scenes.MEMBERS)
     live.chart_data.feed(scenes.frozen_primary())
     assert live.update()
-    told = Drawing(live.drawing.figure).get_state("figure")["figure"]
-    assert json.loads(json.dumps(told, allow_nan=False)) == told
-    assert len(told["data"][0]["y"]) == len(told["data"][0]["marker"]["color"]) > 0
+    figure_state = Drawing(live.drawing.figure).get_state("figure")["figure"]
+    assert json.loads(json.dumps(figure_state, allow_nan=False)) == figure_state
+    assert len(figure_state["data"][0]["y"]) == len(figure_state["data"][0]["marker"]["color"]) > 0
 
 
 def test_live_title_says_how_long_clients_have_been_waiting() -> None:

@@ -1,4 +1,4 @@
-"""Lanes, points and numbers: what a figure is made of before it is one."""
+"""The data behind a figure: lanes, points and numbers."""
 
 from __future__ import annotations
 
@@ -130,8 +130,8 @@ def test_lane_that_flaps_for_ever_stays_bounded() -> None:
 def test_two_leaders_at_once_are_both_in_the_digest() -> None:
     digest = chart_data_of(scenes.two_leaders())
     now = Z + 50
-    what = {name: [s.what for s in lane.stretches.between(now, now + 1)] for name, lane in digest.lanes.items()}
-    assert what == {"pg-1": ["writable"], "pg-2": ["leader"], "pg-3": ["replica"]}
+    lane_states = {name: [s.what for s in lane.stretches.between(now, now + 1)] for name, lane in digest.lanes.items()}
+    assert lane_states == {"pg-1": ["writable"], "pg-2": ["leader"], "pg-3": ["replica"]}
 
 
 def test_key_lane_shows_who_held_it_and_when_nobody_did() -> None:
@@ -178,22 +178,22 @@ points = st.lists(
 def test_thinned_points_keep_the_extremes_within_the_limit(
     given_points: list[tuple[float, float | None]], limit: int
 ) -> None:
-    kept = thin(given_points, limit)
-    assert len(kept) <= max(limit, 3)
-    assert kept == sorted(kept, key=lambda point: point[0])
+    kept_points = thin(given_points, limit)
+    assert len(kept_points) <= max(limit, 3)
+    assert kept_points == sorted(kept_points, key=lambda point: point[0])
     values = [value for _, value in given_points if value is not None]
     if values:
-        shown = [value for _, value in kept if value is not None]
-        assert max(shown) == max(values)
-        assert min(shown) == min(values)
+        kept_values = [value for _, value in kept_points if value is not None]
+        assert max(kept_values) == max(values)
+        assert min(kept_values) == min(values)
 
 
 def test_cloud_of_dots_keeps_the_one_that_stands_out() -> None:
     cloud: list[tuple[float, float | None]] = [(n / 10, 5.0) for n in range(2000)]
     cloud[777] = (77.7, 900.0)
-    kept = scattered(cloud, 100)
-    assert len(kept) <= 100
-    assert (77.7, 900.0) in kept
+    points = scattered(cloud, 100)
+    assert len(points) <= 100
+    assert (77.7, 900.0) in points
 
 
 def test_series_never_grows_beyond_its_limit() -> None:
@@ -225,7 +225,7 @@ def test_members_keep_their_colour() -> None:
 
 
 def test_container_that_stops_after_a_clean_shutdown_does_not_move_its_mark() -> None:
-    told = Mark(Z + 5, "m", "primary-shutdown", ("pg-1",))
+    shutdown_mark = Mark(Z + 5, "m", "primary-shutdown", ("pg-1",))
     states = [NodeChange(Z, "pg-1", "running"), NodeChange(Z + 19, "pg-1", "stopped")]
-    digest = chart_data_of([scenes.header(), *states, told])
+    digest = chart_data_of([scenes.header(), *states, shutdown_mark])
     assert [(mark.id, mark.at) for mark in digest.shown_marks()] == [("m", Z + 5)]

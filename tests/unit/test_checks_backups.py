@@ -44,14 +44,14 @@ def failing(error: LabError, **parts: Any) -> Lab:
     def fail(*_: object) -> None:
         raise error
 
-    here = lab(
+    scripted_lab = lab(
         lambda name, command: (0, "", ""),
         patroni=SimpleNamespace(leader=lambda: "pg-1", node_status=lambda node, timeout: None),
         **parts,
     )
-    here.pgbackrest = SimpleNamespace(stanza=fail)
-    here.postgres = SimpleNamespace(query=fail)
-    return here
+    scripted_lab.pgbackrest = SimpleNamespace(stanza=fail)
+    scripted_lab.postgres = SimpleNamespace(query=fail)
+    return scripted_lab
 
 
 def test_the_path_may_stand_in_global() -> None:
@@ -69,10 +69,12 @@ def test_the_file_that_pgbackrest_reads_first_is_the_one_that_is_mended() -> Non
 
 @pytest.mark.parametrize("name", ["09.stanza", "09.archiving", "09.backup", "10.backup-after", "start.backup"])
 def test_a_frozen_backup_node_is_named(name: str) -> None:
-    here = failing(
+    scripted_lab = failing(
         BackupInfoUnreadableError("backup", "no answer"), containers=ScriptedContainers({"backup": "frozen"})
     )
-    assert [(finding.key, finding.node) for finding in run_check(here, name).findings] == [("node-frozen", "backup")]
+    assert [(finding.key, finding.node) for finding in run_check(scripted_lab, name).findings] == [
+        ("node-frozen", "backup")
+    ]
 
 
 def test_the_clients_table_missing_is_named_with_its_node() -> None:

@@ -116,11 +116,11 @@ def test_members_may_use_tls_among_themselves() -> None:
 def test_a_wrong_file_is_named_with_its_kind(old: str, new: str, key: str) -> None:
     wrong = right("e2").replace(old, new)
     assert wrong != right("e2")
-    found = judge(e2=wrong)
-    assert found, "nothing found"
-    assert found[0][0] == key
+    findings = judge(e2=wrong)
+    assert findings, "nothing found"
+    assert findings[0][0] == key
     if key != "config-cluster" or "e4" not in new:
-        assert found[0][1] == "e2"
+        assert findings[0][1] == "e2"
 
 
 def dcs(text: str) -> list[str]:

@@ -13,13 +13,13 @@ def unreachable(node: str, *ways: str) -> list[tuple[str, str, str]]:
         lines = "\n".join(ways if name == node else ())
         return 0, f"=====workshop:unreachable\n{lines}\n=====workshop:0\n", ""
 
-    return [(found.node, found.found, found.command) for found in run_check(lab(reply), "13.network").findings]
+    return [(finding.node, finding.found, finding.command) for finding in run_check(lab(reply), "13.network").findings]
 
 
 def test_a_dead_link_is_named_with_both_ends() -> None:
     assert unreachable("pg-3") == []
-    [(node, found, command)] = unreachable("pg-3", "e2:2379")
-    assert node == "pg-3" and "e2:2379" in found and command.startswith("%%on pg-3 e2\n")
+    [(node, actual, command)] = unreachable("pg-3", "e2:2379")
+    assert node == "pg-3" and "e2:2379" in actual and command.startswith("%%on pg-3 e2\n")
 
 
 def test_a_service_that_does_not_answer_its_own_node_is_asked_there() -> None:

@@ -1,4 +1,4 @@
-"""The checks of chapter 12 on scripted nodes: what systemd does with a dead Patroni, and what a silent one says."""
+"""The checks of chapter 12 on scripted nodes: systemd's handling of a dead Patroni, and an unresponsive Patroni."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ def told(node: str, **facts: str) -> Lab:
     """Three databases in order, and other answers on that one."""
 
     def reply(name: str, command: str) -> Reply:
-        said = {"restart": "always", "unread": "no", "state": "Ssl"} | (facts if name == node else {})
+        node_facts = {"restart": "always", "unread": "no", "state": "Ssl"} | (facts if name == node else {})
         questions = re.findall(r"echo '=====workshop:(\w+)'", command)
-        return 0, "".join(f"=====workshop:{q}\n{said[q]}\n=====workshop:0\n" for q in questions), ""
+        return 0, "".join(f"=====workshop:{q}\n{node_facts[q]}\n=====workshop:0\n" for q in questions), ""
 
     return lab(reply)
 
@@ -48,8 +48,8 @@ def test_a_process_stopped_by_a_signal_is_found_though_its_service_is_active() -
 
 
 def test_a_member_that_lacks_its_watchdog_is_named_and_a_silent_one_is_not_accused() -> None:
-    here = lab(lambda name, command: (0, "", ""))
+    scripted_lab = lab(lambda name, command: (0, "", ""))
     answers = {"pg-1": {}, "pg-2": {"watchdog_failed": True}, "pg-3": None}
-    here.patroni = SimpleNamespace(node_status=lambda node, timeout: answers[node])
-    findings = run_check(here, "12.watchdog").findings
+    scripted_lab.patroni = SimpleNamespace(node_status=lambda node, timeout: answers[node])
+    findings = run_check(scripted_lab, "12.watchdog").findings
     assert [(finding.key, finding.node) for finding in findings] == [("watchdog-missing", "pg-2")]

@@ -1,4 +1,4 @@
-"""The checks of chapter 17 on scripted nodes: whom the proxies lead to, and how quickly HAProxy notices."""
+"""The checks of chapter 17 on scripted nodes: the proxies' targets, and HAProxy's detection time."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ POOL = "[databases]\napp = host={host} port=5001\n\n[pgbouncer]\npool_mode = tra
 
 def told(**facts: tuple[int, str]) -> Lab:
     """A lab whose leader is pg-1, and whose backup server answers so."""
-    here = lab(lambda name, command: probed(command, facts))
-    here.patroni = SimpleNamespace(leader=lambda: "pg-1")
-    return here
+    scripted_lab = lab(lambda name, command: probed(command, facts))
+    scripted_lab.patroni = SimpleNamespace(leader=lambda: "pg-1")
+    return scripted_lab
 
 
 def keys(here: Lab, name: str) -> list[str]:
@@ -28,7 +28,7 @@ def keys(here: Lab, name: str) -> list[str]:
 
 
 def status(*up: str, down: str = "DOWN 1/2") -> tuple[int, str]:
-    rows = [f"{door},{node},{'UP' if node in up else down}" for door in "ab" for node in ("pg-1", "pg-2")]
+    rows = [f"{port},{node},{'UP' if node in up else down}" for port in "ab" for node in ("pg-1", "pg-2")]
     return 0, "\n".join(["# pxname,svname,status", "a,FRONTEND,OPEN", *rows, "a,BACKEND,UP"])
 
 
@@ -74,6 +74,6 @@ def test_quick_checks_must_be_in_use() -> None:
     ("row", "found"), [((1, 1, True), []), ((2, 1, False), ["ordered-twice"]), ((1, 1, False), ["key-not-unique"])]
 )
 def test_one_lamp_and_a_unique_key(row: tuple[int, int, bool], found: list[str]) -> None:
-    here: Any = told()
-    here.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
-    assert keys(here, "17.orders") == found
+    scripted_lab: Any = told()
+    scripted_lab.postgres = SimpleNamespace(query=lambda node, sql: (["rows", "keys", "unique"], [row]))
+    assert keys(scripted_lab, "17.orders") == found

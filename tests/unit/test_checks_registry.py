@@ -73,19 +73,19 @@ def test_an_unknown_check_names_those_of_its_chapter() -> None:
 
 
 def test_several_facts_come_in_one_round_trip() -> None:
-    here = lab(answering(a="one\ntwo", b=""))
-    facts, silent = run_probes(here, ["e1", "e2"], {"a": "cat a", "b": "cat b"})
+    scripted_lab = lab(answering(a="one\ntwo", b=""))
+    facts, silent = run_probes(scripted_lab, ["e1", "e2"], {"a": "cat a", "b": "cat b"})
     assert silent == []
     assert facts["e2"]["a"] == "one\ntwo"
     assert facts["e1"].ok("b")
-    assert len(here.nodes.asked) == 1
+    assert len(scripted_lab.nodes.asked) == 1
 
 
 def test_a_frozen_node_is_a_finding_with_the_way_back() -> None:
-    here: Any = ScriptedLab(
+    scripted_lab: Any = ScriptedLab(
         ScriptedNodes(topology(), {"e2": (None, "", "")}), containers=ScriptedContainers({"e2": "frozen"})
     )
-    _, silent = run_probes(here, ["e2"], {"a": "true"})
+    _, silent = run_probes(scripted_lab, ["e2"], {"a": "true"})
     assert silent[0].key == "node-frozen"
     assert "lxc-unfreeze" in silent[0].command
 
@@ -93,9 +93,9 @@ def test_a_frozen_node_is_a_finding_with_the_way_back() -> None:
 def test_packages_missing_on_all_three_show_as_one_finding() -> None:
     result = run_check(lab(answering(commands="curl jq ping", unit="")), "03.packages")
     assert not result.passed
-    (shown,) = merged(result.findings)
-    assert shown.node == "e1 e2 e3"
-    assert shown.command.startswith("%%on e1 e2 e3 ")
+    (merged_finding,) = merged(result.findings)
+    assert merged_finding.node == "e1 e2 e3"
+    assert merged_finding.command.startswith("%%on e1 e2 e3 ")
 
 
 def test_packages_there_pass() -> None:
@@ -151,8 +151,8 @@ def test_a_chapter_done_already_says_how_to_do_it_again() -> None:
 
 
 def test_a_stopped_node_comes_before_everything_else() -> None:
-    here = lab(answering(etcd="/usr/bin/etcd"), containers=ScriptedContainers({"pg-2": "stopped"}))
-    results = start_results(here, "03")
+    scripted_lab = lab(answering(etcd="/usr/bin/etcd"), containers=ScriptedContainers({"pg-2": "stopped"}))
+    results = start_results(scripted_lab, "03")
     assert len(results) == 1
     error = wrong_state("03", results)
     assert error and "pg-2" in str(error) and "lxc-start" in str(error)
@@ -169,18 +169,18 @@ def test_chapters_without_a_start_work_anywhere() -> None:
 
 
 def test_a_chapter_that_asks_every_node_says_at_its_start_that_one_does_not_run() -> None:
-    here = lab(containers=ScriptedContainers({"e3": "frozen"}))
+    scripted_lab = lab(containers=ScriptedContainers({"e3": "frozen"}))
     for chapter in ("00", "02"):
-        error = wrong_state(chapter, start_results(here, chapter))
+        error = wrong_state(chapter, start_results(scripted_lab, chapter))
         assert error and "e3" in str(error) and "lxc-unfreeze" in str(error)
-        assert "%goto" not in str(error)  # it would throw away a lab of which a node is to be thawed
+        assert "%goto" not in str(error)  # that would discard a lab in which a node only needs thawing
 
 
 def test_a_chapter_without_checks_is_no_error(capsys: pytest.CaptureFixture[str]) -> None:
     CourseMagics(None, NotebookSession()).check("01")
     assert "nothing to check in chapter 01" in capsys.readouterr().out
-    done = CliRunner().invoke(check_command, ["01"], standalone_mode=False)
-    assert done.return_value == 0 and "nothing to check in chapter 01" in done.output
+    result = CliRunner().invoke(check_command, ["01"], standalone_mode=False)
+    assert result.return_value == 0 and "nothing to check in chapter 01" in result.output
     with pytest.raises(UnknownChapterError, match=r"no chapter '77'.*, 99"):
         CliRunner().invoke(check_command, ["77"], standalone_mode=False, catch_exceptions=False)
 
@@ -191,5 +191,5 @@ def test_the_progress_says_whose_it_is() -> None:
 
 
 def test_findings_are_shown_as_text_not_markup() -> None:
-    found = Finding("k", "e1", "<b>x</b>", "y", "h")
-    assert "<b>x" not in failed_html(CheckResult(find_check("03.config"), (found,)), 0, 1, hints=1)
+    finding = Finding("k", "e1", "<b>x</b>", "y", "h")
+    assert "<b>x" not in failed_html(CheckResult(find_check("03.config"), (finding,)), 0, 1, hints=1)

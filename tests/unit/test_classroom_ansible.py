@@ -1,4 +1,4 @@
-"""The class's inventory, read by Ansible itself, and what a playbook's events say about a machine."""
+"""The classroom inventory, parsed by Ansible itself, and the results per machine from a playbook's events."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def event(kind: str, **said: Any) -> dict[str, Any]:
     return {"event": kind, "seat": "ada", "task": "goto 07", **said}
 
 
-def test_seats_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path) -> None:
+def test_hosts_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path) -> None:
     classroom = read_class(inventory(tmp_path, TWO))
     zoe, ada = classroom.hosts
     assert (zoe.name, zoe.trainee, zoe.language, zoe.port) == ("zoe", "Zoé", "fr", 22)
@@ -71,9 +71,9 @@ def test_templates_of_the_inventory_are_filled_in(tmp_path: Path) -> None:
 )
 @pytest.mark.slow
 def test_an_unusable_inventory_is_refused_in_one_sentence(tmp_path: Path, text: str, named: str) -> None:
-    with pytest.raises(UsageError, match=named) as refused:
+    with pytest.raises(UsageError, match=named) as error:
         read_class(inventory(tmp_path, text))
-    assert "\n" not in str(refused.value)
+    assert "\n" not in str(error.value)
 
 
 def test_a_missing_inventory_is_named(tmp_path: Path) -> None:
@@ -111,8 +111,8 @@ def test_a_machine_that_answers_and_one_that_does_not(tmp_path: Path, monkeypatc
     )
     steps: list[tuple[str, str]] = []
     answers = play(read_class(file), "check.yml", report=lambda *step: steps.append(step))
-    there = preflight.facts(answers["there"])
-    assert there is not None and abs(there.clock_seconds) < preflight.CLOCK_SECONDS
+    remote_facts = preflight.facts(answers["there"])
+    assert remote_facts is not None and abs(remote_facts.clock_seconds) < preflight.CLOCK_SECONDS
     assert not answers["gone"].reachable and "Connection refused" in answers["gone"].problem
     assert ("there", "look") in steps and ("gone", "") in steps
 
@@ -120,8 +120,10 @@ def test_a_machine_that_answers_and_one_that_does_not(tmp_path: Path, monkeypatc
 @pytest.mark.slow
 def test_the_course_is_the_users_even_if_the_inventory_says_become(tmp_path: Path) -> None:
     (tmp_path / "who.yml").write_text("- {hosts: all, gather_facts: false, tasks: [{raw: id -un}]}", encoding="utf-8")
-    here = "{ansible_connection: local, ansible_become: true, ansible_become_user: nobody}"
-    answers = play(read_class(inventory(tmp_path, f"all: {{hosts: {{here: {here}}}}}")), str(tmp_path / "who.yml"))
+    local_host = "{ansible_connection: local, ansible_become: true, ansible_become_user: nobody}"
+    answers = play(
+        read_class(inventory(tmp_path, f"all: {{hosts: {{here: {local_host}}}}}")), str(tmp_path / "who.yml")
+    )
     assert answers["here"].text == getpass.getuser()
 
 
@@ -130,30 +132,32 @@ def test_what_ansible_did_not_finish_is_no_success(tmp_path: Path) -> None:
     """The second step kills the process of Ansible's that runs it."""
     playbook = tmp_path / "killed.yml"
     playbook.write_text("- {hosts: all, gather_facts: false, tasks: [{raw: 'true'}, {raw: kill -9 $PPID}]}")
-    here = read_class(inventory(tmp_path, "all: {hosts: {there: {ansible_connection: local}}}"))
+    classroom = read_class(inventory(tmp_path, "all: {hosts: {there: {ansible_connection: local}}}"))
     with pytest.raises(HostError, match=r"did not finish .*killed\.yml"):
-        play(here, str(playbook))
+        play(classroom, str(playbook))
 
 
 def test_a_failed_command_gives_its_own_sentence() -> None:
-    said = "Starting the nodes … 3 s\nworkshop: There is no snapshot 'x'."
-    answer = answer_of(ADA, event("failed", stderr=said, msg="non-zero return code", rc=2))
+    output = "Starting the nodes … 3 s\nworkshop: There is no snapshot 'x'."
+    answer = answer_of(ADA, event("failed", stderr=output, msg="non-zero return code", rc=2))
     assert answer == HostResult(ok=False, reachable=True, problem="There is no snapshot 'x'.")
 
 
 def test_what_ssh_says_at_the_end_of_a_step_does_not_hide_why_it_failed() -> None:
-    said = event("failed", stderr="Shared connection to 10.9.0.1 closed.\r\n", stdout="E: Unable to fetch git\r\n")
-    assert answer_of(ADA, said).problem == "E: Unable to fetch git"
+    failure_event = event(
+        "failed", stderr="Shared connection to 10.9.0.1 closed.\r\n", stdout="E: Unable to fetch git\r\n"
+    )
+    assert answer_of(ADA, failure_event).problem == "E: Unable to fetch git"
 
 
 def test_a_machine_without_the_course_is_sent_to_the_set_up() -> None:
-    said = "Unable to change directory before execution: [Errno 2] No such file or directory"
-    assert "class setup ada" in answer_of(ADA, event("failed", msg=said)).problem
+    output = "Unable to change directory before execution: [Errno 2] No such file or directory"
+    assert "class setup ada" in answer_of(ADA, event("failed", msg=output)).problem
 
 
 def test_a_full_disk_is_named_as_such() -> None:
-    said = "tar: x: Cannot write: No space left on device\ntar: Exiting with failure status due to previous errors"
-    assert "disk is full" in answer_of(ADA, event("failed", stderr=said)).problem
+    output = "tar: x: Cannot write: No space left on device\ntar: Exiting with failure status due to previous errors"
+    assert "disk is full" in answer_of(ADA, event("failed", stderr=output)).problem
 
 
 @pytest.mark.parametrize(
@@ -190,8 +194,8 @@ def test_a_good_machine_has_no_problem() -> None:
 
 def test_a_machine_that_says_something_else_is_a_problem_of_its_own() -> None:
     good = json.dumps(msgspec.to_builtins(GOOD))
-    said = {"ada": f"Welcome to ada\n{good}", "bob": "Please change your password", "eve": '{"system": 1}'}
-    answers = {name: HostResult(ok=True, reachable=True, text=text) for name, text in said.items()}
+    outputs = {"ada": f"Welcome to ada\n{good}", "bob": "Please change your password", "eve": '{"system": 1}'}
+    answers = {name: HostResult(ok=True, reachable=True, text=text) for name, text in outputs.items()}
     assert preflight.facts(answers["ada"]) == GOOD
     assert set(preflight.unfit(answers)) == {"bob", "eve"}
 
@@ -201,12 +205,12 @@ def test_each_thing_that_a_machine_lacks_is_named() -> None:
         system="ubuntu", release="24.04", disk_mb=900, memory_mb=500, sudo=False,
         clock_seconds=-int(datetime.timedelta(hours=1).total_seconds()), commit="", lab=False, image=False,
     )  # fmt: skip
-    found = list(preflight.problems(bad))
-    assert len(found) == 5
-    assert "ubuntu 24.04" in found[0] and "900 MB" in found[1] and "1 h" in found[4]
+    problems = list(preflight.problems(bad))
+    assert len(problems) == 5
+    assert "ubuntu 24.04" in problems[0] and "900 MB" in problems[1] and "1 h" in problems[4]
 
 
-def test_a_machine_whose_lab_runs_needs_room_for_a_save_only() -> None:
+def test_a_machine_whose_lab_runs_needs_room_for_a_snapshot_only() -> None:
     running = preflight.MachineFacts(
         system="debian", release="12", disk_mb=1_000, memory_mb=500, sudo=True, clock_seconds=0, commit="a1", lab=True,
         image=True,

@@ -1,4 +1,4 @@
-"""A class's batches: what a machine's state means, and one report out of many."""
+"""Batch runs in a classroom: the state of each machine, and the merged report."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ from tests.unit.test_snapshots_records import SNAPSHOT
 
 @pytest.fixture
 def classroom(tmp_path: Path) -> Classroom:
-    seats = (TraineeHost(name, name, "en", f"{name}.example.org", None, 22) for name in ("ada", "bob"))
-    return Classroom(tmp_path / "class.yml", tuple(seats))
+    hosts = (TraineeHost(name, name, "en", f"{name}.example.org", None, 22) for name in ("ada", "bob"))
+    return Classroom(tmp_path / "class.yml", tuple(hosts))
 
 
 def report(seconds: float, reason: str | None = None) -> dict[str, Any]:
@@ -49,19 +49,19 @@ def report(seconds: float, reason: str | None = None) -> dict[str, Any]:
 
 def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> None:
     batch = new_batch(classroom, [], ["07"], 2, "en")
-    here = batch.local_directory(classroom)
+    directory = batch.local_directory(classroom)
     for place, its in {
         "ada/run-1": report(31.0), "ada/run-2": report(33.0, "Waited 45 s"), "bob/run-1": report(43.0, "Waited 46 s"),
     }.items():  # fmt: skip
-        (here / place).mkdir(parents=True)
-        (here / place / "report.json").write_text(json.dumps(its), encoding="utf-8")
+        (directory / place).mkdir(parents=True)
+        (directory / place / "report.json").write_text(json.dumps(its), encoding="utf-8")
     summary = class_summary(classroom, batch)
     assert (summary.planned, len(summary.runs), summary.passed) == (4, 3, False)
     assert [(cause.count, cause.reason) for cause in summary.causes] == [(2, "Waited # s")]
     assert summary.outages[0].median == 33.0
-    written = json.loads((here / "summary.json").read_text(encoding="utf-8"))
-    assert {name: its[0]["median"] for name, its in written["machines"].items()} == {"ada": 31.0, "bob": 43.0}
-    page = (here / "summary.html").read_text(encoding="utf-8")
+    summary_json = json.loads((directory / "summary.json").read_text(encoding="utf-8"))
+    assert {name: its[0]["median"] for name, its in summary_json["machines"].items()} == {"ada": 31.0, "bob": 43.0}
+    page = (directory / "summary.html").read_text(encoding="utf-8")
     assert "Outages by machine" in page and 'href="bob/run-1/report.html"' in page
 
 
@@ -139,17 +139,17 @@ def test_a_batch_goes_on_until_every_run_has_its_result(machine: Path, runs: int
     for number in range(1, runs + 1):
         (machine / f"run-{number}" / "report.json").write_text(json.dumps(report(31.0, "Waited 45 s")), "utf-8")
     (machine / "exited").write_text("1\n", encoding="utf-8")
-    said = subprocess.run(["bash", "-c", STATE.format(directory=machine)], capture_output=True, text=True, check=True)
-    assert json.loads(said.stdout)["finished"] == (runs == 2)
+    output = subprocess.run(["bash", "-c", STATE.format(directory=machine)], capture_output=True, text=True, check=True)
+    assert json.loads(output.stdout)["finished"] == (runs == 2)
 
     inventory = machine.parent / "class.yml"
-    here = f"{{ansible_connection: local, ansible_python_interpreter: {sys.executable}}}"
-    inventory.write_text(f"all: {{hosts: {{here: {here}}}}}", encoding="utf-8")
+    local_host = f"{{ansible_connection: local, ansible_python_interpreter: {sys.executable}}}"
+    inventory.write_text(f"all: {{hosts: {{here: {local_host}}}}}", encoding="utf-8")
     answer = play(read_class(inventory), "start_batch.yml", {"directory": str(machine), "words": ["07"]})["here"]
     assert answer.ok, answer.problem
-    started = machine.parent / "started"
-    assert started.exists() == (runs == 1) and (machine / "exited").exists() == (runs == 2)
-    assert runs == 2 or f"--resume {machine}" in started.read_text(encoding="utf-8")
+    start_marker = machine.parent / "started"
+    assert start_marker.exists() == (runs == 1) and (machine / "exited").exists() == (runs == 2)
+    assert runs == 2 or f"--resume {machine}" in start_marker.read_text(encoding="utf-8")
 
 
 def packed(file: Path, **contents: str) -> Path:
@@ -172,9 +172,9 @@ def test_next_command_is_for_the_same_class(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(selection, "_selected", None)
     (tmp_path / file).write_text("all: {hosts: {ada: }}", encoding="utf-8")
-    refused = CliRunner().invoke(class_, ["run", "--resume", "--inventory", file])
-    assert isinstance(refused.exception, UsageError)
-    assert str(refused.exception).endswith(f" class run{option}")
+    result = CliRunner().invoke(class_, ["run", "--resume", "--inventory", file])
+    assert isinstance(result.exception, UsageError)
+    assert str(result.exception).endswith(f" class run{option}")
 
 
 def test_only_files_of_its_own_folder_are_taken_from_a_machine(classroom: Classroom, tmp_path: Path) -> None:
@@ -196,9 +196,9 @@ def test_only_files_of_its_own_folder_are_taken_from_a_machine(classroom: Classr
 def test_a_machines_report_links_only_to_logs_beside_it(
     classroom: Classroom, tmp_path: Path, log: str, link: str | None
 ) -> None:
-    sent = report(31.0)
-    sent["chapters"][0]["log"] = log
-    archive = packed(tmp_path / "ada.tar.gz", **{"report.json": json.dumps(sent)})
+    sent_report = report(31.0)
+    sent_report["chapters"][0]["log"] = log
+    archive = packed(tmp_path / "ada.tar.gz", **{"report.json": json.dumps(sent_report)})
     assert take_in(new_batch(classroom, [], ["07"], 1, "en"), archive, tmp_path / "ada") == ""
     links = re.findall('href="([^"]*)"', (tmp_path / "ada" / "report.html").read_text(encoding="utf-8"))
     assert links == ([link] if link else [])
@@ -239,23 +239,23 @@ def test_only_the_trainee_whose_lab_stands_here_gets_it_back(
     with pytest.raises(UsageError, match="is that of bob"):
         lab_transfer.require_guest(classroom, lab(), "ada")
     note = classroom.directory / "saves" / "guest.json"
-    noted = note.read_text(encoding="utf-8")
+    note_text = note.read_text(encoding="utf-8")
     note.write_text("{", encoding="utf-8")
     assert lab_transfer.guest(classroom, lab()) is None
-    note.write_text(noted, encoding="utf-8")
-    layers.remove("bobs")  # as after a `goto`: the trainer's own lab is nobody's
+    note.write_text(note_text, encoding="utf-8")
+    layers.remove("bobs")  # as after a `goto`: the trainer's own lab belongs to no trainee
     with pytest.raises(UsageError, match="class fetch bob"):
         lab_transfer.require_guest(classroom, lab(), "bob")
 
 
-def test_a_returned_lab_is_still_its_trainees_after_a_save_that_merged_its_layers(
+def test_a_returned_lab_is_still_its_trainees_after_a_snapshot_that_merged_its_layers(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     layers = ["bobs", "image"]
     monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
     monkeypatch.setattr(lab_transfer.operations, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
     monkeypatch.setattr(lab_transfer.operations, "find", lambda *_: replace(SNAPSHOT, layers=tuple(layers)))
-    monkeypatch.setattr(lab_transfer.archive, "export", lambda save, paths, file, **_: file)
+    monkeypatch.setattr(lab_transfer.archive, "export", lambda snapshot, paths, file, **_: file)
     lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
     lab_transfer.pack(classroom, lab(), "bob", HostResult(ok=True, reachable=True))
     assert lab_transfer.guest(classroom, lab()) == lab_transfer.Guest("bob", "merged", "mine")
@@ -278,6 +278,6 @@ def test_fetch_does_not_blame_the_trainee_for_a_lab_of_the_trainers(
     )
     monkeypatch.setattr(lab_transfer, "open_here", open_here)
     (tmp_path / "class.yml").write_text("all: {hosts: {ada: }}", encoding="utf-8")
-    done = CliRunner().invoke(class_, ["fetch", "ada", "--inventory", str(tmp_path / "class.yml")])
-    assert isinstance(done.exception, WaitTimeoutError) != arrived
-    assert ("as broken here as it was there" in done.output) == arrived
+    result = CliRunner().invoke(class_, ["fetch", "ada", "--inventory", str(tmp_path / "class.yml")])
+    assert isinstance(result.exception, WaitTimeoutError) != arrived
+    assert ("as broken here as it was there" in result.output) == arrived

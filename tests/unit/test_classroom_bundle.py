@@ -1,4 +1,4 @@
-"""What the machines of a class get: the course comes to them, and takes nothing from the trainees."""
+"""The course bundle for classroom machines: it delivers the course and preserves the trainees' work."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def step(name: str, **variables: object) -> str:
 
 
 def unpack(home: Path, course: Path) -> None:
-    """What ``setup.yml`` does on a machine, once the course is copied."""
+    """Run the steps that ``setup.yml`` runs on a machine after the course is copied."""
     git(course, "bundle", "create", "-q", str(home / ".patroni-workshop.bundle"), "HEAD")
     subprocess.run(["sh", "-c", step("Unpack the course", commit=git(course, "rev-parse", "HEAD"))], check=True)
 
@@ -52,30 +52,30 @@ def test_what_a_trainee_has_changed_or_committed_is_kept_when_the_course_is_brou
     course: Path, tmp_path: Path
 ) -> None:
     unpack(tmp_path, course)
-    there = tmp_path / "patroni-workshop"
-    assert git(there, "branch", "--format=%(refname:short)") == "main"
-    (there / "chapter").write_text("mine", encoding="utf-8")
-    git(there, "commit", "-q", "-a", "-m", "mine")
-    mine = git(there, "rev-parse", "--short", "HEAD")
-    (there / "notes").write_text("my notes", encoding="utf-8")
+    checkout = tmp_path / "patroni-workshop"
+    assert git(checkout, "branch", "--format=%(refname:short)") == "main"
+    (checkout / "chapter").write_text("mine", encoding="utf-8")
+    git(checkout, "commit", "-q", "-a", "-m", "mine")
+    local_commit = git(checkout, "rev-parse", "--short", "HEAD")
+    (checkout / "notes").write_text("my notes", encoding="utf-8")
     git(course, "commit", "-q", "--allow-empty", "-m", "third")
     unpack(tmp_path, course)
-    assert (there / "chapter").read_text(encoding="utf-8") == "second"
-    assert git(there, "show", f"before-{mine}:chapter") == "mine"
-    assert git(there, "show", "stash@{0}^3:notes") == "my notes"
+    assert (checkout / "chapter").read_text(encoding="utf-8") == "second"
+    assert git(checkout, "show", f"before-{local_commit}:chapter") == "mine"
+    assert git(checkout, "show", "stash@{0}^3:notes") == "my notes"
 
 
 def test_set_up_that_was_killed_in_the_middle_goes_on(course: Path, tmp_path: Path) -> None:
-    there, begun = tmp_path / "patroni-workshop", tmp_path / ".patroni-workshop.new"
-    for directory, text in ((begun, "third"), (there, "fourth")):
+    checkout, partial_checkout = tmp_path / "patroni-workshop", tmp_path / ".patroni-workshop.new"
+    for directory, text in ((partial_checkout, "third"), (checkout, "fourth")):
         (course / "chapter").write_text(text, encoding="utf-8")
         git(course, "commit", "-q", "-a", "-m", text)
         git(tmp_path, "init", "-q", str(directory))
         (directory / ".git" / "index.lock").touch()
         (directory / "chapter").write_text("half", encoding="utf-8")
         unpack(tmp_path, course)
-        assert (there / "chapter").read_text(encoding="utf-8") == text
-    assert not begun.exists()
+        assert (checkout / "chapter").read_text(encoding="utf-8") == text
+    assert not partial_checkout.exists()
 
 
 def test_a_clone_without_its_history_is_refused_here_and_not_by_each_machine(
@@ -104,12 +104,12 @@ def test_the_nodes_get_user_ids_that_nobody_has(tmp_path: Path, given_away: str,
     look = step("See whether the image is needed", images=tmp_path, image="none", id_base=1048576)
     warmup = (PLAYBOOK / "warmup.sh").read_text(encoding="utf-8")
     own_range = warmup[warmup.index("free_ids() {") : warmup.index("# Debian's own repositories")]
-    said = [
+    lines = [
         subprocess.run(
             ["bash", "-c", script.replace("/etc/sub", f"{tmp_path}/sub")],
             env={**os.environ, "STATE": str(tmp_path)}, check=True, capture_output=True, text=True,
         ).stdout.strip()
         for script in (look, f"{own_range}\nown_id_range")
     ]  # fmt: skip
-    assert said == ["yes" if free == 1048576 else "", str(free)]
+    assert lines == ["yes" if free == 1048576 else "", str(free)]
     assert f"root:{free}:65536\n" in (tmp_path / "subuid").read_text(encoding="ascii")

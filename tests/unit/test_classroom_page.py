@@ -1,4 +1,4 @@
-"""A class at a glance: what a seat's documents say, what the class adds up to, and the pages made from that."""
+"""The classroom overview: the status of each trainee's machine, the totals, and the pages built from them."""
 
 from __future__ import annotations
 
@@ -41,15 +41,15 @@ def at_work(number: int, *lines: Line, **lab: object) -> HostStatus:
     return HostStatus(seat(number), True, "", lab_document(**lab), progress_document(*lines))
 
 
-def standings(*seats: Sequence[Line]) -> list[TraineeProgress]:
-    return [standing(at_work(number, *lines)) for number, lines in enumerate(seats)]
+def standings(*hosts: Sequence[Line]) -> list[TraineeProgress]:
+    return [standing(at_work(number, *lines)) for number, lines in enumerate(hosts)]
 
 
 def frozen(seconds: float | None, lost: int | None = 0) -> OutageEntry:
     return OutageEntry("07-freeze", "primary-frozen", seconds, lost, chapter="07")
 
 
-def test_a_seat_tells_its_chapter_and_its_lab() -> None:
+def test_a_host_reports_its_chapter_and_its_lab() -> None:
     incident = {"id": "1", "kind": "primary-frozen", "nodes": ["pg-1"], "since": "2026-03-03T12:00:00Z"}
     nodes = [
         {"name": "e1", "state": "running"},
@@ -60,24 +60,24 @@ def test_a_seat_tells_its_chapter_and_its_lab() -> None:
         CheckEntry("05.leader", True, chapter="05", at=ago(9)),
         CheckEntry("00.nodes", True, chapter="00", at=ago(30)),
     ]
-    found = standing(at_work(0, *lines, nodes=nodes, incidents=[incident]))
-    assert found.present is not None and found.present.chapter == "05"
-    assert (found.passed, found.lab, found.incidents) == (2, "running 2, frozen 1", ("Freeze the primary",))
+    status = standing(at_work(0, *lines, nodes=nodes, incidents=[incident]))
+    assert status.present is not None and status.present.chapter == "05"
+    assert (status.passed, status.lab, status.incidents) == (2, "running 2, frozen 1", ("Freeze the primary",))
 
 
 @pytest.mark.parametrize(("minutes", "is_stuck"), [(4, False), (5, True), (600, True)])
 def test_who_has_not_got_past_a_check_for_five_minutes_is_stuck(minutes: int, is_stuck: bool) -> None:
-    found = standing(at_work(0, CheckEntry("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
-    assert (found is not None) == is_stuck
+    status = standing(at_work(0, CheckEntry("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
+    assert (status is not None) == is_stuck
 
 
 @pytest.mark.parametrize(
     "documents",
     [{"progress": {"lab": "main"}}, {"status": {"nodes": "seven"}}, {"progress": {"chapters": [{"no": 1}]}}],
 )
-def test_a_seat_with_another_version_of_the_course_is_a_problem_of_its_own(documents: dict[str, Any]) -> None:
-    found = standing(replace(at_work(0), **documents))
-    assert "another version" in found.problem and found.tally is None
+def test_a_host_with_another_version_of_the_course_is_a_problem_of_its_own(documents: dict[str, Any]) -> None:
+    status = standing(replace(at_work(0), **documents))
+    assert "another version" in status.problem and status.tally is None
     assert "another version" in class_page([replace(at_work(0), **documents), at_work(1)], NOW)
 
 
@@ -101,34 +101,40 @@ def test_what_a_trainee_wrote_by_hand_does_not_keep_the_page_from_the_trainer(ou
 def test_progress_counts_who_is_done_who_has_begun_and_who_is_here() -> None:
     all_of_05 = [CheckEntry(check.name, True, chapter="05", at=ago(60)) for check in checks_of("05")]
     further = CheckEntry("06.writers", False, chapter="06", at=ago(9))
-    found = progress(standings(all_of_05, [*all_of_05, further], all_of_05[:1], []), titles("en"))
-    assert [(each.chapter, each.done, each.begun, each.here) for each in found][-2:] == [
+    rows = progress(standings(all_of_05, [*all_of_05, further], all_of_05[:1], []), titles("en"))
+    assert [(row.chapter, row.done, row.begun, row.here) for row in rows][-2:] == [
         ("05", 2, 3, 2),
         ("06", 0, 1, 1),
     ]
 
 
 def test_everybodys_outage_of_the_same_experiment_is_on_one_axis() -> None:
-    [found] = experiments(standings([frozen(40.0)], [frozen(20.0, 3)], [frozen(None)], [frozen(900.0), frozen(30.0)]))
-    assert [(dot.wait.seconds, dot.place, dot.level) for dot in found.dots] == [(20, 50, 0), (30, 75, 0), (40, 100, 0)]
-    assert (found.title, found.median, found.axis_end) == ("Freeze the primary", 30, 40)
-    assert (found.unfinished, found.losers, found.beyond) == ((seat(2).trainee,), 1, ())
+    [experiment] = experiments(
+        standings([frozen(40.0)], [frozen(20.0, 3)], [frozen(None)], [frozen(900.0), frozen(30.0)])
+    )
+    assert [(dot.wait.seconds, dot.place, dot.level) for dot in experiment.dots] == [
+        (20, 50, 0),
+        (30, 75, 0),
+        (40, 100, 0),
+    ]
+    assert (experiment.title, experiment.median, experiment.axis_end) == ("Freeze the primary", 30, 40)
+    assert (experiment.unfinished, experiment.losers, experiment.beyond) == ((seat(2).trainee,), 1, ())
 
 
 def test_dots_on_the_same_place_stand_on_top_of_each_other() -> None:
-    [found] = experiments(standings(*([frozen(30.0)] for _ in range(3)), [frozen(60.0)]))
-    assert [dot.level for dot in found.dots] == [0, 1, 2, 0]
+    [experiment] = experiments(standings(*([frozen(30.0)] for _ in range(3)), [frozen(60.0)]))
+    assert [dot.level for dot in experiment.dots] == [0, 1, 2, 0]
 
 
 def test_an_outage_far_longer_than_the_others_stands_beyond_the_axis() -> None:
-    [found] = experiments(standings(*([frozen(seconds)] for seconds in (900.0, 28.0, 30.0, 31.0))))
-    assert found.axis_end == 31 and [wait.seconds for wait in found.beyond] == [900]
+    [experiment] = experiments(standings(*([frozen(seconds)] for seconds in (900.0, 28.0, 30.0, 31.0))))
+    assert experiment.axis_end == 31 and [wait.seconds for wait in experiment.beyond] == [900]
 
 
 def test_experiments_that_disturbed_nobody_or_ended_for_nobody_have_a_figure() -> None:
     for seconds, dots in ((0.0, 2), (None, 0)):
-        [found] = experiments(standings([frozen(seconds)], [frozen(seconds)]))
-        assert len(found.dots) == dots
+        [experiment] = experiments(standings([frozen(seconds)], [frozen(seconds)]))
+        assert len(experiment.dots) == dots
         assert "07-freeze" in class_page([at_work(0, frozen(seconds))], NOW)
 
 
@@ -197,9 +203,9 @@ def test_ssh_line_leaves_out_what_goes_without_saying() -> None:
 
 
 def test_user_data_clones_the_course_and_builds_the_lab() -> None:
-    written = user_data("https://git.example.org/course.git", ["ssh-ed25519 AAAA ada"], user="ada")
-    assert written.startswith("#cloud-config\n")
-    document = yaml.safe_load(written)
+    cloud_config = user_data("https://git.example.org/course.git", ["ssh-ed25519 AAAA ada"], user="ada")
+    assert cloud_config.startswith("#cloud-config\n")
+    document = yaml.safe_load(cloud_config)
     assert document["users"][0] == "default" and document["users"][1]["ssh_authorized_keys"] == ["ssh-ed25519 AAAA ada"]
     assert [" ".join(command) for command in document["runcmd"]] == [
         "sudo -iu ada git clone https://git.example.org/course.git patroni-workshop",
@@ -210,5 +216,5 @@ def test_user_data_clones_the_course_and_builds_the_lab() -> None:
 def test_a_private_key_never_gets_into_user_data(tmp_path: Path) -> None:
     key = tmp_path / "class"
     key.write_text("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n", encoding="utf-8")
-    refused = CliRunner().invoke(class_, ["cloud-init", "--repository", "https://example.org/x.git", "--key", str(key)])
-    assert refused.exit_code == 2 and f"{key}.pub" in refused.output and "AAAA" not in refused.output
+    result = CliRunner().invoke(class_, ["cloud-init", "--repository", "https://example.org/x.git", "--key", str(key)])
+    assert result.exit_code == 2 and f"{key}.pub" in result.output and "AAAA" not in result.output

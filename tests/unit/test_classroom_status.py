@@ -1,4 +1,4 @@
-"""What the answers of a class's machines mean, whatever comes instead of one."""
+"""Parsing of the status responses from classroom machines, including invalid and missing ones."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ def answer(stdout: str = "", stderr: str = "", exited: int = 0) -> Result:
 
 
 def test_both_documents_are_taken() -> None:
-    seen = host_status(ADA, answer('{"status": {"lab": "main"}, "progress": null}'))
-    assert (seen.reachable, seen.problem, seen.status, seen.progress) == (True, "", {"lab": "main"}, None)
+    status = host_status(ADA, answer('{"status": {"lab": "main"}, "progress": null}'))
+    assert (status.reachable, status.problem, status.status, status.progress) == (True, "", {"lab": "main"}, None)
 
 
 @pytest.mark.parametrize(
@@ -45,8 +45,8 @@ def test_both_documents_are_taken() -> None:
     ],
 )
 def test_a_machine_without_an_answer_says_why(given: object, reachable: bool, said: str) -> None:
-    seen = host_status(ADA, given)
-    assert seen.reachable is reachable and said in seen.problem and seen.status is None
+    status = host_status(ADA, given)
+    assert status.reachable is reachable and said in status.problem and status.status is None
 
 
 def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
@@ -59,15 +59,15 @@ def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
             settings = {"HOME": str(tmp_path), "SSH_CLIENT": "192.0.2.1 50000 22", "PATH": "/usr/bin:/bin"}
             return {ADA: Context().run(command, env=settings, replace_env=True, **options)}
 
-    [said] = _ask(cast("Group", Here()), "\nprintf '{}'; exit 3").values()
-    assert (said.stdout, said.stderr, said.exited) == ("{}", "", 3)
+    [response] = _ask(cast("Group", Here()), "\nprintf '{}'; exit 3").values()
+    assert (response.stdout, response.stderr, response.exited) == ("{}", "", 3)
 
 
 def test_an_answer_without_end_is_cut_off() -> None:
-    with pytest.raises(Failure) as ended:
+    with pytest.raises(Failure) as error:
         Context().run("yes", hide=True, in_stream=False, watchers=[Limit()], timeout=60)
-    seen = host_status(ADA, ended.value)
-    assert seen.reachable and "(its answer has no end)" in seen.problem
+    status = host_status(ADA, error.value)
+    assert status.reachable and "(its answer has no end)" in status.problem
 
 
 def test_a_line_of_known_hosts_that_cannot_be_read_hides_no_other(
@@ -89,8 +89,8 @@ def test_the_persons_ssh_configuration_decides_on_the_port_and_the_known_key(
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
     (tmp_path / ".ssh" / "config").write_text("Host ada\n  HostName 192.0.2.11\n  Port 2222\n", encoding="utf-8")
-    known = HostKeys()
-    known.add("[192.0.2.11]:2222", "ecdsa-sha2-nistp256", ECDSAKey.generate())
-    connection = _connection(TraineeHost("ada", "Ada", "en", "ada", None, 22), known)
+    host_keys = HostKeys()
+    host_keys.add("[192.0.2.11]:2222", "ecdsa-sha2-nistp256", ECDSAKey.generate())
+    connection = _connection(TraineeHost("ada", "Ada", "en", "ada", None, 22), host_keys)
     assert (connection.host, connection.port) == ("192.0.2.11", 2222)
     assert "[192.0.2.11]:2222" in connection.client.get_host_keys()

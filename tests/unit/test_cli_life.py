@@ -1,4 +1,4 @@
-"""The commands on a lab that is there, without one: what they say, what they ask, and what they refuse at once."""
+"""The commands for an existing lab, tested without a real one: their output, prompts and early errors."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ ABSENT = "test-absent"
 
 
 def typed(capsys: pytest.CaptureFixture[str], *words: str) -> str:
-    """What the command says on stderr before it ends with status 2."""
+    """Return the command's stderr; the command must exit with status 2."""
     with pytest.raises(SystemExit) as end:
         main(list(words))
     assert end.value.code == 2
@@ -63,9 +63,9 @@ def test_nothing_is_proposed_where_nothing_is_like_it() -> None:
 
 
 def test_minutes_that_cannot_be_are_refused_before_anything_is_announced(capsys: pytest.CaptureFixture[str]) -> None:
-    said = typed(capsys, "break", "--minutes", "-1", "--lab", ABSENT, "primary-frozen")
-    assert "not -1" in said
-    assert "…" not in said
+    message = typed(capsys, "break", "--minutes", "-1", "--lab", ABSENT, "primary-frozen")
+    assert "not -1" in message
+    assert "…" not in message
 
 
 @pytest.mark.parametrize(
@@ -110,28 +110,28 @@ def paths(state: Path) -> LabPaths:
     paths = LabPaths("test")
     paths.snapshots.mkdir(parents=True)
     for number, (name, kind) in enumerate((("mine", "named"), ("auto-1", "automatic"), ("after-03", "state"))):
-        save = replace(SNAPSHOT, id=f"0000000{number}", name=name, kind=kind)  # type: ignore[arg-type]
-        state_files.write(record_path(paths, save), save)
+        snapshot = replace(SNAPSHOT, id=f"0000000{number}", name=name, kind=kind)  # type: ignore[arg-type]
+        state_files.write(record_path(paths, snapshot), snapshot)
     return paths
 
 
 def test_down_says_what_is_lost_and_what_stays(paths: LabPaths) -> None:
-    said = lab_commands._data_loss_warning(paths.lab, purge=False)
-    assert "2 snapshots that the workshop made" in said
-    assert said.endswith("Your own snapshots stay: mine.")
+    message = lab_commands._data_loss_warning(paths.lab, purge=False)
+    assert "2 snapshots that the workshop made" in message
+    assert message.endswith("Your own snapshots stay: mine.")
     assert lab_commands._data_loss_warning(paths.lab, purge=True).endswith("Your own snapshots too: mine.")
 
 
 def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> None:
     command = f"{shlex.quote(sys.executable)} -P -m labhelpers.cli down --lab test"
     environ = {**os.environ, "WORKSHOP_STATE": str(paths.root.parents[1]), "PYTHONPATH": str(Path(__file__).parents[2])}
-    asked = subprocess.run(
+    process = subprocess.run(
         ["script", "-qec", command, "/dev/null"], input="n\n", env=environ, capture_output=True, text=True, timeout=60,
         check=False,
     )  # fmt: skip
-    assert "Destroy it? [y/N]" in asked.stdout
-    assert "Nothing was changed." in asked.stdout
-    assert asked.returncode == 1
+    assert "Destroy it? [y/N]" in process.stdout
+    assert "Nothing was changed." in process.stdout
+    assert process.returncode == 1
     assert len(list(paths.snapshots.iterdir())) == 3
 
 
@@ -141,8 +141,8 @@ def test_purging_a_lab_that_is_not_there_leaves_the_image(tmp_path: Path) -> Non
     image.mkdir(parents=True)
     environ = {**os.environ, "WORKSHOP_STATE": str(tmp_path), "PYTHONPATH": str(Path(__file__).parents[2])}
     command = [sys.executable, "-P", "-m", "labhelpers.cli", "down", "--purge", "--lab", "test-typo"]
-    done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=60, check=True)
-    assert "There is no lab 'test-typo'" in done.stdout
+    result = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=60, check=True)
+    assert "There is no lab 'test-typo'" in result.stdout
     assert image.is_dir()
 
 
@@ -153,19 +153,19 @@ def test_what_labs_share_is_purged_with_the_last_one(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     state, neighbour = tmp_path / "my state", tmp_path / "my"
-    shared = [state / "images" / "0123abcd", state / ".workshop-trial-killed-7"]
-    for directory in (neighbour, *shared, state / "labs" / ("test-other" if another_lab else "")):
+    shared_directories = [state / "images" / "0123abcd", state / ".workshop-trial-killed-7"]
+    for directory in (neighbour, *shared_directories, state / "labs" / ("test-other" if another_lab else "")):
         directory.mkdir(parents=True)
     monkeypatch.setattr(down, "STATE", state)
     down._purge_machine("test")
     assert neighbour.exists()
-    assert [path.exists() for path in (state, *shared)] == [another_lab] * 3
+    assert [path.exists() for path in (state, *shared_directories)] == [another_lab] * 3
 
 
 def test_an_empty_variable_does_not_make_the_current_directory_the_workshops() -> None:
     command = [sys.executable, "-c", "from labhelpers.common.paths import STATE; print(STATE)"]
-    said = subprocess.check_output(command, env={**os.environ, "WORKSHOP_STATE": ""}, text=True, timeout=60)
-    assert said == "/var/lib/patroni-workshop\n"
+    message = subprocess.check_output(command, env={**os.environ, "WORKSHOP_STATE": ""}, text=True, timeout=60)
+    assert message == "/var/lib/patroni-workshop\n"
 
 
 def test_where_one_may_not_write_is_told_before_packing(
@@ -176,8 +176,8 @@ def test_where_one_may_not_write_is_told_before_packing(
         archive.export(SNAPSHOT, paths, tmp_path / "mine.tar.gz")
 
 
-def test_a_save_that_replaces_another_takes_its_place(paths: LabPaths, monkeypatch: pytest.MonkeyPatch) -> None:
-    [before] = [save for save in read_snapshots(paths) if save.name == "mine"]
+def test_a_snapshot_that_replaces_another_takes_its_place(paths: LabPaths, monkeypatch: pytest.MonkeyPatch) -> None:
+    [before] = [snapshot for snapshot in read_snapshots(paths) if snapshot.name == "mine"]
 
     def kept(transition: Transition, name: str, kind: Any, **options: Any) -> None:
         after = replace(before, id="ffffffff", created_at="2026-02-02T03:04:05+00:00")
@@ -188,7 +188,7 @@ def test_a_save_that_replaces_another_takes_its_place(paths: LabPaths, monkeypat
     monkeypatch.setattr(operations, "call", lambda *_: None)
     monkeypatch.setattr(operations, "resume", lambda *_: None)
     operations.save(SimpleNamespace(name="test", paths=paths), "mine", replace=True)  # type: ignore[arg-type]
-    assert [save.id for save in read_snapshots(paths) if save.name == "mine"] == ["ffffffff"]
+    assert [snapshot.id for snapshot in read_snapshots(paths) if snapshot.name == "mine"] == ["ffffffff"]
 
 
 def test_a_lab_is_what_its_nodes_are() -> None:
@@ -199,10 +199,12 @@ def test_a_lab_is_what_its_nodes_are() -> None:
 
 def test_an_incident_is_told_in_the_persons_clock_with_the_time_left() -> None:
     since = datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
-    begun = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=200.2 / 60, owner=None)
-    incident = replace(begun, since=since)
-    said = lab_commands.incident_text(incident, "main")
-    assert said.startswith(f"Freeze the primary: pg-1, since {since.astimezone():%H:%M:%S}. It is undone in 3 min 20 s")
+    active_incident = new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=200.2 / 60, owner=None)
+    incident = replace(active_incident, since=since)
+    message = lab_commands.incident_text(incident, "main")
+    assert message.startswith(
+        f"Freeze the primary: pg-1, since {since.astimezone():%H:%M:%S}. It is undone in 3 min 20 s"
+    )
 
 
 def test_the_images_steps_are_a_persons_not_the_package_managers() -> None:

@@ -1,4 +1,4 @@
-"""The ways of a client: what an idle connection got, the table by fault and way, and a client behind a proxy."""
+"""Client routing: the outcome for idle connections, the table by fault and route, and a client behind a proxy."""
 
 from __future__ import annotations
 
@@ -42,16 +42,16 @@ def trial(name: str, fault: str, waited: dict[str, float]) -> RoutingExperiment:
         clients=[SimpleNamespace(name=client) for client in NAMES.values()],
         outage=lambda client: measure_outage(recording, client=client),
     )
-    made = RoutingExperiment(None, session, {})  # type: ignore[arg-type]
-    made.answers = {
+    experiment = RoutingExperiment(None, session, {})  # type: ignore[arg-type]
+    experiment.answers = {
         "libpq": idle("unknown", 5.0), "haproxy": idle("unknown", 5.1),
         "haproxy-closes": idle("unknown"), "pgbouncer": idle("acknowledged"),
     }  # fmt: skip
-    return made
+    return experiment
 
 
 def test_silence_and_an_error_are_told_apart() -> None:
-    assert [state_of(each) for each in (idle("acknowledged"), idle("refused"), idle("unknown"))] == [
+    assert [state_of(outcome) for outcome in (idle("acknowledged"), idle("refused"), idle("unknown"))] == [
         "writes", "error", "error",
     ]  # fmt: skip
     assert state_of(idle("unknown", client_routing.HANGS_SECONDS)) == "hangs"
@@ -70,8 +70,8 @@ def test_the_table_has_each_ways_own_outage_beside_the_published_one(monkeypatch
 
 def test_two_recordings_of_one_fault_are_told_apart_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_LANGUAGE", "en")
-    waited = dict.fromkeys(NAMES, 2.0)
-    table = compare(trial("slow", "switchover", waited), trial("quick", "switchover", waited))
+    wait_seconds = dict.fromkeys(NAMES, 2.0)
+    table = compare(trial("slow", "switchover", wait_seconds), trial("quick", "switchover", wait_seconds))
     assert list(table["recording"].unique()) == ["slow", "quick"]
 
 
@@ -81,16 +81,16 @@ def test_nothing_to_compare_is_one_sentence() -> None:
 
 
 def test_a_client_behind_a_proxy_asks_the_proxy_only() -> None:
-    here = topology()
-    lab = SimpleNamespace(topology=here, postgres=Postgres(here, lambda user: "secret"))
-    asked = conninfo_to_dict(Client(lab, proxy=("backup", 5000)).settings.conninfo)  # type: ignore[arg-type]
-    assert (asked["host"], asked["port"], asked["target_session_attrs"]) == ("backup", "5000", "any")
+    lab_topology = topology()
+    lab = SimpleNamespace(topology=lab_topology, postgres=Postgres(lab_topology, lambda user: "secret"))
+    parameters = conninfo_to_dict(Client(lab, proxy=("backup", 5000)).settings.conninfo)  # type: ignore[arg-type]
+    assert (parameters["host"], parameters["port"], parameters["target_session_attrs"]) == ("backup", "5000", "any")
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_the_chapter_recommends_the_time_limits_of_the_courses_own_client(language: Language) -> None:
-    (chapter,) = (each for each in read_course() if each.number == "17")
+    (chapter,) = (candidate for candidate in read_course() if candidate.number == "17")
     text = "\n".join(cell.text for cell in chapter.cells_in(language))
-    (recommended,) = re.findall(r"```\n\s*(host=pg-1[^`]*)```", text)
-    wanted = {"host": "pg-1,pg-2,pg-3", "target_session_attrs": "read-write"}
-    assert conninfo_to_dict(recommended) == wanted | {name: str(value) for name, value in TIME_LIMITS.items()}
+    (conninfo,) = re.findall(r"```\n\s*(host=pg-1[^`]*)```", text)
+    expected_parameters = {"host": "pg-1,pg-2,pg-3", "target_session_attrs": "read-write"}
+    assert conninfo_to_dict(conninfo) == expected_parameters | {name: str(value) for name, value in TIME_LIMITS.items()}

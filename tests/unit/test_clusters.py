@@ -1,4 +1,4 @@
-"""A lab with more than one Patroni cluster: whose answer counts, and what is expected of each."""
+"""A lab with several Patroni clusters: which member's response is used, and the expected state of each cluster."""
 
 from __future__ import annotations
 

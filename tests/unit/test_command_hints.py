@@ -1,4 +1,4 @@
-"""A command that a message prints reaches the lab that the message is about."""
+"""A command suggested in a message targets the lab that the message is about."""
 
 from __future__ import annotations
 
@@ -67,9 +67,9 @@ def test_where_the_shell_finds_the_workshop_its_name_is_enough(tmp_path: Path, m
 
 
 def test_what_lab_says_is_meant_in_all_that_the_command_says() -> None:
-    done = CliRunner().invoke(thaw, ["--lab", "scratch", "pg-1"])
-    assert done.output.startswith("scratch scratch scratch pg-1 is stopped.")
-    assert done.output.endswith("./workshop heal --lab scratch\n")
+    result = CliRunner().invoke(thaw, ["--lab", "scratch", "pg-1"])
+    assert result.output.startswith("scratch scratch scratch pg-1 is stopped.")
+    assert result.output.endswith("./workshop heal --lab scratch\n")
 
 
 @pytest.mark.parametrize("arguments", [["--lab", "scratch", "pg-1"], ["--lab", "scratch"]])
@@ -132,13 +132,13 @@ def test_another_users_file_says_whose_lab_is_to_be_taken_over(path: str, wanted
 def test_no_message_writes_a_command_by_hand() -> None:
     """``./workshop`` by hand is for those who sit in the clone for certain: under sudo, before anything is set up."""
     by_hand = re.compile(rf"(?<!\./)\bworkshop ({'|'.join(COMMANDS)})\b")
-    found = [
+    matches = [
         f"{path.relative_to(PACKAGE)}:{line}"
         for path in PACKAGE.rglob("*.py")
         for line, text in strings(ast.parse(path.read_text(encoding="utf-8")))
         if by_hand.search(text)
     ]
-    assert found == []
+    assert matches == []
 
 
 def strings(tree: ast.AST) -> Iterator[tuple[int, str]]:

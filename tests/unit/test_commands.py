@@ -56,10 +56,10 @@ def test_every_command_and_option_is_described_in_both_languages() -> None:
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_the_list_of_commands_has_one_line_each(language: Language) -> None:
-    said = in_language(language, "-m", "labhelpers.cli", "--help").splitlines()
-    listed = [line.split()[0] for line in said if line.startswith("  ") and line.split()[0] in COMMANDS]
-    assert listed == list(COMMANDS)
-    assert [line for line in said if line.startswith("     ")] == []
+    help_text = in_language(language, "-m", "labhelpers.cli", "--help").splitlines()
+    commands = [line.split()[0] for line in help_text if line.startswith("  ") and line.split()[0] in COMMANDS]
+    assert commands == list(COMMANDS)
+    assert [line for line in help_text if line.startswith("     ")] == []
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -67,17 +67,21 @@ def test_the_examples_of_a_commands_help_can_be_typed(name: str) -> None:
     examples = str(load_command(name).help).partition("Examples:\n")[2].splitlines()
     assert examples
     for example in examples:
-        _, called, *arguments = shlex.split(example, comments=True)
-        command = workshop.get_command(click.Context(workshop), called)
+        _, command_name, *arguments = shlex.split(example, comments=True)
+        command = workshop.get_command(click.Context(workshop), command_name)
         assert command is not None
         context = click.Context(command, **command.context_settings)
         command.make_parser(context).parse_args(arguments)  # raises NoSuchOption
 
 
 def test_clicks_own_words_are_french_too() -> None:
-    said = in_language("fr", "-m", "labhelpers.cli", "goto", "--help")
-    assert "Usage :" in said and "par défaut\u00a0: $WORKSHOP_LAB" in said and "Afficher cette aide." in said
-    assert "Show" not in said
+    help_text = in_language("fr", "-m", "labhelpers.cli", "goto", "--help")
+    assert (
+        "Usage :" in help_text
+        and "par défaut\u00a0: $WORKSHOP_LAB" in help_text
+        and "Afficher cette aide." in help_text
+    )
+    assert "Show" not in help_text
 
 
 @pytest.mark.parametrize(

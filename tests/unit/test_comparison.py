@@ -19,7 +19,7 @@ Z = scenes.ZERO
 TWO = Mark(Z + 10, "two", "dcs-majority-lost", ("e2", "e3"))
 LAST = Mark(Z + 20, "last", "etcd-node-lost", ("e1",))
 HANGS = Mark(Z + 30, "hangs", "patroni-frozen", ("pg-3",), label_en="pg-3: Patroni frozen")
-CUT = Mark(Z + 10, "cut", "primary-cut-from-etcd", ("pg-1",))
+PARTITION = Mark(Z + 10, "cut", "primary-cut-from-etcd", ("pg-1",))
 
 
 @dataclass
@@ -60,8 +60,8 @@ def english(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
-    story = scenes.frozen_primary()
-    table = compare(cast(Session, Scripted(story)), cast(Session, Scripted(story)))
+    scene = scenes.frozen_primary()
+    table = compare(cast(Session, Scripted(scene)), cast(Session, Scripted(scene)))
     assert list(table.columns) == [
         "incident", "recording", "no commit for", "waiting for the leader key", "then promotion", "leader", "timeline",
     ]  # fmt: skip
@@ -91,8 +91,8 @@ def test_table_speaks_french(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_same_fault_under_opposite_settings_has_a_column_for_the_setting() -> None:
-    on = session(CUT, *commits("pg-1", 0, 50), name="on", failsafe=True)
-    off = session(CUT, *commits("pg-1", 0, 20), *commits("pg-2", 35, 50), name="off")
+    on = session(PARTITION, *commits("pg-1", 0, 50), name="on", failsafe=True)
+    off = session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 50), name="off")
     table = compare(on, off)
     assert table["failsafe_mode"].tolist() == ["true", "false"]
     assert table["who writes"].tolist() == ["pg-1", "pg-2"]
@@ -102,27 +102,27 @@ def test_same_fault_under_opposite_settings_has_a_column_for_the_setting() -> No
 
 def test_each_kind_of_fault_adds_a_row_until_the_first_repair() -> None:
     thaw = NodeChange(Z + 40, "e1", "running")
-    seen = session(TWO, LAST, HANGS, thaw, *commits("pg-1", 0, 32), *commits("pg-1", 45, 50))
-    table = compare(seen)
+    recorded_session = session(TWO, LAST, HANGS, thaw, *commits("pg-1", 0, 32), *commits("pg-1", 45, 50))
+    table = compare(recorded_session)
     assert table[["incident", "who writes"]].to_numpy().tolist() == [
         ["Lose two etcd nodes", "pg-1"],
         ["Lose two etcd nodes + Lose one etcd node", "pg-1"],
         ["Lose two etcd nodes + Lose one etcd node + pg-3: Patroni frozen", "nobody"],
     ]
-    assert writers(seen) == ()
+    assert writers(recorded_session) == ()
 
 
 def test_same_fault_on_another_node_shares_its_row() -> None:
-    cuts = [
+    partitions = [
         Mark(Z + at, node, "replica-power-cut", (node,), label_en=f"{node}: Power cut of a replica")
         for at, node in ((10, "pg-3"), (12, "pg-2"))
     ]
-    assert column("incident", session(*cuts, *commits("pg-1", 0, 12))) == ["pg-3 pg-2: Power cut of a replica"]
+    assert column("incident", session(*partitions, *commits("pg-1", 0, 12))) == ["pg-3 pg-2: Power cut of a replica"]
 
 
 def test_table_is_narrow_enough_for_a_page() -> None:
     before = Mark(Z - 60, "before", "replica-frozen", ("pg-3",))
-    on, off = (session(before, CUT, *commits("pg-1", 0, 20), failsafe=mode) for mode in (True, False))
+    on, off = (session(before, PARTITION, *commits("pg-1", 0, 20), failsafe=mode) for mode in (True, False))
     html = compare(on, off)._repr_html_()
     assert "Freeze a replica<br>+ Cut off from etcd" in html
     assert "<th>failsafe_\u200bmode</th>" in html
@@ -130,25 +130,27 @@ def test_table_is_narrow_enough_for_a_page() -> None:
 
 def test_heads_take_no_more_room_in_french(monkeypatch: pytest.MonkeyPatch) -> None:
     """The cells are short, so a column is as wide as the longest word of its head."""
-    story = cast(Session, Scripted(scenes.frozen_primary()))
+    scene = cast(Session, Scripted(scenes.frozen_primary()))
     went_on = session(Mark(Z + 10, "all", "dcs-lost", scenes.ETCD), *commits("pg-1", 0, 30), *commits("pg-1", 50, 51))
 
     def room(language: str) -> int:
         monkeypatch.setenv("WORKSHOP_LANGUAGE", language)
-        return sum(max(map(len, head.split())) for head in compare(story, story, went_on).columns)
+        return sum(max(map(len, head.split())) for head in compare(scene, scene, went_on).columns)
 
     assert room("fr") <= room("en")
 
 
 def test_fault_older_than_the_recording_has_no_row_of_its_own() -> None:
     before = Mark(Z - 60, "before", "replica-frozen", ("pg-3",))
-    assert column("incident", session(before, CUT, *commits("pg-1", 0, 20))) == ["Freeze a replica + Cut off from etcd"]
+    assert column("incident", session(before, PARTITION, *commits("pg-1", 0, 20))) == [
+        "Freeze a replica + Cut off from etcd"
+    ]
 
 
 def test_repair_of_an_older_fault_is_none_of_the_latest() -> None:
     before = Mark(Z - 60, "before", "replica-frozen", ("pg-3",), until=Z + 11)
-    seen = session(before, CUT, *commits("pg-1", 0, 12), *commits("pg-2", 35, 50))
-    assert writers(seen) == ("pg-2",)
+    recorded_session = session(before, PARTITION, *commits("pg-1", 0, 12), *commits("pg-2", 35, 50))
+    assert writers(recorded_session) == ("pg-2",)
 
 
 def test_fault_that_is_over_is_not_in_the_next_row() -> None:
@@ -158,11 +160,11 @@ def test_fault_that_is_over_is_not_in_the_next_row() -> None:
 
 
 def test_wait_that_has_no_end_is_told_as_one() -> None:
-    assert column("no commit for", session(CUT, *commits("pg-1", 0, 11), NodeChange(Z + 41, "e1", "running"))) == [
-        "> 30.2 s"
-    ]
+    assert column(
+        "no commit for", session(PARTITION, *commits("pg-1", 0, 11), NodeChange(Z + 41, "e1", "running"))
+    ) == ["> 30.2 s"]
 
 
 def test_writers_are_told_while_the_fault_lasts() -> None:
-    assert writers(session(CUT, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
-    assert writers(session(CUT, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")
+    assert writers(session(PARTITION, *commits("pg-1", 0, 20), *commits("pg-2", 35, 40))) == ("pg-2",)
+    assert writers(session(PARTITION, *commits("pg-1", 0, 40), *commits("pg-2", 35, 40))) == ("pg-1", "pg-2")

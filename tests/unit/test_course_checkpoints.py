@@ -1,4 +1,4 @@
-"""A batch keeps what it finds in the lab, and not what it left there itself."""
+"""A batch run preserves the state that it finds in the lab, but not a state that it left there itself."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ def prepared(checkpoints: LabCheckpoints, *chapters: str) -> None:
 
 
 def checkpoints_of(states: ScriptedStates) -> LabCheckpoints:
-    opened = cast(Lab, SimpleNamespace(close=lambda: None))
-    return LabCheckpoints("test-none", opened=lambda name: opened, prepare=states.prepare)
+    open_lab = cast(Lab, SimpleNamespace(close=lambda: None))
+    return LabCheckpoints("test-none", opened=lambda name: open_lab, prepare=states.prepare)
 
 
 def test_only_what_was_there_before_the_first_chapter_is_kept() -> None:

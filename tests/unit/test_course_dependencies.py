@@ -1,4 +1,4 @@
-"""Which cells of which chapters build a chapter's start, and when that start is another one."""
+"""The cells and chapters that build a chapter's starting state, and the changes that invalidate that state."""
 
 from __future__ import annotations
 
@@ -41,11 +41,11 @@ def course(tmp_path: Path) -> Path:
 
 
 def numbers(course: Path, chapter: str) -> list[str]:
-    return [each.number for each in required_chapters(chapter, all_chapter_code(course))]
+    return [code.number for code in required_chapters(chapter, all_chapter_code(course))]
 
 
 def test_first_chapters_start_from_fresh_nodes(course: Path) -> None:
-    assert [numbers(course, each) for each in ("00", "02", "03")] == [[], [], []]
+    assert [numbers(course, number) for number in ("00", "02", "03")] == [[], [], []]
 
 
 def test_chapter_starts_where_those_it_builds_on_end(course: Path) -> None:
@@ -58,12 +58,12 @@ def test_without_a_word_it_is_the_chapter_before(course: Path) -> None:
 
 
 def test_chapters_in_between_that_it_does_without_are_known(course: Path) -> None:
-    assert [each.number for each in left_out("08", all_chapter_code(course))] == ["05"]
+    assert [code.number for code in left_out("08", all_chapter_code(course))] == ["05"]
     assert left_out("05", all_chapter_code(course)) == ()
 
 
 def test_glossary_needs_no_state(course: Path) -> None:
-    needing_nothing = [each.number for each in all_chapter_code(course) if each.needs_nothing]
+    needing_nothing = [code.number for code in all_chapter_code(course) if code.needs_nothing]
     assert needing_nothing == ["99"]
 
 
@@ -105,7 +105,7 @@ def test_code_of_a_chapter_that_is_not_in_the_way_changes_nothing(course: Path) 
 def test_own_course_has_a_way_to_each_chapter() -> None:
     course = all_chapter_code()
     for chapter in course:
-        assert all(each.number < chapter.number for each in required_chapters(chapter.number, course))
+        assert all(code.number < chapter.number for code in required_chapters(chapter.number, course))
 
 
 def test_cells_that_build_are_those_that_the_notebooks_tag() -> None:

@@ -40,15 +40,15 @@ def test_a_chapter_has_an_empty_cell_and_a_folded_solution_that_a_check_judges(c
 
 
 def test_each_task_has_its_card_and_each_check_of_a_task_is_used() -> None:
-    used = set()
+    used_checks = set()
     for chapter in read_course():
         code = [cell.text for cell in chapter.cells if cell.kind == "code"]
         for card, empty, solution in zip(code, code[1:], code[2:], strict=False):
             if solution.startswith("%%solution"):
                 name = solution.split()[1]
                 assert (card, empty) == (f"%task {name}", ""), chapter.name
-                used.add(name)
-    assert {name for name in used if name.startswith("task.")} == {check.name for check in checks_of("task")}
+                used_checks.add(name)
+    assert {name for name in used_checks if name.startswith("task.")} == {check.name for check in checks_of("task")}
 
 
 def test_a_chapter_declares_the_tasks_of_its_cards_in_their_order() -> None:

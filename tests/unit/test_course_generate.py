@@ -56,8 +56,8 @@ def read(path: Path) -> NotebookNode:
 
 
 def test_each_chapter_gives_a_notebook_in_each_language(course: Path) -> None:
-    written = generate(read_course(course), course)
-    assert len(written) == 6
+    written_paths = generate(read_course(course), course)
+    assert len(written_paths) == 6
     for language, kernel in (("en", "workshop-en"), ("fr", "workshop-fr")):
         notebook = read(course / language / "03_etcd.ipynb")
         nbformat.validate(notebook)
@@ -102,13 +102,13 @@ def test_each_section_leads_to_the_same_place_in_the_other_language(course: Path
     generate(read_course(course), course)
     sections = [c for c in read(course / "en/03_etcd.ipynb").cells if "\n\n#" in c.source]
     assert len(sections) == 2
-    there = {cell.id for cell in read(course / "fr/03_etcd.ipynb").cells}
+    cell_ids = {cell.id for cell in read(course / "fr/03_etcd.ipynb").cells}
     for cell in sections:
         target = cell.source.split('href="')[1].split('"')[0]
         path, identity = target.split("#cell-id=")
         assert path == "../fr/03_etcd.ipynb"
         assert identity == cell.id
-        assert identity in there
+        assert identity in cell_ids
 
 
 def test_navigation_leads_to_neighbours_that_exist(course: Path) -> None:
@@ -197,7 +197,7 @@ def test_all_sources_errors_are_told_at_once(course: Path) -> None:
     (course / "src" / "notes.md").write_text("nothing", encoding="utf-8")
     with pytest.raises(InvalidSourcesError) as caught:
         read_course(course)
-    told = str(caught.value)
-    assert "04_patroni.md:1: builds_on names 07" in told
-    assert "the number 03 is another chapter's" in told
-    assert "notes.md:1: a chapter's file is named" in told
+    message = str(caught.value)
+    assert "04_patroni.md:1: builds_on names 07" in message
+    assert "the number 03 is another chapter's" in message
+    assert "notes.md:1: a chapter's file is named" in message

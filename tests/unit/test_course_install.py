@@ -1,4 +1,4 @@
-"""Notebooks in a person's own folder: an update brings new ones and leaves edited ones."""
+"""Notebooks in the user's own folder: an update installs new ones and preserves edited ones."""
 
 from __future__ import annotations
 

@@ -17,10 +17,12 @@ def chapter(
     outcome: Outcome = "passed", seconds: float | None = None, reason: str | None = None, step: str = "%watch pg-1",
     number: str = "07",
 ) -> ChapterRecord:  # fmt: skip
-    found = () if seconds is None else ({"kind": "outage", "name": "07-freeze", "title": "Freeze", "seconds": seconds},)
+    findings = (
+        () if seconds is None else ({"kind": "outage", "name": "07-freeze", "title": "Freeze", "seconds": seconds},)
+    )
     cells = (CellRecord("a", 1, step, outcome, 1.0, reason),)
     return ChapterRecord(number, f"{number}_x", "x", "en", outcome, 1.0, "2026-01-01T00:00:00+00:00", cells, reason,
-                         findings=found)  # fmt: skip
+                         findings=findings)  # fmt: skip
 
 
 def run(*chapters: ChapterRecord) -> RunRecord:
@@ -56,8 +58,8 @@ def test_outages_of_the_same_name_are_counted_over_the_runs() -> None:
 
 
 def test_an_outage_that_did_not_end_is_no_measure() -> None:
-    found = {"kind": "outage", "name": "x", "seconds": None}
-    record = ChapterRecord("07", "07_x", "x", "en", "passed", 1.0, None, findings=(found,))
+    finding = {"kind": "outage", "name": "x", "seconds": None}
+    record = ChapterRecord("07", "07_x", "x", "en", "passed", 1.0, None, findings=(finding,))
     assert summarise([run(record)], planned=1).outages == ()
 
 

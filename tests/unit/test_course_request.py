@@ -1,4 +1,4 @@
-"""What a run leaves for ``--resume``: what is still to do, and what is no run at all."""
+"""The state that a run stores for ``--resume``: the remaining work, and directories that hold no run."""
 
 from __future__ import annotations
 
@@ -78,8 +78,8 @@ def test_a_run_is_cut_off_while_a_chapter_has_no_result_of_its_own(
 def test_the_last_run_that_was_cut_off_is_found(tmp_path: Path) -> None:
     older = begun(tmp_path / "1", "passed")
     newer = begun(tmp_path / "2", "passed")
-    ended = begun(tmp_path / "3", "passed", "failed")
-    for age, directory in enumerate((ended, newer, older)):
+    finished_run = begun(tmp_path / "3", "passed", "failed")
+    for age, directory in enumerate((finished_run, newer, older)):
         os.utime(directory / "order.json", (1000 - age, 1000 - age))
     assert last_cut_off(tmp_path) == newer
     begun(tmp_path / "2", "passed", "passed")
@@ -99,8 +99,8 @@ def test_each_run_of_several_has_its_directory_and_the_order_is_cut_off_until_th
     begin(request, tmp_path)
     first, *_, last = request.directories(tmp_path)
     assert (first.name, last.name) == ("run-01", "run-12")
-    for each in request.directories(tmp_path)[:-1]:
-        write_report(record("passed", "passed"), each)
+    for directory in request.directories(tmp_path)[:-1]:
+        write_report(record("passed", "passed"), directory)
     require_something_to_do(request, tmp_path)
     write_report(record("passed", "passed"), last)
     with pytest.raises(NothingToResumeError):
@@ -136,18 +136,18 @@ def test_a_spoilt_report_is_a_sentence(tmp_path: Path, text: str) -> None:
 
 
 def test_resuming_what_is_no_run_is_wrong_usage(tmp_path: Path) -> None:
-    done = CliRunner().invoke(run_command, ["--resume", str(tmp_path)])
-    assert isinstance(done.exception, NothingToResumeError) and done.exception.exit_code == 2
+    result = CliRunner().invoke(run_command, ["--resume", str(tmp_path)])
+    assert isinstance(result.exception, NothingToResumeError) and result.exception.exit_code == 2
 
 
 @pytest.mark.parametrize("given", [["--repeat", "2"], ["--language", "fr"], ["-p", "ttl", "20"], ["--lab", "test-x"]])
 def test_a_resumed_run_takes_no_other_orders(tmp_path: Path, given: list[str]) -> None:
-    done = CliRunner().invoke(run_command, ["--resume", str(begun(tmp_path)), *given])
-    assert done.exit_code == 2
-    assert "leave out" in done.output and given[0] in done.output
+    result = CliRunner().invoke(run_command, ["--resume", str(begun(tmp_path)), *given])
+    assert result.exit_code == 2
+    assert "leave out" in result.output and given[0] in result.output
 
 
 def test_an_unknown_parameter_is_told_before_anything_runs(tmp_path: Path) -> None:
-    done = CliRunner().invoke(run_command, ["06", "-p", "tll", "20", "--output", str(tmp_path / "out")])
-    assert isinstance(done.exception, UsageError)
+    result = CliRunner().invoke(run_command, ["06", "-p", "tll", "20", "--output", str(tmp_path / "out")])
+    assert isinstance(result.exception, UsageError)
     assert not (tmp_path / "out").exists()

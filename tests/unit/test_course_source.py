@@ -1,4 +1,4 @@
-"""A chapter's source: what it becomes, and what is refused with file and line."""
+"""Parsing of a chapter's source: the resulting cells, and errors with file and line."""
 
 from __future__ import annotations
 
@@ -92,8 +92,8 @@ def test_an_anchor_is_the_identity_of_both_neighbours() -> None:
 
 def test_identities_do_not_depend_on_what_stands_above() -> None:
     before = {cell.text: cell.id for cell in parse(HEADER + BODY).cells}
-    added = '+++ {"lang": "en"}\nNew.\n\n+++ {"lang": "fr"}\nNeuf.\n\n'
-    after = {cell.text: cell.id for cell in parse(HEADER + added + BODY).cells}
+    new_cells = '+++ {"lang": "en"}\nNew.\n\n+++ {"lang": "fr"}\nNeuf.\n\n'
+    after = {cell.text: cell.id for cell in parse(HEADER + new_cells + BODY).cells}
     assert all(after[text] == identity for text, identity in before.items())
 
 
@@ -109,14 +109,14 @@ def test_prose_without_a_language_is_refused_with_its_line() -> None:
 
 
 def test_prose_after_code_without_a_mark_is_refused() -> None:
-    [(line, why)] = errors_of(HEADER + BODY + "\n```{code-cell} ipython3\n1\n```\n\nForgotten.\n")
-    assert "prose without a language" in why
+    [(line, reason)] = errors_of(HEADER + BODY + "\n```{code-cell} ipython3\n1\n```\n\nForgotten.\n")
+    assert "prose without a language" in reason
     assert (HEADER + BODY + "\n```{code-cell} ipython3\n1\n```\n\nForgotten.\n").splitlines()[line - 1] == "Forgotten."
 
 
 def test_lang_on_a_line_of_its_own_is_refused() -> None:
-    [(_, why)] = errors_of(HEADER + "+++\nlang: en\n\nHello.\n")
-    assert "prose without a language" in why
+    [(_, reason)] = errors_of(HEADER + "+++\nlang: en\n\nHello.\n")
+    assert "prose without a language" in reason
 
 
 def test_english_without_its_french_neighbour_is_refused() -> None:
@@ -126,8 +126,8 @@ def test_english_without_its_french_neighbour_is_refused() -> None:
 
 
 def test_french_without_its_english_neighbour_is_refused() -> None:
-    [(line, why)] = errors_of(HEADER + '+++ {"lang": "fr"}\nSeul.\n')
-    assert (line, why) == (7, "this French cell does not follow its English neighbour")
+    [(line, reason)] = errors_of(HEADER + '+++ {"lang": "fr"}\nSeul.\n')
+    assert (line, reason) == (7, "this French cell does not follow its English neighbour")
 
 
 def test_code_between_the_neighbours_is_refused() -> None:
@@ -137,8 +137,8 @@ def test_code_between_the_neighbours_is_refused() -> None:
 
 def test_code_with_a_language_is_refused() -> None:
     text = '```{code-cell} ipython3\n---\nlang: en\n---\nprint("hello")\n```\n'
-    [(_, why)] = errors_of(HEADER + text)
-    assert "code is the same in both languages" in why
+    [(_, reason)] = errors_of(HEADER + text)
+    assert "code is the same in both languages" in reason
 
 
 def test_a_prediction_is_text_and_has_a_language() -> None:
@@ -156,8 +156,8 @@ def test_a_prediction_is_text_and_has_a_language() -> None:
 )
 def test_directives_that_show_raw_are_refused_with_their_line(directive: str) -> None:
     text = HEADER + f'+++ {{"lang": "en"}}\nA.\n\n{directive}\n\n+++ {{"lang": "fr"}}\nB.\n'
-    [(line, why)] = errors_of(text)
-    assert "shows raw in JupyterLab" in why
+    [(line, reason)] = errors_of(text)
+    assert "shows raw in JupyterLab" in reason
     assert "{" in text.splitlines()[line - 1]
 
 
@@ -170,27 +170,27 @@ def test_ordinary_fences_and_details_are_prose() -> None:
 def test_anchors_are_unique_and_in_both_languages() -> None:
     pair = '+++ {"lang": "en"}\n<a id="x"></a> A\n\n+++ {"lang": "fr"}\n<a id="x"></a> B\n\n'
     parse(HEADER + pair)
-    assert [why for _, why in errors_of(HEADER + pair + pair)] == [
+    assert [reason for _, reason in errors_of(HEADER + pair + pair)] == [
         "the anchor 'x' is already at line 7",
         "the anchor 'x' is already at line 10",
     ]
-    [(_, why)] = errors_of(HEADER + pair.replace('<a id="x"></a> B', "B"))
-    assert why == "the anchor 'x' is not in the other language's cell"
+    [(_, reason)] = errors_of(HEADER + pair.replace('<a id="x"></a> B', "B"))
+    assert reason == "the anchor 'x' is not in the other language's cell"
 
 
 @pytest.mark.parametrize("anchor", ["Two Words", "é", ""])
 def test_malformed_anchors_are_refused(anchor: str) -> None:
     text = f'+++ {{"lang": "en", "anchor": "{anchor}"}}\nA\n\n+++ {{"lang": "fr"}}\nB\n'
-    assert any("an anchor is made of" in why for _, why in errors_of(HEADER + text))
+    assert any("an anchor is made of" in reason for _, reason in errors_of(HEADER + text))
 
 
 def test_header_errors_are_all_told_at_once() -> None:
     header = "---\ntitle: Switchover\nminutes: soon\nbuilds_on: etcd\nauthor: me\n---\n"
-    why = " / ".join(why for _, why in errors_of(header + BODY))
-    assert "a title in each language" in why
-    assert "minutes is a whole number" in why
-    assert "builds_on is a list" in why
-    assert "unknown key 'author'" in why
+    reason = " / ".join(reason for _, reason in errors_of(header + BODY))
+    assert "a title in each language" in reason
+    assert "minutes is a whole number" in reason
+    assert "builds_on is a list" in reason
+    assert "unknown key 'author'" in reason
 
 
 def test_a_file_is_named_by_number_and_slug() -> None:
@@ -228,9 +228,9 @@ def test_a_slide_that_shows_nothing_is_refused(slide: str, why: str) -> None:
 
 def test_a_slide_after_the_last_code_has_no_output_to_show() -> None:
     errors = errors_of(HEADER + BODY + "\n" + SLIDE.format(kind="output"))
-    assert {why for _, why in errors} == {"the code cell after this slide has no output to show"}
+    assert {reason for _, reason in errors} == {"the code cell after this slide has no output to show"}
 
 
 def test_a_slide_in_one_language_is_refused() -> None:
-    [(_, why)] = errors_of(HEADER + SLIDE.format(kind="text").partition('+++ {"lang": "fr"')[0] + BODY)
-    assert why == "this English cell is not followed by its French neighbour"
+    [(_, reason)] = errors_of(HEADER + SLIDE.format(kind="text").partition('+++ {"lang": "fr"')[0] + BODY)
+    assert reason == "this English cell is not followed by its French neighbour"

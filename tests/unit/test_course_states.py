@@ -32,9 +32,9 @@ def position_before(chapter: str) -> Position:
 
 
 def test_a_chapter_that_goes_back_says_so(lab: Any) -> None:
-    said = other_start(lab, "08")
-    assert said is not None
-    assert said.startswith("The lab is as chapter 04 left it. What was changed in 05, 06 and 07 is not there")
+    notice = other_start(lab, "08")
+    assert notice is not None
+    assert notice.startswith("The lab is as chapter 04 left it. What was changed in 05, 06 and 07 is not there")
 
 
 def test_a_chapter_that_goes_on_from_the_one_before_says_nothing(lab: Any) -> None:
@@ -54,7 +54,7 @@ def test_a_chapter_that_starts_from_nothing_says_nothing(lab: Any, chapter: str)
     assert other_start(lab, chapter) is None
 
 
-def test_rounds_are_shortened_once_the_leader_has_written_its_configuration() -> None:
+def test_ha_loop_cycles_are_shortened_once_the_leader_has_written_its_configuration() -> None:
     lab = Mock()
     lab.patroni.config.side_effect = [PatroniUnreachableError("pg-1", "502"), {"loop_wait": 10}]
     haste = _ShortLoopWait(lab)

@@ -1,4 +1,4 @@
-"""French spaces that no line may be broken at, and what is no prose."""
+"""French non-breaking spaces are inserted in prose, and nowhere else."""
 
 from __future__ import annotations
 
@@ -77,13 +77,14 @@ def test_course_changes_in_spaces_only_and_no_code_tag_or_address_changes() -> N
     from nbconvert.filters import markdown2html
 
     made_of_words = re.compile(r'<a class="anchor-link".*?</a>|<h\d.*?>')
-    kept = re.compile(r"<(pre|code)\b.*?</\1>|<[^>]*>", re.DOTALL)
+    code_pattern = re.compile(r"<(pre|code)\b.*?</\1>|<[^>]*>", re.DOTALL)
     for text in prose():
-        done = french(text)
-        assert done.translate({0x202F: " ", 0xA0: " "}) == text
-        assert french(done) == done
+        typeset_text = french(text)
+        assert typeset_text.translate({0x202F: " ", 0xA0: " "}) == text
+        assert french(typeset_text) == typeset_text
         before, after = (
-            [found[0] for found in kept.finditer(made_of_words.sub("", markdown2html(each)))] for each in (text, done)
+            [match[0] for match in code_pattern.finditer(made_of_words.sub("", markdown2html(variant)))]
+            for variant in (text, typeset_text)
         )
         assert before == after
 
@@ -91,4 +92,4 @@ def test_course_changes_in_spaces_only_and_no_code_tag_or_address_changes() -> N
 def test_no_sign_of_the_course_can_wrap_alone() -> None:
     no_prose = re.compile(r"^```.*?^```$|`[^`]*`|<[^>]*>|!=", re.DOTALL | re.MULTILINE)
     alone = re.compile(r".{0,20}(?: [;?!:»]|« )")
-    assert [found[0] for text in prose() for found in alone.finditer(no_prose.sub("", french(text)))] == []
+    assert [match[0] for text in prose() for match in alone.finditer(no_prose.sub("", french(text)))] == []

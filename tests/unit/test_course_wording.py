@@ -1,4 +1,4 @@
-"""What several chapters have to say is said in the same words."""
+"""Explanations that several chapters share use the same wording."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def said_before_the_lease(chapter: Chapter, language: str) -> str:
 
 @pytest.mark.parametrize("language", ["en", "fr"])
 def test_chapters_with_a_shorter_lease_say_so_in_the_same_words(language: str) -> None:
-    said = {said_before_the_lease(chapter, language) for chapter in CHAPTERS}
+    wordings = {said_before_the_lease(chapter, language) for chapter in CHAPTERS}
     assert len(CHAPTERS) > 1
-    assert len(said) == 1, "\n\n".join(sorted(said))
-    assert "20 s" in said.pop()
+    assert len(wordings) == 1, "\n\n".join(sorted(wordings))
+    assert "20 s" in wordings.pop()

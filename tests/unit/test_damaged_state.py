@@ -47,7 +47,7 @@ DESCRIPTION = {"lab": "test-x", "network": "10.9.9", "bridge": "w0909-br", "imag
 
 
 def damages(good: dict[str, Any]) -> dict[str, bytes]:
-    """What can become of that file."""
+    """The ways in which that file can be damaged."""
     whole = json.dumps(good).encode()
     text = next(name for name, value in good.items() if isinstance(value, str) and name != "lab")
     return {
@@ -82,11 +82,11 @@ def test_a_lab_is_as_its_description_says(state: Path) -> None:
 def test_a_lab_without_a_sound_description_is_as_it_would_be_built(
     state: Path, damage: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    computed = load_topology("test-x")
+    topology = load_topology("test-x")
     path = describe(state, "test-x", damages(DESCRIPTION)[damage])
-    assert load_topology("test-x") == load_topology("test-x") == computed
-    said = capfd.readouterr().err
-    assert said.count(str(path)) == 1 and said.endswith("up --lab test-x\n")
+    assert load_topology("test-x") == load_topology("test-x") == topology
+    stderr = capfd.readouterr().err
+    assert stderr.count(str(path)) == 1 and stderr.endswith("up --lab test-x\n")
     assert path.exists()  # the lab is still there
     with pytest.raises(LabConfigDamagedError):
         read_lab_config("test-x")
@@ -119,9 +119,9 @@ class Kept:
     value: Any
     read: Callable[[LabPaths], Any]
     whole: Any = None
-    """What the reader gives; None: the value itself."""
+    """The reader's expected result; None means the value itself."""
     damaged: Any = None
-    """What it gives where the file is damaged."""
+    """The reader's expected result for a damaged file."""
 
 
 SNAPSHOT = Snapshot(
@@ -170,8 +170,8 @@ def test_a_damaged_file_is_set_aside_and_the_rest_goes_on(
         path.write_bytes(content)
         assert kept.read(paths) == kept.damaged, damage
         assert not path.exists() and len(set_aside_of(path)) == min(number, state_files.SET_ASIDE_KEPT), damage
-    said = capfd.readouterr().err.splitlines()
-    assert said and all(str(path) in line for line in said)
+    stderr = capfd.readouterr().err.splitlines()
+    assert stderr and all(str(path) in line for line in stderr)
 
 
 def test_a_sound_file_beside_a_damaged_one_is_used(state: Path) -> None:
@@ -186,7 +186,7 @@ def test_a_sound_file_beside_a_damaged_one_is_used(state: Path) -> None:
 
 
 @pytest.mark.parametrize("created_at", [5, "yesterday", ""])
-def test_a_save_of_no_moment_is_damaged(state: Path, created_at: object) -> None:
+def test_a_snapshot_without_a_time_is_damaged(state: Path, created_at: object) -> None:
     paths = LabPaths(LAB)
     write(paths.snapshots / "0a1b2c3d.json", {**as_written(SNAPSHOT), "created_at": created_at})
     assert read_snapshots(paths) == []
@@ -197,29 +197,31 @@ def test_commands_on_a_lab_whose_every_file_is_damaged_end_well(
     state: Path, damage: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     paths = LabPaths(LAB)
-    for kept in FILES:
-        (paths.root / kept.name).parent.mkdir(parents=True, exist_ok=True)
-        (paths.root / kept.name).write_bytes(damages(as_written(kept.value))[damage])
+    for state_file in FILES:
+        (paths.root / state_file.name).parent.mkdir(parents=True, exist_ok=True)
+        (paths.root / state_file.name).write_bytes(damages(as_written(state_file.value))[damage])
     paths.description.write_bytes(damages(DESCRIPTION)[damage])
     weighing = [["snapshots"]] if os.geteuid() == 0 else []  # root looks into the layers
     for argv in (["status"], ["status", "--json"], *weighing):
-        with pytest.raises(SystemExit) as ended:
+        with pytest.raises(SystemExit) as exit_info:
             main([*argv, "--lab", LAB])
-        assert ended.value.code == 0, capfd.readouterr().err
+        assert exit_info.value.code == 0, capfd.readouterr().err
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_layers_of_a_damaged_save_go_only_where_nothing_names_them(tmp_path: Path, damage: str) -> None:
-    saves, other = tmp_path / "saves", replace(SNAPSHOT, id="0b0b0b0b", layers=("22222222",))
+def test_layers_of_a_damaged_snapshot_go_only_where_nothing_names_them(tmp_path: Path, damage: str) -> None:
+    snapshots_directory, other = tmp_path / "saves", replace(SNAPSHOT, id="0b0b0b0b", layers=("22222222",))
     for layer in ("11111111", "22222222", "33333333"):
-        (saves / "layers" / layer).mkdir(parents=True)
-    write(saves / "0b0b0b0b.json", other)
+        (snapshots_directory / "layers" / layer).mkdir(parents=True)
+    write(snapshots_directory / "0b0b0b0b.json", other)
     content = damages({"layers": ["11111111"], **as_written(SNAPSHOT)})[damage]
-    (saves / "0a1b2c3d.json").write_bytes(content)
-    gone = {"33333333"} if b"11111111" in content else {"11111111", "33333333"}
-    assert set(collect({"lab_dir": str(tmp_path)})["removed"]) == gone
-    assert keep_named({"lab_dir": str(tmp_path)}) == {"removed": []}  # the lab goes: a person may have named it
-    assert (saves / "0b0b0b0b.json").exists() and list(saves.glob("0a1b2c3d.json*"))
+    (snapshots_directory / "0a1b2c3d.json").write_bytes(content)
+    removed_layers = {"33333333"} if b"11111111" in content else {"11111111", "33333333"}
+    assert set(collect({"lab_dir": str(tmp_path)})["removed"]) == removed_layers
+    assert keep_named({"lab_dir": str(tmp_path)}) == {
+        "removed": []
+    }  # the lab is destroyed: the user may have named the snapshot
+    assert (snapshots_directory / "0b0b0b0b.json").exists() and list(snapshots_directory.glob("0a1b2c3d.json*"))
 
 
 REQUEST = RunRequest("test-x", "en", ("03_cluster",))
@@ -245,18 +247,18 @@ def test_a_damaged_run_is_a_sentence_and_another_one_is_resumed(tmp_path: Path, 
 def test_disks_are_replaced_though_a_file_of_the_lab_is_no_text(tmp_path: Path, name: str) -> None:
     lab = make_lab(tmp_path)
     (lab / name).write_bytes(b"\xff\xfe{{[")
-    status, _, said = go(lab, secrets={"app": "s"}, layers=[])
-    assert status == 0, said
+    status, _, stderr = go(lab, secrets={"app": "s"}, layers=[])
+    assert status == 0, stderr
 
 
-def test_a_damaged_list_of_layers_is_a_sentence_and_in_no_save(state: Path) -> None:
+def test_a_damaged_list_of_layers_is_a_sentence_and_in_no_snapshot(state: Path) -> None:
     lab = Lab(load_topology(LAB))
     write_text(lab.paths.root / "current" / "layers", b"\xff\xfe{{[")
     with pytest.raises(LabError, match="layers is damaged"):
         compatibility.present_layers(lab)
 
 
-def test_a_damaged_secret_is_a_sentence_and_in_no_save(state: Path) -> None:
+def test_a_damaged_secret_is_a_sentence_and_in_no_snapshot(state: Path) -> None:
     lab = Lab(load_topology(LAB))
     write_text(lab.paths.keys / "app.secret", "s")
     (lab.paths.keys / "other.secret").write_bytes(b"\xff")
@@ -282,16 +284,16 @@ def test_every_kind_that_the_package_reads_is_damaged_here() -> None:
         if re.search("(?<!th)read$", ast.unparse(call.func)) and len(call.args) == 2
         and isinstance(call.args[1], ast.Name)
     }  # fmt: skip
-    here = {type(kept.value) for kept in FILES} | ELSEWHERE
-    assert kinds - {"dict", "kind"} == {kind.__name__ for kind in here}
+    covered_types = {type(state_file.value) for state_file in FILES} | ELSEWHERE
+    assert kinds - {"dict", "kind"} == {kind.__name__ for kind in covered_types}
 
 
 @pytest.mark.slow
 def test_files_of_state_have_one_reader() -> None:
     """Others' files are read otherwise: a notebook, and what Debian's own Python reads before there is a lab."""
-    found = {
+    record_types = {
         str(path)
         for path, call in calls()
         if ast.unparse(call.func) in ("json.load", "json.loads") and "read" in ast.unparse(call)
     }
-    assert found == {"trainer/batch/report_charts.py", "trainer/titles.py", "lab/playbook/files/preflight.py"}
+    assert record_types == {"trainer/batch/report_charts.py", "trainer/titles.py", "lab/playbook/files/preflight.py"}

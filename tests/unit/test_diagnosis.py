@@ -24,7 +24,7 @@ HISTORY = [HistoryLine(1, 0x1000000, "", None, None), HistoryLine(2, 0x5000000, 
 
 
 def report(*journal: str, log: tuple[str, ...] = (), age: float = 3, active: str = "active", control: str = "") -> str:
-    """What a node prints, its lines so many seconds old. Its clock stands at 12:00:00."""
+    """Build a node's report, with log lines of the given age in seconds. The node's clock shows 12:00:00."""
     stamp = f"2026-12-01 11:{59 - int(age) // 60}:{59 - int(age) % 60:02}.000"
     return "\n".join(
         [f"unit {active}", "now 1796126400.5 2026-12-01 11:59:59.000", control]
@@ -53,14 +53,14 @@ def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None
     ],
 )  # fmt: skip
 def test_postgresqls_own_words_say_that_it_diverged(words: str) -> None:
-    found = why(report(log=(words,)))
-    assert found.diverged and found.kind == "diverged" and words in found.line
-    assert "postgresql-17-main.log" in found.log and "reinit 17-main pg-1" in found.remedy
+    problem = why(report(log=(words,)))
+    assert problem.diverged and problem.kind == "diverged" and words in problem.line
+    assert "postgresql-17-main.log" in problem.log and "reinit 17-main pg-1" in problem.remedy
 
 
 def test_patronis_own_words_say_that_it_diverged() -> None:
-    found = why(report("2026-12-01 11:59:50,1 ERROR: Failed to rewind from healthy primary: pg-2"))
-    assert found.diverged and "journalctl" in found.log
+    problem = why(report("2026-12-01 11:59:50,1 ERROR: Failed to rewind from healthy primary: pg-2"))
+    assert problem.diverged and "journalctl" in problem.log
 
 
 def test_words_of_an_earlier_hour_do_not_count() -> None:
@@ -71,10 +71,10 @@ def test_words_of_an_earlier_hour_do_not_count() -> None:
 
 @pytest.mark.parametrize(("replayed", "diverged"), [(0x5000000, False), (0x5000001, True)])
 def test_a_position_beyond_the_fork_is_told_with_both_timelines(replayed: int, diverged: bool) -> None:
-    found = why(report(), own={"timeline": 2, "xlog": {"replayed_location": replayed}})
-    assert found.diverged is diverged
-    assert f"timeline 2 at 0/{replayed:X}" in found.text and "which left 2 at 0/5000000" in found.text
-    assert "pg-2 leads on timeline 3" in found.text
+    problem = why(report(), own={"timeline": 2, "xlog": {"replayed_location": replayed}})
+    assert problem.diverged is diverged
+    assert f"timeline 2 at 0/{replayed:X}" in problem.text and "which left 2 at 0/5000000" in problem.text
+    assert "pg-2 leads on timeline 3" in problem.text
 
 
 @pytest.mark.parametrize(("at", "diverged"), [("0/5000000", False), ("0/5000028", True)])
@@ -85,25 +85,27 @@ def test_a_stopped_members_control_file_tells_its_position(at: str, diverged: bo
 
 def test_a_setting_that_keeps_it_from_starting_is_named_and_is_no_divergence() -> None:
     words = "2026-12-01 11:59:57.628 UTC [1956] FATAL:  could not map anonymous shared memory: Cannot allocate memory"
-    found = why(report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),
+    problem = why(report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),
                 member=replace(REPLICA, state="start failed"))  # fmt: skip
-    assert (found.kind, found.diverged, found.lasts) == ("start-failed", False, True)
-    assert "Cannot allocate memory" in found.line and "Cannot allocate memory" in str(found)
-    assert "patronictl edit-config 17-main" in found.remedy
+    assert (problem.kind, problem.diverged, problem.lasts) == ("start-failed", False, True)
+    assert "Cannot allocate memory" in problem.line and "Cannot allocate memory" in str(problem)
+    assert "patronictl edit-config 17-main" in problem.remedy
 
 
 @pytest.mark.parametrize("state", ["running", "start failed"])
 def test_full_disk_is_no_divergence_and_has_its_remedy(state: str) -> None:
     line = 'FATAL:  could not write to file "pg_wal/xlogtemp.41": No space left on device'
     usual = "LOG:  invalid record length at 0/50175C0: expected at least 24, got 0"
-    found = why(report(log=(line, usual)), member=replace(REPLICA, state=state))
-    assert (found.kind, found.diverged) == ("disk-full", False) and line in found.line and "df -h" in found.remedy
+    problem = why(report(log=(line, usual)), member=replace(REPLICA, state=state))
+    assert (
+        (problem.kind, problem.diverged) == ("disk-full", False) and line in problem.line and "df -h" in problem.remedy
+    )
 
 
 @pytest.mark.parametrize("state", ["starting", "restarting", "creating replica"])
 def test_member_that_takes_long_is_given_time(state: str) -> None:
-    found = why(report(), member=replace(REPLICA, state=state))
-    assert (found.kind, found.diverged, found.lasts) == ("busy", False, False)
+    problem = why(report(), member=replace(REPLICA, state=state))
+    assert (problem.kind, problem.diverged, problem.lasts) == ("busy", False, False)
 
 
 @pytest.mark.parametrize(
@@ -115,33 +117,33 @@ def test_member_that_takes_long_is_given_time(state: str) -> None:
     ],
 )
 def test_member_that_cannot_connect_is_told_what_to_compare(reason: str, advised: str) -> None:
-    found = why(report(log=(f"FATAL:  could not connect to the primary server: {reason}",)))
-    assert found.kind == "cannot-connect" and advised in found.remedy and not found.diverged
+    problem = why(report(log=(f"FATAL:  could not connect to the primary server: {reason}",)))
+    assert problem.kind == "cannot-connect" and advised in problem.remedy and not problem.diverged
 
 
 def test_second_primary_is_named_as_such() -> None:
-    found = why(report(), own={"role": "primary", "state": "running", "timeline": 4, "xlog": {"location": 0x6000000}})
-    assert found.kind == "second-primary" and "pg-2 is the leader" in found.text and not found.diverged
+    problem = why(report(), own={"role": "primary", "state": "running", "timeline": 4, "xlog": {"location": 0x6000000}})
+    assert problem.kind == "second-primary" and "pg-2 is the leader" in problem.text and not problem.diverged
 
 
 def test_nostream_is_said_to_be_as_it_is_wanted() -> None:
-    found = why(report(), member=replace(REPLICA, tags={"nostream": True}, state="in archive recovery"))
-    assert (found.kind, found.diverged) == ("nostream", False)
+    problem = why(report(), member=replace(REPLICA, tags={"nostream": True}, state="in archive recovery"))
+    assert (problem.kind, problem.diverged) == ("nostream", False)
 
 
 def test_journal_that_the_leader_no_longer_has_is_no_divergence_and_has_its_remedy() -> None:
     words = (
         "FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 000000020000000000000005 has "
     )
-    found = why(report(log=(words + "already been removed",)))
-    assert (found.kind, found.diverged) == ("wal-removed", False) and "reinit 17-main pg-1" in found.remedy
+    problem = why(report(log=(words + "already been removed",)))
+    assert (problem.kind, problem.diverged) == ("wal-removed", False) and "reinit 17-main pg-1" in problem.remedy
 
 
 def test_a_stopped_patroni_and_another_systems_data_are_named() -> None:
     assert why(report(active="failed")).kind == "patroni-stopped"
     mismatch = "2026-12-01 CRITICAL: system ID mismatch, node pg-1 belongs to a different cluster: 7 != 8"
-    found = why(report(mismatch))
-    assert (found.kind, found.diverged) == ("other-system", False)
+    problem = why(report(mismatch))
+    assert (problem.kind, problem.diverged) == ("other-system", False)
 
 
 SYSTEM = "7720148257626834492"
@@ -154,22 +156,22 @@ def unlisted(printed: str, *, scope: str = "17-main", leads: str = SYSTEM) -> Pr
 
 def test_masked_patroni_that_no_list_shows_is_told_with_its_remedy() -> None:
     """After a ttl the member is no longer listed, and two of two look healthy."""
-    found = unlisted(report(active="failed masked"))
-    assert found and found.kind == "patroni-stopped" and "unmask patroni@17-main" in found.remedy
-    stopped = unlisted(report(active="inactive enabled"))
-    assert stopped and "unmask" not in stopped.remedy
+    problem = unlisted(report(active="failed masked"))
+    assert problem and problem.kind == "patroni-stopped" and "unmask patroni@17-main" in problem.remedy
+    stopped_problem = unlisted(report(active="inactive enabled"))
+    assert stopped_problem and "unmask" not in stopped_problem.remedy
 
 
 def test_patroni_that_runs_without_being_listed_says_why() -> None:
-    found = unlisted(report("2026-12-17 ERROR: Failed to get list of machines from http://e1:2379/v3"))
-    assert found and found.kind == "not-listed" and "Failed to get list of machines" in found.line
+    problem = unlisted(report("2026-12-17 ERROR: Failed to get list of machines from http://e1:2379/v3"))
+    assert problem and problem.kind == "not-listed" and "Failed to get list of machines" in problem.line
 
 
 def test_data_of_another_system_is_told_whether_its_patroni_still_runs_or_not() -> None:
     control = "control Database system identifier:           8\n"
-    ended = told(control + report(active="failed enabled"))
-    found = why_not_following(REPLICA, "pg-1", LEADER, ended, {}, HISTORY, "17-main", SYSTEM)
-    assert (found.kind, found.diverged) == ("other-system", False)
+    failed_report = told(control + report(active="failed enabled"))
+    problem = why_not_following(REPLICA, "pg-1", LEADER, failed_report, {}, HISTORY, "17-main", SYSTEM)
+    assert (problem.kind, problem.diverged) == ("other-system", False)
     listed_no_more = unlisted(report(active="failed enabled"), leads="7")
     assert listed_no_more and listed_no_more.kind == "other-system"
 
@@ -186,14 +188,14 @@ def test_a_silent_node_and_an_unexplained_one_are_never_diverged() -> None:
 
 def test_a_journal_that_is_read_no_further_is_told_rather_than_patronis_complaint() -> None:
     words = "LOG:  invalid magic number 0000 in WAL segment 000000020000000000000004, LSN 0/4690000, offset 6881280"
-    found = why(report("2026-12-01 11:59:57,039 ERROR: Exception when working with leader", log=(words,)))
-    assert (found.kind, found.diverged) == ("not-following", False) and words in found.line
+    problem = why(report("2026-12-01 11:59:57,039 ERROR: Exception when working with leader", log=(words,)))
+    assert (problem.kind, problem.diverged) == ("not-following", False) and words in problem.line
 
 
 def test_what_is_the_same_on_several_nodes_is_said_once() -> None:
-    refused = [Problem("rest-protected", node, "the REST API refuses changes") for node in NAMES]
-    said = listed([Problem("paused", None, "the cluster is paused"), *refused, Problem("nostream", "pg-1", "so")])
-    assert said == ["the cluster is paused", "pg-1, pg-2 and pg-3: the REST API refuses changes", "pg-1: so"]
+    refusals = [Problem("rest-protected", node, "the REST API refuses changes") for node in NAMES]
+    lines = listed([Problem("paused", None, "the cluster is paused"), *refusals, Problem("nostream", "pg-1", "so")])
+    assert lines == ["the cluster is paused", "pg-1, pg-2 and pg-3: the REST API refuses changes", "pg-1: so"]
 
 
 @pytest.mark.parametrize("broken", ["", "now", "now x y", "journal", "log", "control", "unit", "\0", "now 1 2026"])
@@ -216,11 +218,11 @@ def nobody(
     reports: Mapping[str, NodeReport] | None = None,
 ) -> dict[str, Problem]:
     now = {**dict.fromkeys(NAMES, "running"), **(states or {})}
-    found = why_nobody_leads(
+    problems = why_nobody_leads(
         Cluster("17-main", tuple(members.values()), paused), members, now,
         reports or {}, Settings.from_config(config or {}), json.dumps(sync), TOPOLOGY,
     )  # fmt: skip
-    return {trouble.kind: trouble for trouble in found}
+    return {problem.kind: problem for problem in problems}
 
 
 def replicas(*names: str, **changed: Any) -> dict[str, Member]:
@@ -228,17 +230,17 @@ def replicas(*names: str, **changed: Any) -> dict[str, Member]:
 
 
 def test_nofailover_on_all_is_named_with_its_members() -> None:
-    found = nobody(replicas("pg-2", "pg-3", tags={"nofailover": True}), states={"pg-1": "stopped"})
-    tag = found["no-leader-nofailover"]
+    problems = nobody(replicas("pg-2", "pg-3", tags={"nofailover": True}), states={"pg-1": "stopped"})
+    tag = problems["no-leader-nofailover"]
     assert "nofailover" in tag.text and "pg-2 and pg-3" in tag.text and tag.lasts
-    assert "pg-1" in found["no-leader-node"].text
+    assert "pg-1" in problems["no-leader-node"].text
     assert "no-leader-nofailover" in nobody(replicas(*NAMES, tags={"failover_priority": 0}))
 
 
 def test_a_member_that_may_lead_is_accused_of_nothing() -> None:
     assert nobody(replicas(*NAMES)) == {}
-    some = nobody({**replicas("pg-1", tags={"nofailover": True}), **replicas("pg-2", "pg-3")})
-    assert not some["no-leader-nofailover"].lasts, "an election may be going on"
+    mixed_problems = nobody({**replicas("pg-1", tags={"nofailover": True}), **replicas("pg-2", "pg-3")})
+    assert not mixed_problems["no-leader-nofailover"].lasts, "an election may be going on"
 
 
 def test_all_too_far_behind_is_said_with_the_bound() -> None:
@@ -251,10 +253,10 @@ def test_all_too_far_behind_is_said_with_the_bound() -> None:
 def test_synchronous_mode_with_nobody_in_sync_is_said() -> None:
     sync = {"leader": "pg-1", "sync_standby": None}
     strict = {"synchronous_mode": True}
-    found = nobody(replicas("pg-2", "pg-3"), config=strict, sync=sync, states={"pg-1": "stopped"})
-    assert "pg-2 and pg-3" in found["no-leader-sync"].text and "pg-1" in found["no-leader-sync"].text
-    both = {"leader": "pg-1", "sync_standby": "pg-2,pg-3"}
-    assert "no-leader-sync" not in nobody(replicas("pg-2", "pg-3"), config=strict, sync=both)
+    problems = nobody(replicas("pg-2", "pg-3"), config=strict, sync=sync, states={"pg-1": "stopped"})
+    assert "pg-2 and pg-3" in problems["no-leader-sync"].text and "pg-1" in problems["no-leader-sync"].text
+    two_standbys = {"leader": "pg-1", "sync_standby": "pg-2,pg-3"}
+    assert "no-leader-sync" not in nobody(replicas("pg-2", "pg-3"), config=strict, sync=two_standbys)
     assert "no-leader-sync" not in nobody(replicas("pg-2"), config={"synchronous_mode": "quorum"}, sync=sync)
     odd: object
     for odd in (None, [], "x", {"leader": None}, {"leader": 7}):
@@ -262,24 +264,27 @@ def test_synchronous_mode_with_nobody_in_sync_is_said() -> None:
 
 
 def test_pause_explains_all_and_says_how_to_end_it() -> None:
-    found = nobody(replicas(*NAMES, tags={"nofailover": True}), paused=True)
-    assert list(found) == ["paused"] and "patronictl resume 17-main" in found["paused"].remedy
+    problems = nobody(replicas(*NAMES, tags={"nofailover": True}), paused=True)
+    assert list(problems) == ["paused"] and "patronictl resume 17-main" in problems["paused"].remedy
 
 
 def test_postgresql_that_does_not_start_anywhere_is_named_with_its_line() -> None:
     words = "2026-12-01 11:59:57.628 UTC [1956] PANIC:  could not locate a valid checkpoint record at 0/5000028"
-    found = nobody(replicas(*NAMES, state="start failed"), reports={"pg-1": told(report(words))})
-    assert "PostgreSQL" in found["no-leader-postgres"].text and "checkpoint" in str(found["no-leader-postgres"])
+    problems = nobody(replicas(*NAMES, state="start failed"), reports={"pg-1": told(report(words))})
+    assert "PostgreSQL" in problems["no-leader-postgres"].text and "checkpoint" in str(problems["no-leader-postgres"])
 
 
 def test_patronis_own_reason_is_a_proof() -> None:
     log = told(report("2026-12-01 11:59:57 INFO: My timeline 2 is behind last known cluster timeline 3"))
     assert "behind" in nobody(replicas(*NAMES), reports={"pg-1": log})["no-leader-timeline"].line
-    stopped = {"pg-3": replace(log, active="inactive")}
-    assert "pg-3" in nobody(replicas(*NAMES), reports=stopped)["no-leader-patroni"].text
+    stopped_reports = {"pg-3": replace(log, active="inactive")}
+    assert "pg-3" in nobody(replicas(*NAMES), reports=stopped_reports)["no-leader-patroni"].text
 
 
 def test_an_error_from_before_the_last_stop_is_no_failed_start() -> None:
-    earlier, stopped = report(log=('FATAL:  role "x" does not exist',), age=30), replace(REPLICA, state="stopped")
+    earlier, stopped_reports = (
+        report(log=('FATAL:  role "x" does not exist',), age=30),
+        replace(REPLICA, state="stopped"),
+    )
     then = report(log=("LOG:  received fast shutdown request",)).splitlines()[-1]
-    assert why(f"{earlier}\n{then}", member=stopped).kind != "start-failed"
+    assert why(f"{earlier}\n{then}", member=stopped_reports).kind != "start-failed"

@@ -1,4 +1,4 @@
-"""Whether etcd can do its work, from what etcd 3.5.16 answered on a lab, and what the findings then advise."""
+"""Diagnosis of etcd from responses recorded with etcd 3.5.16 on a lab, and the resulting advice."""
 
 from __future__ import annotations
 
@@ -58,8 +58,12 @@ class RecordedEtcd(Etcd):
             header = {"cluster_id": str(7 if node in self.apart else 1), "member_id": str(IDS[node]), "revision": "27"}
             return {"header": header, "leader": self.leads, "errors": list(self.errors)}
         if call == "cluster/member/list":
-            listed = [node] if node in self.apart else self.listed
-            return {"members": [{"ID": str(IDS[name]), "name": name, "peerURLs": [self.peer(name)]} for name in listed]}
+            member_names = [node] if node in self.apart else self.listed
+            return {
+                "members": [
+                    {"ID": str(IDS[name]), "name": name, "peerURLs": [self.peer(name)]} for name in member_names
+                ]
+            }
         if call == "maintenance/alarm" and body["action"] == "GET":
             return {"alarms": [{"memberID": str(IDS["e1"]), "alarm": "NOSPACE"}]}
         return {}
@@ -78,37 +82,39 @@ class Nodes:
 
 
 def why(etcd: Etcd, states: Mapping[str, str] | None = None, **printed: str) -> dict[str, Problem]:
-    found = why_etcd_fails(etcd, Nodes(printed), {**RUNNING, **(states or {})}, TOPOLOGY)
-    return {trouble.kind: trouble for trouble in found}
+    problems = why_etcd_fails(etcd, Nodes(printed), {**RUNNING, **(states or {})}, TOPOLOGY)
+    return {problem.kind: problem for problem in problems}
 
 
-def test_three_that_agree_and_take_writes_have_no_trouble() -> None:
+def test_three_that_agree_and_take_writes_have_no_problem() -> None:
     assert why(RecordedEtcd()) == {}
 
 
 def test_removed_member_is_told_with_etcds_own_words() -> None:
-    found = why(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), e3=REMOVED)["etcd-removed"]
-    assert found.node == "e3" and "permanently removed" in found.line and "heal" in found.remedy
-    assert found.endangers and found.lasts
+    problem = why(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), e3=REMOVED)["etcd-removed"]
+    assert problem.node == "e3" and "permanently removed" in problem.line and "heal" in problem.remedy
+    assert problem.endangers and problem.lasts
 
 
 def test_member_that_is_down_for_another_reason_is_not_called_removed() -> None:
     fatal = 'enabled enabled\nactive failed\nlog {"level":"fatal","msg":"discovery failed","error":"no such host"}\n'
-    found = why(RecordedEtcd(silent=("e3",)), e3=fatal)["etcd-down"]
-    assert "failed" in found.text and found.line == "discovery failed: no such host"
+    problem = why(RecordedEtcd(silent=("e3",)), e3=fatal)["etcd-down"]
+    assert "failed" in problem.text and problem.line == "discovery failed: no such host"
 
 
 def test_etcd_that_is_still_starting_is_not_up() -> None:
     assert "etcd-down" in why(RecordedEtcd(silent=("e3",)), e3="enabled enabled\nactive activating\n")
 
 
-def test_frozen_arbiter_is_no_trouble_of_etcds() -> None:
+def test_frozen_etcd_member_is_no_problem_of_etcds() -> None:
     assert why(RecordedEtcd(silent=("e3",)), {"e3": "frozen"}) == {}
 
 
 def test_lost_majority_is_told_with_what_it_means() -> None:
-    found = why(RecordedEtcd(silent=("e2", "e3"), leader=None), {"e2": "frozen"}, e3="enabled enabled\nactive failed\n")
-    assert "1 of 3" in found["etcd-no-majority"].text and found["etcd-down"].node == "e3"
+    problems = why(
+        RecordedEtcd(silent=("e2", "e3"), leader=None), {"e2": "frozen"}, e3="enabled enabled\nactive failed\n"
+    )
+    assert "1 of 3" in problems["etcd-no-majority"].text and problems["etcd-down"].node == "e3"
     assert list(why(RecordedEtcd(leader=None))) == ["etcd-no-leader"]
 
 
@@ -119,11 +125,11 @@ def test_cluster_of_its_own_is_told() -> None:
 def test_alarm_and_authentication_are_told_though_all_three_answer() -> None:
     full = why(RecordedEtcd(errors=[NO_SPACE]))["etcd-full"]
     assert "NOSPACE" in full.text and full.endangers
-    locked = why(RecordedEtcd(refuses={"kv/range": NO_USER}))["etcd-auth"]
-    assert "auth disable" in locked.remedy and locked.endangers
+    problem = why(RecordedEtcd(refuses={"kv/range": NO_USER}))["etcd-auth"]
+    assert "auth disable" in problem.remedy and problem.endangers
 
 
-def test_election_that_begins_between_two_questions_is_no_trouble() -> None:
+def test_election_that_begins_between_two_questions_is_no_problem() -> None:
     assert why(RecordedEtcd(refuses={"kv/range": '{"code":14, "message":"etcdserver: leader changed"}'})) == {}
 
 
@@ -135,11 +141,11 @@ def test_report_that_is_cut_off_can_be_read(odd: str) -> None:
 def test_room_is_made_without_a_loss_and_proved_by_a_write() -> None:
     etcd = RecordedEtcd(errors=[NO_SPACE])
     etcd.make_room()
-    done = [call for _, call, _ in etcd.calls]
-    assert done.index("kv/compaction") < done.index("maintenance/defragment") < done.index("kv/put")
+    calls = [call for _, call, _ in etcd.calls]
+    assert calls.index("kv/compaction") < calls.index("maintenance/defragment") < calls.index("kv/put")
     assert [node for node, call, _ in etcd.calls if call == "maintenance/defragment"] == list(TOPOLOGY.etcd)
-    deleted = [body["key"] for _, call, body in etcd.calls if call == "kv/deleterange"]
-    assert deleted == [encode("/workshop-tries-to-write")]
+    deleted_keys = [body["key"] for _, call, body in etcd.calls if call == "kv/deleterange"]
+    assert deleted_keys == [encode("/workshop-tries-to-write")]
 
 
 def test_keys_that_fill_it_alone_are_told_to_be_so() -> None:
@@ -147,7 +153,7 @@ def test_keys_that_fill_it_alone_are_told_to_be_so() -> None:
         RecordedEtcd(refuses={"kv/put": TOO_FULL}).make_room()
 
 
-# What the checks advise: nothing that works is wiped.
+# The checks' advice never wipes a working member.
 
 
 def advice(etcd: Etcd, node: str = "e3", *, holds_keys: Sequence[str] = ()) -> str:
@@ -158,11 +164,11 @@ def advice(etcd: Etcd, node: str = "e3", *, holds_keys: Sequence[str] = ()) -> s
 
 
 def test_one_member_joins_a_working_cluster_again() -> None:
-    typed = advice(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), holds_keys=("e1", "e2"))
-    assert typed.startswith("%%on e3\n") and "member add e3" in typed and "member remove" not in typed
-    assert typed.index("member add e3") < typed.index("rm -rf"), "the data must go last"
-    named = ",".join(f"{name}={RecordedEtcd.peer(name)}" for name in TOPOLOGY.etcd)
-    assert f"ETCD_INITIAL_CLUSTER='{named}'" in typed, "etcd compares it with the others' list"
+    commands = advice(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), holds_keys=("e1", "e2"))
+    assert commands.startswith("%%on e3\n") and "member add e3" in commands and "member remove" not in commands
+    assert commands.index("member add e3") < commands.index("rm -rf"), "the data must go last"
+    initial_cluster = ",".join(f"{name}={RecordedEtcd.peer(name)}" for name in TOPOLOGY.etcd)
+    assert f"ETCD_INITIAL_CLUSTER='{initial_cluster}'" in commands, "etcd compares it with the others' list"
     listed = advice(RecordedEtcd(silent=("e3",)))
     assert f"member remove {IDS['e3']:x} &&" in listed, "its entry is still there"
 
@@ -178,11 +184,11 @@ def test_without_a_majority_the_keys_on_the_disks_are_left_alone() -> None:
 
 
 def test_where_nothing_works_yet_the_three_are_founded_again() -> None:
-    typed = advice(RecordedEtcd(silent=TOPOLOGY.etcd))
-    assert typed.startswith("%%on etcd\n") and "rm -rf" in typed
+    commands = advice(RecordedEtcd(silent=TOPOLOGY.etcd))
+    assert commands.startswith("%%on etcd\n") and "rm -rf" in commands
 
 
 def test_findings_of_etcd_as_a_whole_have_what_to_type() -> None:
-    troubles = why_etcd_fails(RecordedEtcd(errors=[NO_SPACE]), Nodes({}), RUNNING, TOPOLOGY)
-    [finding] = etcd_wide_findings(scripted_lab.lab(), troubles)
+    problems = why_etcd_fails(RecordedEtcd(errors=[NO_SPACE]), Nodes({}), RUNNING, TOPOLOGY)
+    [finding] = etcd_wide_findings(scripted_lab.lab(), problems)
     assert finding.key == "etcd-full" and "alarm disarm" in finding.command

@@ -1,4 +1,4 @@
-"""Whether ./workshop takes an environment for its own: without one, it answers ``--version`` by itself."""
+"""Detection of a valid environment by ./workshop. Without one, the script answers ``--version`` itself."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The whole cluster is examined: which replicas get a closer look, and what it finds."""
+"""Diagnosis of the whole cluster: the choice of replicas to inspect, and the problems found."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Nodes:
 
 
 def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3")) -> list[Problem]:
-    """What is found if ``pg-3`` has replayed so much, and the leader is at 200 and sends its WAL to ``fed``."""
+    """Return the problems for this replay position of ``pg-3``; the leader is at 200 and streams to ``fed``."""
     xlog = {"pg-1": {"location": 200}, "pg-2": {"replayed_location": 200}, "pg-3": {"replayed_location": replayed}}
 
     def status(node: str) -> dict[str, Any]:
@@ -46,14 +46,14 @@ def examined(replayed: int, nodes: Nodes, fed: Sequence[str] = ("pg-2", "pg-3"))
     patroni = SimpleNamespace(node_status=status, refusal=lambda *_: None, config=lambda *_: {}, history=lambda *_: [])
     states = dict.fromkeys(TOPOLOGY.postgres, "running")
     etcd = SimpleNamespace(alarms=list)
-    found = diagnose(STREAMING, cast(Patroni, patroni), cast(Etcd, etcd), nodes, states, TOPOLOGY)
-    return [trouble for trouble in found if trouble.node]
+    problems = diagnose(STREAMING, cast(Patroni, patroni), cast(Etcd, etcd), nodes, states, TOPOLOGY)
+    return [problem for problem in problems if problem.node]
 
 
 def test_streaming_replica_that_is_ahead_of_its_leader_has_diverged() -> None:
-    [found] = examined(300, Nodes())
-    assert found.diverged and found.node == "pg-3"
-    assert "timeline 3 at 0/12C; pg-1 leads on timeline 3 too, at 0/C8" in found.text
+    [problem] = examined(300, Nodes())
+    assert problem.diverged and problem.node == "pg-3"
+    assert "timeline 3 at 0/12C; pg-1 leads on timeline 3 too, at 0/C8" in problem.text
 
 
 @pytest.mark.parametrize(("replayed", "asked"), [(200, []), (100, ["pg-3"])], ids=["has all", "lags"])
@@ -64,7 +64,7 @@ def test_streaming_replica_that_only_lags_is_no_problem(replayed: int, asked: li
 
 
 class Logs(Nodes):
-    """The members print ``printed``; the arbiters have nothing to say."""
+    """The members print ``printed``; the etcd members print nothing."""
 
     def __init__(self, printed: str) -> None:
         super().__init__()
@@ -104,8 +104,8 @@ REMOVED = (
 
 
 def test_replica_that_is_listed_as_streaming_and_asks_for_removed_wal_is_found() -> None:
-    [found] = examined(100, Logs(REMOVED), fed=["pg-2"])
-    assert (found.kind, found.node) == ("wal-removed", "pg-3")
+    [problem] = examined(100, Logs(REMOVED), fed=["pg-2"])
+    assert (problem.kind, problem.node) == ("wal-removed", "pg-3")
 
 
 def test_that_line_is_past_once_the_leader_sends_its_wal_and_a_cascade_is_no_problem() -> None:
@@ -121,19 +121,19 @@ def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list
 
 def test_members_that_nobody_leads_say_why_in_their_logs() -> None:
     headless = Cluster("17-main", tuple(Member(name, "replica", "running") for name in TOPOLOGY.postgres))
-    found = why(headless, REFUSED)
-    assert [(each.kind, each.node, each.bars) for each in found] == [
+    problems = why(headless, REFUSED)
+    assert [(problem.kind, problem.node, problem.bars) for problem in problems] == [
         ("own-login", name, True) for name in TOPOLOGY.postgres
     ]
 
 
 def test_patroni_that_answers_nowhere_says_why_in_its_log() -> None:
-    assert {(each.kind, each.lasts) for each in why(None, BROKEN)} == {("not-yaml", True)}
+    assert {(problem.kind, problem.lasts) for problem in why(None, BROKEN)} == {("not-yaml", True)}
 
 
 def test_etcd_that_refuses_everybody_is_the_cause_of_all_else() -> None:
-    [found] = {str(each) for each in why(None, BROKEN, SmallEtcd("CommonName of client will be ignored"))}
-    assert "refuses" in found and "CommonName" in found
+    [message] = {str(problem) for problem in why(None, BROKEN, SmallEtcd("CommonName of client will be ignored"))}
+    assert "refuses" in message and "CommonName" in message
 
 
 def test_before_the_course_has_set_patroni_up_nothing_is_wrong() -> None:

@@ -33,8 +33,8 @@ def code_of(chapter: str) -> tuple[str, ...]:
 
 
 def cells_with(chapter: str, fragments: list[str]) -> list[str]:
-    wanted = [" ".join(fragment.split()) for fragment in fragments]
-    return [code for code in code_of(chapter) if all(fragment in code for fragment in wanted)]
+    expected_fragments = [" ".join(fragment.split()) for fragment in fragments]
+    return [code for code in code_of(chapter) if all(fragment in code for fragment in expected_fragments)]
 
 
 @pytest.mark.parametrize("entry", ENTRIES, ids=[f"{entry['chapter']} {entry['handout'][:60]}" for entry in ENTRIES])
@@ -46,14 +46,14 @@ def test_command_of_the_handout_is_run_by_a_cell(entry: dict[str, Any]) -> None:
 
 
 TYPED_ELSEWHERE = ("%%on", "%%file", "%%sql", "%watch", "%%solution")
-"""What is typed in a terminal too, in another form. ``%%host`` is a terminal's own text."""
+"""Commands that are also typed in a terminal, in another form. ``%%host`` holds literal terminal text."""
 
 
 def cells_without_a_fold(chapter: str) -> list[str]:
     """The first line of each such cell whose text above has no folded ``bash``, in one of the languages."""
     source = source_of(chapter)
     assert source is not None
-    missed = []
+    missing_items = []
     for language in LANGUAGES:
         above, is_text = "", False
         for cell in read_chapter(source).cells_in(language):
@@ -62,8 +62,8 @@ def cells_without_a_fold(chapter: str) -> list[str]:
                 continue
             is_text = False
             if cell.text.startswith(TYPED_ELSEWHERE) and not re.search(r"<details>.*^```bash$", above, re.M | re.S):
-                missed.append(f"{language}: {cell.text.splitlines()[0]}")
-    return missed
+                missing_items.append(f"{language}: {cell.text.splitlines()[0]}")
+    return missing_items
 
 
 @pytest.mark.parametrize("chapter", [file.number for file in chapter_files()])

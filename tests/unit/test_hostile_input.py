@@ -1,4 +1,4 @@
-"""What the hostile cases have found, each by itself."""
+"""Regression tests for the bugs that hostile input revealed."""
 
 from __future__ import annotations
 

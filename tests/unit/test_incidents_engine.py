@@ -1,4 +1,4 @@
-"""Inject and undo: the order that makes it safe, the target, and what stands in the way."""
+"""Injecting and undoing incidents: the safe order of steps, the choice of target, and the preconditions."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def led_by(leader: str) -> Cluster:
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))
 def test_every_incident_is_undone_and_leaves_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject(kind)
-    assert [found.id for found in engine.active()] == [entry.id]
+    assert [active_entry.id for active_entry in engine.active()] == [entry.id]
     engine.undo(entry.id)
     assert engine.active() == []
     assert set(driver.containers.states().values()) == {"running"}
@@ -60,14 +60,14 @@ def test_undoing_twice_is_undoing_once(kind: str, engine: Engine, driver: Script
 
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))
 def test_undoing_what_was_never_done_changes_nothing(kind: str, engine: Engine, driver: ScriptedDriver) -> None:
-    declared = CATALOGUE[kind]
-    targets = engine.targets(declared, (), engine.lab_state())
-    declared.action(driver.topology, *targets).undo(driver, "never")
+    declaration = CATALOGUE[kind]
+    targets = engine.targets(declaration, (), engine.lab_state())
+    declaration.action(driver.topology, *targets).undo(driver, "never")
     assert set(driver.containers.states().values()) == {"running"}
     assert not driver.network.table_exists()
 
 
-def test_journal_and_auto_undo_come_before_the_act(driver: ScriptedDriver) -> None:
+def test_journal_and_auto_undo_come_before_the_action(driver: ScriptedDriver) -> None:
     order: list[str] = []
 
     def auto_undo() -> None:
@@ -79,19 +79,19 @@ def test_journal_and_auto_undo_come_before_the_act(driver: ScriptedDriver) -> No
     assert driver.containers.states()["pg-1"] == "frozen"
 
 
-def test_journal_tells_the_moment_at_which_the_act_was_done(driver: ScriptedDriver) -> None:
+def test_journal_tells_the_moment_at_which_the_action_was_done(driver: ScriptedDriver) -> None:
     def auto_undo() -> None:
         [entry] = engine.active()
         assert entry.acted_monotonic is None
-        time.sleep(0.05)  # what the process takes to come is not the incident's time
-        written.append(time.monotonic())
+        time.sleep(0.05)  # the process's start-up time does not count towards the incident's duration
+        write_times.append(time.monotonic())
 
-    written: list[float] = []
+    write_times: list[float] = []
     engine = Engine(driver, ensure_auto_undo=auto_undo)
     entry = engine.inject("primary-frozen")
     assert engine.active() == [entry]
     assert entry.acted_monotonic is not None
-    assert written[0] <= entry.since_monotonic <= entry.acted_monotonic <= time.monotonic()
+    assert write_times[0] <= entry.since_monotonic <= entry.acted_monotonic <= time.monotonic()
     assert entry.until_monotonic - entry.since_monotonic == pytest.approx(DEFAULT_MINUTES * 60, abs=0.001)
 
 
@@ -129,20 +129,20 @@ def test_interrupt_right_after_the_journal_leaves_no_entry(driver: ScriptedDrive
     assert engine.active() == [] and set(driver.containers.states().values()) == {"running"}
 
 
-def test_disk_that_fills_up_meanwhile_undoes_the_act(driver: ScriptedDriver) -> None:
-    frozen: list[str] = []
+def test_disk_that_fills_up_meanwhile_undoes_the_action(driver: ScriptedDriver) -> None:
+    frozen_nodes: list[str] = []
 
     class FillsUp(Journal):
         def write(self, entry: Incident) -> None:
             if entry.acted_monotonic is not None:
-                frozen.append(driver.containers.states()["pg-1"])
+                frozen_nodes.append(driver.containers.states()["pg-1"])
                 raise JournalUnwritableError(self.directory, "No space left on device")
             super().write(entry)
 
     engine = engine_with(FillsUp, driver)
     with pytest.raises(JournalUnwritableError):
         engine.inject("primary-frozen")
-    assert frozen == ["frozen"] and driver.containers.states()["pg-1"] == "running" and engine.active() == []
+    assert frozen_nodes == ["frozen"] and driver.containers.states()["pg-1"] == "running" and engine.active() == []
 
 
 def test_without_an_auto_undo_nothing_is_injected(driver: ScriptedDriver) -> None:
@@ -166,36 +166,36 @@ def another_thread() -> Iterator[None]:
     thread.join()
 
 
-def interrupted(act: Callable[..., None], done: list[str]) -> Callable[..., None]:
-    """The act, with a Ctrl-C at its beginning."""
+def interrupted(action: Callable[..., None], steps: list[str]) -> Callable[..., None]:
+    """An action that is interrupted by Ctrl-C as it starts."""
 
-    def act_on(*nodes: str) -> None:
+    def interrupted_action(*nodes: str) -> None:
         os.kill(os.getpid(), signal.SIGINT)
-        time.sleep(0.05)  # the other thread receives it meanwhile
-        act(*nodes)
-        done.extend(nodes)
+        time.sleep(0.05)  # the other thread receives the signal meanwhile
+        action(*nodes)
+        steps.extend(nodes)
 
-    return act_on
+    return interrupted_action
 
 
 @pytest.mark.usefixtures("another_thread")
-def test_act_is_done_whole_before_an_interrupt_arrives(engine: Engine, driver: ScriptedDriver) -> None:
-    done: list[str] = []
-    driver.containers.kill = interrupted(driver.containers.kill, done)  # type: ignore[method-assign]
+def test_action_is_done_whole_before_an_interrupt_arrives(engine: Engine, driver: ScriptedDriver) -> None:
+    steps: list[str] = []
+    driver.containers.kill = interrupted(driver.containers.kill, steps)  # type: ignore[method-assign]
     with pytest.raises(KeyboardInterrupt):
         engine.inject("primary-power-cut")
-    assert done == ["pg-1"]
+    assert steps == ["pg-1"]
     assert engine.active() == [] and driver.containers.states()["pg-1"] == "running"
 
 
 @pytest.mark.usefixtures("another_thread")
 def test_undoing_is_done_whole_before_an_interrupt_arrives(engine: Engine, driver: ScriptedDriver) -> None:
     entry = engine.inject("primary-power-cut")
-    done: list[str] = []
-    driver.containers.start = interrupted(driver.containers.start, done)  # type: ignore[method-assign]
+    steps: list[str] = []
+    driver.containers.start = interrupted(driver.containers.start, steps)  # type: ignore[method-assign]
     with pytest.raises(KeyboardInterrupt):
         engine.undo(entry.id)
-    assert done == ["pg-1"]
+    assert steps == ["pg-1"]
     assert engine.active() == [] and driver.containers.states()["pg-1"] == "running"
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
@@ -205,7 +205,7 @@ def test_undoing_that_fails_stays_in_the_journal(engine: Engine, driver: Scripte
     driver.containers.failing["unfreeze"] = RuntimeError("no")
     with pytest.raises(HealIncompleteError):
         engine.undo(entry.id)
-    assert [found.id for found in engine.active()] == [entry.id]
+    assert [active_entry.id for active_entry in engine.active()] == [entry.id]
     driver.containers.failing.clear()
     engine.undo(entry.id)
     assert engine.active() == []
@@ -273,44 +273,47 @@ control() {{ echo "Latest checkpoint's REDO WAL file:    00000002000000000000000
 
 
 def test_wal_is_taken_to_the_small_disk_and_back(driver: ScriptedDriver, tmp_path: Path) -> None:
-    act, wal = SmallDisk("pg-1"), tmp_path / "pg_wal"
-    act.inject(driver, "disk")
-    act.undo(driver, "disk")
+    action, wal = SmallDisk("pg-1"), tmp_path / "pg_wal"
+    action.inject(driver, "disk")
+    action.undo(driver, "disk")
     inject, undo = driver.nodes.scripts_on("pg-1")
     (wal / "archive_status").mkdir(parents=True)
     for name in ("00000002.history", *(f"00000002000000000000000{number}" for number in range(5, 10))):
         (wal / name).write_text("before")
-    placed = run_on_a_stage(inject, tmp_path)
-    assert (placed.returncode, placed.stdout.split("\n")[:2]) == (0, ["patroni --signal=STOP", "patroni --signal=CONT"])
-    needed = ["00000002.history", "000000020000000000000006", "000000020000000000000007", "archive_status"]
-    assert sorted(path.name for path in wal.iterdir()) == needed
+    inject_result = run_on_a_stage(inject, tmp_path)
+    assert (inject_result.returncode, inject_result.stdout.split("\n")[:2]) == (
+        0,
+        ["patroni --signal=STOP", "patroni --signal=CONT"],
+    )
+    needed_files = ["00000002.history", "000000020000000000000006", "000000020000000000000007", "archive_status"]
+    assert sorted(path.name for path in wal.iterdir()) == needed_files
 
     (wal / "000000020000000000000008").write_text("after")
     (wal / "000000020000000000000007").unlink()  # PostgreSQL has filled and archived it
-    removed = run_on_a_stage(undo, tmp_path, mounted=SMALL_DISK)
-    assert removed.returncode == 0, removed.stderr
+    undo_result = run_on_a_stage(undo, tmp_path, mounted=SMALL_DISK)
+    assert undo_result.returncode == 0, undo_result.stderr
     assert (wal / "000000020000000000000008").read_text() == "after"
     assert (wal / "000000020000000000000005").read_text() == "before"
     assert sorted(path.name[-1] for path in wal.glob("0" * 7 + "20*")) == ["5", "6", "8"], "7 and 9 are outdated"
 
 
 def test_another_disk_for_the_wal_is_nobodys_to_take(driver: ScriptedDriver, tmp_path: Path) -> None:
-    act, kept = SmallDisk("pg-1"), tmp_path / "pg_wal" / "000000020000000000000007"
-    act.inject(driver, "disk")
-    act.undo(driver, "disk")
-    kept.parent.mkdir()
-    kept.write_text("theirs")
+    action, kept_segment = SmallDisk("pg-1"), tmp_path / "pg_wal" / "000000020000000000000007"
+    action.inject(driver, "disk")
+    action.undo(driver, "disk")
+    kept_segment.parent.mkdir()
+    kept_segment.write_text("theirs")
     inject, undo = (run_on_a_stage(script, tmp_path, mounted="tmpfs") for script in driver.nodes.scripts_on("pg-1"))
     assert inject.returncode == 1 and "pg_wal has a disk of its own" in inject.stderr
     assert undo.returncode == 0 and inject.stdout == undo.stdout == "", "Patroni was touched"
-    assert kept.read_text() == "theirs"
+    assert kept_segment.read_text() == "theirs"
 
 
 def test_incidents_on_different_nodes_run_together_and_end_alone(engine: Engine, driver: ScriptedDriver) -> None:
-    cut = engine.inject("primary-cut-from-etcd")
+    partition = engine.inject("primary-cut-from-etcd")
     lag = engine.inject("replica-slow-link")
     client = engine.inject("etcd-node-lost")
-    engine.undo(cut.id)
+    engine.undo(partition.id)
     assert {entry.id for entry in engine.active()} == {lag.id, client.id}
     assert not driver.network.table_exists() and driver.network.slowed
 
@@ -333,7 +336,7 @@ def test_one_way_partition_leaves_the_way_back(driver: ScriptedDriver) -> None:
     assert not driver.network.passes("pg-1", "e1") and driver.network.passes("e1", "pg-1")
 
 
-def test_one_cut_undone_leaves_the_other(driver: ScriptedDriver) -> None:
+def test_one_partition_undone_leaves_the_other(driver: ScriptedDriver) -> None:
     first, second = Partition((("pg-1",), ("e1",))), Partition(((CLIENT,), ("pg-2",)))
     first.inject(driver, "one")
     second.inject(driver, "two")
@@ -362,17 +365,17 @@ def test_groups_that_are_no_partition_are_wrong_usage(engine: Engine, groups: li
 
 
 def test_power_cut_takes_the_link_before_the_processes(driver: ScriptedDriver, engine: Engine) -> None:
-    seen: list[bool | None] = []
+    observations: list[bool | None] = []
 
     def kill(node: str) -> None:
-        seen.append(driver.network.is_up("pg-1"))
+        observations.append(driver.network.is_up("pg-1"))
         killed_at.append(time.monotonic())
         driver.containers[node] = "stopped"
 
     killed_at: list[float] = []
     driver.containers.kill = kill  # type: ignore[assignment, method-assign]
     entry = engine.inject("primary-power-cut")
-    assert seen == [False]
+    assert observations == [False]
     assert entry.acted_monotonic is not None and entry.acted_monotonic <= killed_at[0]
 
 
@@ -429,8 +432,8 @@ def test_incident_of_etcd_is_refused_while_a_node_of_it_is_lost(
     assert engine.possible(kind) is None
     driver.containers["e2"] = state
     assert f"e2 ({state})" in (engine.possible(kind) or "")
-    asked = {"etcd-node-lost": ["e3"], "etcd-leader-lost": ["e1"]}.get(kind, ["e1", "e3"])
-    assert f"e2 ({state})" in (engine.possible(kind, asked) or "")
+    nodes = {"etcd-node-lost": ["e3"], "etcd-leader-lost": ["e1"]}.get(kind, ["e1", "e3"])
+    assert f"e2 ({state})" in (engine.possible(kind, nodes) or "")
 
 
 def test_dead_lab_says_how_to_start_it(engine: Engine, driver: ScriptedDriver) -> None:
@@ -470,6 +473,6 @@ def test_event_log_tells_what_happened(engine: Engine, driver: ScriptedDriver) -
 
     entry = engine.inject("primary-frozen")
     engine.undo(entry.id, "because")
-    told = tail(driver.log)
-    assert len(told) == 2 and "pg-1" in told[0] and "because" in told[1]
-    assert os.linesep not in told[0]
+    log_tail = tail(driver.log)
+    assert len(log_tail) == 2 and "pg-1" in log_tail[0] and "because" in log_tail[1]
+    assert os.linesep not in log_tail[0]

@@ -86,7 +86,7 @@ def test_undoing_that_fails_for_good_is_said_and_the_health_is_looked_at(
     assert not report.ok and report.healthy is True
     assert any("the freezer is stuck" in line and "workshop heal" in line for line in report.unresolved)
     assert not report.undone and not report.repaired and len(set(report.unresolved)) == len(report.unresolved)
-    assert [one.id for one in engine.active()] == [entry.id]
+    assert [active_entry.id for active_entry in engine.active()] == [entry.id]
 
 
 def test_incident_that_comes_while_the_health_is_awaited_ends_the_wait(engine: Engine, driver: ScriptedDriver) -> None:
@@ -109,7 +109,7 @@ def test_the_journal_is_free_while_healing_waits_and_what_begins_then_is_left_al
 
     def broken_meanwhile() -> bool:
         if driver.containers["e1"] == "running" and not engine.active():
-            engine.inject("primary-frozen")  # a journal that is held would let nobody in
+            engine.inject("primary-frozen")  # a locked journal would block other callers
         return False
 
     driver.client_network.is_left_behind = broken_meanwhile  # type: ignore[method-assign]
@@ -122,8 +122,8 @@ def test_the_journal_is_free_while_healing_waits_and_what_begins_then_is_left_al
 
 def test_an_incident_that_is_being_injected_is_awaited_and_undone(engine: Engine, driver: ScriptedDriver) -> None:
     """The injection has the lock, but looks at the lab before it writes to the journal."""
-    looked = threading.Event()
-    driver.client_network.is_left_behind = lambda: bool(looked.set())  # type: ignore[method-assign, func-returns-value]
+    check_event = threading.Event()
+    driver.client_network.is_left_behind = lambda: bool(check_event.set())  # type: ignore[method-assign, func-returns-value]
     with ThreadPoolExecutor(1) as pool:
         healing: list[Future[HealReport]] = []
 
@@ -131,7 +131,7 @@ def test_an_incident_that_is_being_injected_is_awaited_and_undone(engine: Engine
             def write(self, entry: Incident) -> None:
                 if not healing:
                     healing.append(pool.submit(heal, engine))
-                    looked.wait(0.5)  # only a healing that does not wait gets so far
+                    check_event.wait(0.5)  # only reached if healing does not wait
                 super().write(entry)
 
         engine_with(Slow, driver).inject("primary-frozen")
@@ -150,10 +150,10 @@ def test_nodes_that_stay_silent_are_waited_for_side_by_side(
         return [result for result in results if result.node in nodes]
 
     driver.nodes.try_run = script  # type: ignore[method-assign, assignment]
-    started = time.monotonic()
+    start_time = time.monotonic()
     report = heal(engine)
     assert len(report.unresolved) == len(results)
-    assert time.monotonic() - started < 7 * REACH_SECONDS * timeout_factor()
+    assert time.monotonic() - start_time < 7 * REACH_SECONDS * timeout_factor()
 
 
 def test_a_cluster_that_its_members_do_not_confirm_is_not_healthy_yet(engine: Engine, driver: ScriptedDriver) -> None:
@@ -210,10 +210,10 @@ def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: Scripte
     driver.nodes.answers["pg-1"] += f"down patroni@{driver.topology.instance}\n"
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
     driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
-    progressed: list[str] = []
+    progress_messages: list[str] = []
 
     def repaired(sentence: str) -> None:
-        progressed.append(sentence)
+        progress_messages.append(sentence)
         for node in driver.topology.postgres:
             driver.nodes.answers[node] = f"has patroni@{driver.topology.instance}\n"
 
@@ -222,7 +222,7 @@ def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: Scripte
     assert any("kill -CONT 412" in script for script in driver.nodes.scripts_on("pg-2"))
     for cure in ("pg_wal_replay_resume", "umount", "systemctl stop workshop-wal-writer"):
         assert any(cure in script for script in driver.nodes.scripts_on("pg-3"))
-    assert len(progressed) == 5
+    assert len(progress_messages) == 5
 
 
 def etcd_ails(kind: str, node: str | None = None) -> Problem:
@@ -425,7 +425,7 @@ def test_member_that_is_slow_to_follow_is_left_in_peace(engine: Engine, driver: 
 def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data_stays(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
-    """However long it lasts: the time alone says nothing of its data."""
+    """However long it lasts, the duration alone says nothing about the node's data."""
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "start failed"), *led_by_pg_2()))
     line = "FATAL:  could not map anonymous shared memory: Cannot allocate memory"
     driver.cluster.ails = [
@@ -434,7 +434,7 @@ def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data
     began = clock.now
     report = heal(engine, timeout=90)
     assert driver.cluster.reinitialised == [] and not report.ok
-    assert any("pg-1" in said and line in said for said in report.unresolved), report
+    assert any("pg-1" in message and line in message for message in report.unresolved), report
     assert clock.now - began < 60 * timeout_factor(), "it waited for what does not come"
 
 
@@ -442,7 +442,7 @@ def test_reason_for_which_nobody_leads_is_said(engine: Engine, driver: ScriptedD
     driver.cluster.seen = Cluster("17-main", tuple(Member(f"pg-{n}", "replica", "running", 3) for n in (1, 2, 3)))
     driver.cluster.ails = [Problem("no-leader-nofailover", None, "the tag nofailover forbids it: pg-1, pg-2 and pg-3")]
     report = heal(engine, timeout=1)
-    assert not report.ok and any("nofailover" in said for said in report.unresolved)
+    assert not report.ok and any("nofailover" in message for message in report.unresolved)
 
 
 def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_seconds(
@@ -452,7 +452,7 @@ def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_secon
     driver.cluster.ails = [Problem("not-yaml", name, "no YAML", lasts=True) for name in driver.topology.postgres]
     began = clock.now
     report = heal(engine)
-    assert not report.ok and any("no YAML" in said for said in report.unresolved)
+    assert not report.ok and any("no YAML" in message for message in report.unresolved)
     assert clock.now - began < 20 * timeout_factor()
 
 
@@ -598,9 +598,9 @@ def told(driver: ScriptedDriver) -> str:
 def test_auto_undo_undoes_first_and_outlives_an_adoption_that_fails(engine: Engine, driver: ScriptedDriver) -> None:
     """A full disk, and a cell's plain lxc-freeze."""
     orphan(engine, "primary-frozen")
-    mine = Owner.of()
-    assert mine is not None
-    engine.journal.open_notebook(mine)
+    owner = Owner.of()
+    assert owner is not None
+    engine.journal.open_notebook(owner)
     driver.containers["e2"] = "frozen"
 
     class Full(Journal):

@@ -1,4 +1,4 @@
-"""The journal: on the disk before the act, whole or absent, one writer at a time."""
+"""The incident journal: written before the action, atomically, by one writer at a time."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_half_written_entry_is_set_aside(journal: Journal) -> None:
     torn = journal.directory / "dcs-lost-000000.json"
     torn.write_text('{"id": "dcs-lost-0000')
     assert [entry.kind for entry in journal.entries()] == ["primary-frozen"]
-    assert [each.name.partition(".damaged-")[0] for each in set_aside_of(torn)] == [torn.name]
+    assert [path.name.partition(".damaged-")[0] for path in set_aside_of(torn)] == [torn.name]
 
 
 def test_directory_that_is_not_there_has_no_entries(journal: Journal) -> None:
@@ -72,10 +72,10 @@ def test_directory_that_is_not_there_has_no_entries(journal: Journal) -> None:
 
 def test_disk_without_room_is_said_and_leaves_nothing(tmp_path: Path) -> None:
     """A directory in which no file can be made stands for the full disk: for root too."""
-    blocked = tmp_path / "journal"
-    blocked.write_text("a file where the directory should be")
+    blocked_path = tmp_path / "journal"
+    blocked_path.write_text("a file where the directory should be")
     with pytest.raises(JournalUnwritableError) as caught:
-        Journal(blocked).write(entry_for("pg-1"))
+        Journal(blocked_path).write(entry_for("pg-1"))
     assert "nothing was injected" in str(caught.value)
 
 
@@ -83,8 +83,8 @@ def test_disk_without_room_is_said_and_leaves_nothing(tmp_path: Path) -> None:
 def test_full_disk_is_said_and_leaves_no_entry(tmp_path: Path) -> None:
     disk = tmp_path / "disk"
     disk.mkdir()
-    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", str(disk)], check=False)
-    if mounted.returncode != 0:
+    mount_result = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", str(disk)], check=False)
+    if mount_result.returncode != 0:
         pytest.skip("this machine lets nobody mount a tmpfs")
     try:
         journal = Journal(disk / "journal")
@@ -175,10 +175,10 @@ def test_owner_is_alive_while_its_process_is() -> None:
 
 
 def test_number_used_again_is_another_owner() -> None:
-    mine = Owner.of()
-    assert mine is not None
-    assert not replace(mine, start_ticks=mine.start_ticks - 1).alive
-    assert not replace(mine, boot="another").alive
+    owner = Owner.of()
+    assert owner is not None
+    assert not replace(owner, start_ticks=owner.start_ticks - 1).alive
+    assert not replace(owner, boot="another").alive
 
 
 def test_notebook_counts_while_its_kernel_lives(journal: Journal) -> None:
@@ -193,15 +193,17 @@ def test_notebook_counts_while_its_kernel_lives(journal: Journal) -> None:
     assert list(journal.directory.glob("*.notebook")) == []
 
 
-def test_every_act_is_found_again_by_what_the_journal_calls_it() -> None:
-    """An act that is not in ``Action`` is injected, and no later process could undo it."""
-    here = {act for act in vars(actions).values() if isinstance(act, type) and hasattr(act, "inject")}
-    assert len(here) > 5
-    assert here == set(get_args(actions.Action)), "actions.py: name the new action in Action"
+def test_every_action_is_found_again_by_what_the_journal_calls_it() -> None:
+    """An action missing from ``Action`` could be injected, but no later process could undo it."""
+    action_types = {
+        action for action in vars(actions).values() if isinstance(action, type) and hasattr(action, "inject")
+    }
+    assert len(action_types) > 5
+    assert action_types == set(get_args(actions.Action)), "actions.py: name the new action in Action"
 
 
 def test_a_process_whose_name_is_no_utf8_is_known() -> None:
-    """The kernel cuts a name after 15 bytes, in the middle of a letter too."""
+    """The kernel truncates a process name at 15 bytes, even in the middle of a character."""
     naming = "open('/proc/self/comm', 'wb').write('caféafécaféé'.encode())"
     script = f"import sys; {naming}; print(flush=True); sys.stdin.read()"
     process = subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE)

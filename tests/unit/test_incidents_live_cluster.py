@@ -1,4 +1,4 @@
-"""Whom incidents ask of a cluster, on a lab that does not run."""
+"""The choice of the cluster members that incidents query, tested without a running lab."""
 
 from __future__ import annotations
 

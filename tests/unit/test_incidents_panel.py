@@ -1,4 +1,4 @@
-"""What the panel shows and what its buttons do, without a browser."""
+"""The incident panel's content and buttons, tested without a browser."""
 
 from __future__ import annotations
 
@@ -42,8 +42,8 @@ def tile(state: PanelState, node: str) -> str:
 
 def test_every_node_has_a_tile_and_every_incident_a_card(engine: Engine) -> None:
     state = state_of(engine)
-    assert [one.node for one in state.tiles] == ["e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup"]
-    assert [one.key for one in state.cards] == list(CATALOGUE)
+    assert [tile.node for tile in state.tiles] == ["e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup"]
+    assert [tile.key for tile in state.cards] == list(CATALOGUE)
     assert all(card.enabled and "{nodes}" not in card.text + card.button for card in state.cards)
 
 
@@ -107,9 +107,9 @@ def test_clock_counts_until_another_leads(engine: Engine) -> None:
     running = clock(engine.lab_state(), [(entry.since_monotonic - 50, "pg-1")])
     assert running is not None and running.new_leader is None and running.band == (23, 33)
     leaders = [(entry.since_monotonic - 50, "pg-1"), (entry.since_monotonic + 31, "pg-2")]
-    done = clock(engine.lab_state(), leaders)
-    assert done is not None and done.new_leader_after_seconds == pytest.approx(31, abs=1)
-    assert "<b>pg-2</b> leads after <b>31 s</b>" in clock_sentence(done)
+    final_clock = clock(engine.lab_state(), leaders)
+    assert final_clock is not None and final_clock.new_leader_after_seconds == pytest.approx(31, abs=1)
+    assert "<b>pg-2</b> leads after <b>31 s</b>" in clock_sentence(final_clock)
 
 
 def test_no_clock_without_an_incident(engine: Engine) -> None:
@@ -128,9 +128,9 @@ def test_result_says_how_long_the_recordings_client_waited_and_stays(engine: Eng
 
 def test_result_without_a_recording_is_who_leads(engine: Engine) -> None:
     entry = engine.inject("primary-frozen")
-    seen = clock(engine.lab_state(), [(entry.since_monotonic + 31, "pg-2")])
-    assert seen is not None
-    assert "<b>pg-2</b> leads after <b>31 s</b>" in clock_sentence(ended(seen, None))
+    clock_text = clock(engine.lab_state(), [(entry.since_monotonic + 31, "pg-2")])
+    assert clock_text is not None
+    assert "<b>pg-2</b> leads after <b>31 s</b>" in clock_sentence(ended(clock_text, None))
 
 
 def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
@@ -157,9 +157,9 @@ def test_result_stays_after_the_undoing_and_the_log_has_the_first_commit(
 @pytest.mark.slow
 def test_clock_promises_nothing_that_the_card_did_not(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.seen = replace(HEALTHY, paused=True)
-    told = engine.inject("primary-frozen").prediction
+    prediction = engine.inject("primary-frozen").prediction
     running = clock(engine.lab_state(), [])
-    assert running is not None and running.prediction == told
+    assert running is not None and running.prediction == prediction
     assert running.band is None and clock_sentence(running).endswith("Nobody can write until it is healed.")
 
 
@@ -184,12 +184,12 @@ def test_card_links_to_the_source_of_its_prediction(engine: Engine) -> None:
 
 
 def test_pressed_button_keeps_the_focus_and_others_do_not_act(engine: Engine, driver: ScriptedDriver) -> None:
-    pressed: list[str] = []
-    view = PanelView(driver.topology, on_card=pressed.append, on_more=print, on_heal=lambda: None)
+    presses: list[str] = []
+    view = PanelView(driver.topology, on_card=presses.append, on_more=print, on_heal=lambda: None)
     view.show(state_of(engine), None, "", [], taken=set())
     view.button("primary-frozen").click()
     view.show(state_of(engine, busy="Healing goes on."), None, "", [], taken={"primary-frozen"})
-    assert pressed == ["primary-frozen"]
+    assert presses == ["primary-frozen"]
     assert not view.button("primary-frozen").disabled and view.button("postgres-crash").disabled
 
 

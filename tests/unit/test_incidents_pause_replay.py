@@ -1,4 +1,4 @@
-"""The script that pauses a replay, run by a shell in which functions stand for PostgreSQL, Patroni and the clock."""
+"""The script that pauses WAL replay, run with shell functions in place of PostgreSQL, Patroni and the clock."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ def pause(driver: ScriptedDriver, directory: Path, postgres: str) -> tuple[int, 
     PauseReplay("pg-2").inject(driver, "lag")
     [script] = driver.nodes.scripts_on("pg-2")
     argv = ["bash", "-c", f"{STAGE}{postgres}\n{script}"]
-    done = subprocess.run(argv, cwd=directory, capture_output=True, text=True, timeout=60, check=False)
-    return done.returncode, done.stderr, [(directory / name).read_text().strip() for name in ("replay", "signal")]
+    result = subprocess.run(argv, cwd=directory, capture_output=True, text=True, timeout=60, check=False)
+    return result.returncode, result.stderr, [(directory / name).read_text().strip() for name in ("replay", "signal")]
 
 
 @pytest.mark.parametrize("query", range(1, 6))

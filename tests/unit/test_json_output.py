@@ -25,9 +25,9 @@ LAB = "test-papers"
 
 
 DOCUMENTS = {
-    described[1]: shape
+    description[1]: shape
     for shape in vars(json_output).values()
-    if isinstance(shape, type) and (described := re.match(r"``(\w+)``", shape.__doc__ or ""))
+    if isinstance(shape, type) and (description := re.match(r"``(\w+)``", shape.__doc__ or ""))
 } | {"progress": dict}
 
 PROMISED = {
@@ -62,8 +62,8 @@ def lab(state: Path) -> str:
     """A lab whose nodes do not run."""
     paths = LabPaths(LAB)
     paths.root.mkdir(parents=True)
-    described = {"lab": LAB, "network": "10.127.254", "bridge": "papers", "image": "0" * 12, "id_base": 1048576}
-    state_files.write(paths.description, described)
+    description = {"lab": LAB, "network": "10.127.254", "bridge": "papers", "image": "0" * 12, "id_base": 1048576}
+    state_files.write(paths.description, description)
     return LAB
 
 
@@ -80,20 +80,20 @@ def test_each_document_is_described_at_its_command() -> None:
 )  # fmt: skip
 def test_an_answer_has_the_documented_fields(lab: str, words: list[str], capfd: pytest.CaptureFixture[str]) -> None:
     command, *arguments = words
-    where = [] if command == "labs" else ["--lab", lab]
-    exited, out, _ = answer(capfd, command, "--json", *where, *arguments)
+    lab_options = [] if command == "labs" else ["--lab", lab]
+    exit_status, out, _ = answer(capfd, command, "--json", *lab_options, *arguments)
     document: Any = read_document(out, DOCUMENTS[command])
-    assert exited == (words in (["check"], ["doctor"]))
+    assert exit_status == (words in (["check"], ["doctor"]))
     assert document["labs"][0]["name"] == lab if command == "labs" else document.get("lab", lab) == lab
 
 
 def test_a_finding_has_the_hints_that_were_asked_for(lab: str, capfd: pytest.CaptureFixture[str]) -> None:
-    told = []
+    documents = []
     for options in ([], ["--hint"], ["--solution"]):
         _, out, _ = answer(capfd, "check", "--json", "--lab", lab, *options, "03")
         finding = read_document(out, json_output.CheckJson)["chapters"][0]["checks"][0]["findings"][0]
-        told.append((len(finding["hints"]), finding["command"] is None))
-    assert told == [(1, True), (2, True), (2, False)]
+        documents.append((len(finding["hints"]), finding["command"] is None))
+    assert documents == [(1, True), (2, True), (2, False)]
 
 
 @pytest.mark.parametrize(
@@ -107,13 +107,13 @@ def test_a_finding_has_the_hints_that_were_asked_for(lab: str, capfd: pytest.Cap
 def test_an_error_is_a_document_with_the_same_sentence_and_status(
     state: Path, words: list[str], capfd: pytest.CaptureFixture[str]
 ) -> None:
-    exited, nothing, err = answer(capfd, *words)
-    assert exited and not nothing
+    exit_status, nothing, err = answer(capfd, *words)
+    assert exit_status and not nothing
     as_document, out, silence = answer(capfd, *words, "--json")
-    assert as_document == exited and not silence
+    assert as_document == exit_status and not silence
     assert read_document(out, json_output.ErrorJson)["error"] in err
 
 
 def test_the_option_of_a_command_on_a_node_is_not_ours(state: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    exited, out, err = answer(capfd, "ssh", "--lab", "test-none", "pg-1", "patronictl", "--json")
-    assert (exited, out) == (1, "") and "does not exist" in err
+    exit_status, out, err = answer(capfd, "ssh", "--lab", "test-none", "pg-1", "patronictl", "--json")
+    assert (exit_status, out) == (1, "") and "does not exist" in err

@@ -37,8 +37,8 @@ def place() -> Iterator[Path]:
 
 
 def stranger_can_hold(path: Path) -> bool:
-    done = subprocess.run(["flock", "-n", str(path), "true"], user=NOBODY, group=NOBODY, extra_groups=[], check=False)
-    return done.returncode == 0
+    result = subprocess.run(["flock", "-n", str(path), "true"], user=NOBODY, group=NOBODY, extra_groups=[], check=False)
+    return result.returncode == 0
 
 
 def test_a_held_lock_says_who_holds_it(tmp_path: Path) -> None:
@@ -105,7 +105,7 @@ def test_the_locks_of_labs_are_made_anew_where_all_could_write(place: Path) -> N
     (directory / "b").symlink_to(precious)
     (directory / "c").touch()
     (directory / "c").chmod(0o666)
-    held = subprocess.Popen(["flock", str(directory / "c"), "sleep", "60"])
+    holder = subprocess.Popen(["flock", str(directory / "c"), "sleep", "60"])
     try:
         script = (
             "from labhelpers.lab.lock import locked, is_held\n"
@@ -115,8 +115,8 @@ def test_the_locks_of_labs_are_made_anew_where_all_could_write(place: Path) -> N
         argv = [sys.executable, "-c", script]
         subprocess.run(argv, env={**os.environ, "WORKSHOP_STATE": str(place)}, timeout=60, check=True)
     finally:
-        held.terminate()
-        held.wait()
+        holder.terminate()
+        holder.wait()
     assert stat.S_IMODE(directory.stat().st_mode) == 0o755
     assert not any(stranger_can_hold(directory / lab) for lab in "abc")
     assert precious.read_text() == "not to be lost"

@@ -1,4 +1,4 @@
-"""Lines of real logs, and what is said of them."""
+"""Interpretation of lines from real logs."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ SYSTEMD = "patroni@17-main.service: Failed with result 'exit-code'."
 
 def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60, log: str = JOURNAL) -> Problem | None:
     """``lines`` are as old as ``age``, the last first; systemd's own line is a second old."""
-    said = [LogLine(log, age + place, text) for place, text in enumerate(lines)]
+    log_lines = [LogLine(log, age + place, text) for place, text in enumerate(lines)]
     return why_it_fails(
-        NodeReport("pg-1", active, "enabled", (*said, LogLine(JOURNAL, 1, SYSTEMD)), started_seconds=started), TOPOLOGY
+        NodeReport("pg-1", active, "enabled", (*log_lines, LogLine(JOURNAL, 1, SYSTEMD)), started_seconds=started),
+        TOPOLOGY,
     )
 
 
@@ -39,9 +40,9 @@ def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60
     ],
 )  # fmt: skip
 def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, line: str) -> None:
-    found = why(line, "yaml.parser.ParserError: while parsing a flow node")
-    assert found is not None and found.kind == kind and found.lasts
-    assert found.line and found.line in line and "17-main" in found.remedy + found.log
+    problem = why(line, "yaml.parser.ParserError: while parsing a flow node")
+    assert problem is not None and problem.kind == kind and problem.lasts
+    assert problem.line and problem.line in line and "17-main" in problem.remedy + problem.log
 
 
 @pytest.mark.parametrize(
@@ -68,13 +69,13 @@ def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, li
     ],
 )  # fmt: skip
 def test_reason_that_a_running_service_repeats_counts_while_it_is_repeated(kind: str, line: str) -> None:
-    found = why(line, active="active")
-    assert found is not None and found.kind == kind
+    problem = why(line, active="active")
+    assert problem is not None and problem.kind == kind
     assert why(line, active="active", age=60) is None
 
 
 def test_each_known_line_is_tried_here() -> None:
-    tried = {
+    tested_kinds = {
         mark.args[1][place][0]
         for test in (
             test_reason_for_which_patroni_ended_is_quoted_with_the_way_out,
@@ -83,43 +84,43 @@ def test_each_known_line_is_tried_here() -> None:
         for mark in test.pytestmark  # type: ignore[attr-defined]
         for place in range(len(mark.args[1]))
     }
-    assert tried == {known.kind for known in LOG_PATTERNS}
+    assert tested_kinds == {pattern.kind for pattern in LOG_PATTERNS}
 
 
 def test_client_that_may_not_log_in_is_no_reason() -> None:
     line = 'app@app FATAL:  no pg_hba.conf entry for host "10.0.3.1", user "app", database "app", no encryption'
-    found = why(line, active="active", log=LOG)
-    assert found is None or not found.remedy
+    problem = why(line, active="active", log=LOG)
+    assert problem is None or not problem.remedy
 
 
 def test_unknown_error_is_quoted_as_it_is() -> None:
-    found = why("KeyError: 'scope'", '  File "/usr/lib/python3/dist-packages/patroni/dcs/__init__.py", line 1504')
-    assert found is not None and found.line == "KeyError: 'scope'" and found.kind == "patroni-stopped"
+    problem = why("KeyError: 'scope'", '  File "/usr/lib/python3/dist-packages/patroni/dcs/__init__.py", line 1504')
+    assert problem is not None and problem.line == "KeyError: 'scope'" and problem.kind == "patroni-stopped"
 
 
 def test_last_start_and_last_moments_are_what_counts() -> None:
-    """An earlier start failed for another reason; a service that ran for a day had its troubles long ago."""
+    """An earlier start failed for another reason; a service that ran for a day logged its errors long ago."""
     line = "OSError: [Errno 98] Address already in use"
     old = why(line, age=20, started=10)
     long_ago = why(line, age=80_000, started=86_400)
-    assert [each and (each.kind, each.line) for each in (old, long_ago)] == [("patroni-stopped", "")] * 2
+    assert [case and (case.kind, case.line) for case in (old, long_ago)] == [("patroni-stopped", "")] * 2
 
 
-def test_patroni_that_somebody_stopped_has_no_error_and_one_that_was_never_set_up_no_trouble() -> None:
-    stopped = why("OSError: [Errno 98] Address already in use", active="inactive")
-    assert stopped is not None and stopped.kind == "patroni-stopped" and not stopped.line
+def test_patroni_that_somebody_stopped_has_no_error_and_one_that_was_never_set_up_no_problem() -> None:
+    stopped_problem = why("OSError: [Errno 98] Address already in use", active="inactive")
+    assert stopped_problem is not None and stopped_problem.kind == "patroni-stopped" and not stopped_problem.line
     assert why_it_fails(NodeReport("pg-1", "inactive", "disabled"), TOPOLOGY) is None
 
 
 def test_several_nodes_that_say_the_same_are_told_once() -> None:
-    troubles = []
+    problems = []
     for number, name in enumerate(("pg-1", "pg-2")):
         line = f"2026-12-23 21:18:1{number}.808 UTC [1078{number}] postgres@postgres FATAL:  password authentication "
         line += 'failed for user "replicator"'
-        troubles.append(why_it_fails(NodeReport(name, "active", "enabled", (LogLine(LOG, 3, line),)), TOPOLOGY))
-    assert len(listed(trouble for trouble in troubles if trouble)) == 1
+        problems.append(why_it_fails(NodeReport(name, "active", "enabled", (LogLine(LOG, 3, line),)), TOPOLOGY))
+    assert len(listed(problem for problem in problems if problem)) == 1
 
 
 def test_report_has_the_age_of_the_last_start() -> None:
-    printed = "unit failed enabled\nnow 1796126400.5 2026-12-01 12:00:00.000\nstarted @1796126390\n"
-    assert read("pg-1", printed, TOPOLOGY).started_seconds == 10.5
+    output = "unit failed enabled\nnow 1796126400.5 2026-12-01 12:00:00.000\nstarted @1796126390\n"
+    assert read("pg-1", output, TOPOLOGY).started_seconds == 10.5

@@ -1,4 +1,4 @@
-"""What the loss benchmark accepts, and what it must not."""
+"""The results that the loss benchmark must accept and reject."""
 
 from __future__ import annotations
 

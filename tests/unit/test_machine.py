@@ -54,8 +54,8 @@ def test_a_further_lab_asks_for_far_less_and_one_that_is_there_for_nothing(tmp_p
 
 def test_doctor_asks_no_memory_of_a_lab_that_is_up() -> None:
     def remedies(lab_is_up: bool, memory_mb: int) -> list[str | None]:
-        found = room(disk_mb=500, disk_mb_needed=0, memory_mb=memory_mb, lab_is_up=lab_is_up)
-        return [each.remedy for each in found]
+        findings = room(disk_mb=500, disk_mb_needed=0, memory_mb=memory_mb, lab_is_up=lab_is_up)
+        return [finding.remedy for finding in findings]
 
     assert remedies(lab_is_up=True, memory_mb=300) == [None, None]
     assert remedies(lab_is_up=False, memory_mb=MEMORY_MB_NEEDED) == [None, None]
@@ -74,8 +74,8 @@ def test_doctor_says_what_a_kernel_without_a_feature_costs() -> None:
 
 
 def test_features_are_those_that_are_tried_and_name_incidents_that_exist() -> None:
-    tried = re.findall(r"\btry ([\w-]+) ", kernel.TRY.read_text())
-    assert set(tried) == set(kernel.FEATURES)
+    probe_names = re.findall(r"\btry ([\w-]+) ", kernel.TRY.read_text())
+    assert set(probe_names) == set(kernel.FEATURES)
     assert {name for feature in kernel.FEATURES.values() for name in feature.incidents} < set(CATALOGUE)
 
 
@@ -132,8 +132,8 @@ def test_a_command_that_fails_behind_sudo_is_not_sudos_refusal() -> None:
 
 def test_the_remedy_for_sudo_is_a_line_that_sudo_takes() -> None:
     line = RootNeedsPasswordError().remedy.split("'")[1]
-    checked = subprocess.run(["visudo", "-cf", "-"], input=f"{line}\n", capture_output=True, text=True, check=False)
-    assert checked.returncode == 0, checked.stdout + checked.stderr
+    process = subprocess.run(["visudo", "-cf", "-"], input=f"{line}\n", capture_output=True, text=True, check=False)
+    assert process.returncode == 0, process.stdout + process.stderr
 
 
 @pytest.mark.parametrize(("kind", "left"), [("automatic", []), ("named", ["saves"])])
@@ -254,8 +254,12 @@ def rules(*comments: str, policy: str = "drop", hook: str = "forward") -> str:
     """As ``nft -j list ruleset`` prints them."""
     place = {"family": "inet", "table": "filter"}
     chain = {**place, "name": "forward", "handle": 1, "type": "filter", "hook": hook, "prio": 0, "policy": policy}
-    ours = [{"rule": {**place, "chain": "forward", "handle": 2, "comment": each, "expr": []}} for each in comments]
-    return json.dumps({"nftables": [{"metainfo": {"version": "1.0.6"}}, {"table": place}, {"chain": chain}, *ours]})
+    lab_rules = [
+        {"rule": {**place, "chain": "forward", "handle": 2, "comment": comment, "expr": []}} for comment in comments
+    ]
+    return json.dumps(
+        {"nftables": [{"metainfo": {"version": "1.0.6"}}, {"table": place}, {"chain": chain}, *lab_rules]}
+    )
 
 
 def test_firewall_that_cuts_the_nodes_off_is_named_with_the_rules_to_add(tmp_path: Path) -> None:
@@ -263,8 +267,8 @@ def test_firewall_that_cuts_the_nodes_off_is_named_with_the_rules_to_add(tmp_pat
     assert firewall("main", rules(), tmp_path).remedy is None, "building the lab adds the rule"
     (tmp_path / "w1-br").mkdir()
     (tmp_path / "w1-br" / "ifalias").write_text("patroni-workshop:main\n")
-    lost = firewall("main", rules("patroni-workshop:main-2"), tmp_path)
-    assert lost.remedy and "nft insert rule inet filter forward iifname w1-br accept" in lost.remedy
+    finding = firewall("main", rules("patroni-workshop:main-2"), tmp_path)
+    assert finding.remedy and "nft insert rule inet filter forward iifname w1-br accept" in finding.remedy
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""How a magic's line is read."""
+"""Parsing of a magic's argument line."""
 
 from __future__ import annotations
 
@@ -52,11 +52,11 @@ def test_answers_end_with_the_return_key(text: str, answers: list[str]) -> None:
 
 
 def test_groups_and_functions_name_nodes_in_node_order() -> None:
-    here = lab(patroni=patroni("pg-2"))
-    assert nodes_of(here, ["pg-3", "etcd"]) == ["e1", "e2", "e3", "pg-3"]
-    assert nodes_of(here, ["leader"]) == ["pg-2"]
-    assert nodes_of(here, ["replicas"]) == ["pg-1", "pg-3"]
-    assert len(nodes_of(here, ["all"])) == 7
+    fake_lab = lab(patroni=patroni("pg-2"))
+    assert nodes_of(fake_lab, ["pg-3", "etcd"]) == ["e1", "e2", "e3", "pg-3"]
+    assert nodes_of(fake_lab, ["leader"]) == ["pg-2"]
+    assert nodes_of(fake_lab, ["replicas"]) == ["pg-1", "pg-3"]
+    assert len(nodes_of(fake_lab, ["all"])) == 7
 
 
 def test_no_node_and_no_leader_are_told() -> None:

@@ -1,4 +1,4 @@
-"""What %%on shows and raises, without nodes."""
+"""The output and errors of ``%%on``, tested without nodes."""
 
 from __future__ import annotations
 
@@ -68,9 +68,9 @@ def test_quiet_shows_one_line_and_failures_in_full() -> None:
 
 
 def test_a_secret_is_given_to_the_script_and_never_shown() -> None:
-    canvas, here = RecordingCanvas(), lab({"e1": (0, "it is hunter2\n", "hunter2")})
-    run_on_nodes(here, ["e1"], "x", canvas, secrets={"PW": "hunter2"})
-    assert here.nodes.asked[0]["env"] == {"PW": "hunter2"}
+    canvas, fake_lab = RecordingCanvas(), lab({"e1": (0, "it is hunter2\n", "hunter2")})
+    run_on_nodes(fake_lab, ["e1"], "x", canvas, secrets={"PW": "hunter2"})
+    assert fake_lab.nodes.asked[0]["env"] == {"PW": "hunter2"}
     assert "hunter2" not in "".join(html + plain for html, plain in canvas.drawn)
 
 
@@ -85,12 +85,12 @@ def test_nothing_to_conceal_changes_nothing() -> None:
 
 
 def test_an_interrupt_ends_the_command_and_says_where() -> None:
-    here = lab({})
-    nodes: ScriptedNodes = here.nodes
+    fake_lab = lab({})
+    nodes: ScriptedNodes = fake_lab.nodes
     nodes.interrupt_at = 1
     canvas = RecordingCanvas()
     with pytest.raises(CellInterruptedError) as error:
-        run_on_nodes(here, ["e1", "e2"], "sleep 100", canvas)
+        run_on_nodes(fake_lab, ["e1", "e2"], "sleep 100", canvas)
     assert error.value.nodes == ("e1", "e2")
     assert "interrupted" in canvas.plain
     assert "kill -TERM" in nodes.asked[1]["command"]

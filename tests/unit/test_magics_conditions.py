@@ -1,4 +1,4 @@
-"""What %watch waits for."""
+"""The conditions that ``%watch`` waits for."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ HEADLESS = cluster(member("pg-2", "replica", "running"), member("pg-3", "replica
 
 
 class ScriptedPatroni(Patroni):
-    """``scopes``: the clusters that nodes run. ``roles``: what they are by their own account. The others are silent."""
+    """``scopes``: the cluster of each node. ``roles``: the role that each reports. Other nodes don't answer."""
 
     def __init__(
         self, *, confirms: bool, scopes: Mapping[str, str] = NOTHING, roles: Mapping[str, str] = NOTHING
@@ -90,7 +90,7 @@ def test_condition(text: str, state: Cluster | None, holds: bool) -> None:
 
 
 def test_healthy_is_not_the_word_of_the_dcs_alone() -> None:
-    """Just after a power cut the dead leader still leads there, and its replicas still stream."""
+    """Just after a power failure, the DCS still shows the dead leader with streaming replicas."""
     assert not condition("healthy", KNOWN)(seen(WHOLE, patroni=ScriptedPatroni(confirms=False)))
 
 
@@ -127,9 +127,9 @@ def roles(**by_node: str) -> SimpleNamespace:
 @pytest.mark.parametrize(
     ("key", "answers", "holds"),
     [
-        ("a key", {"pg_2": "replica"}, False),  # a frozen leader's key still lives
+        ("a key", {"pg_2": "replica"}, False),  # a frozen leader's key has not expired yet
         (None, {"pg_2": "replica"}, True),
-        (EtcdUnreachableError("e1", "frozen"), {"pg_1": "primary"}, False),  # its lease has not run out
+        (EtcdUnreachableError("e1", "frozen"), {"pg_1": "primary"}, False),  # its lease has not expired
         (EtcdUnreachableError("e1", "frozen"), {"pg_1": "replica", "pg_2": "replica"}, True),
     ],
 )
@@ -161,8 +161,8 @@ class ChangingPatroni(ScriptedPatroni):
 
 def test_a_watch_ends_with_its_last_frame_and_the_time() -> None:
     canvas = RecordingCanvas()
-    here = lab({"pg-1": (0, "a frame\n", "")}, patroni=ChangingPatroni(None, HEADLESS, WHOLE))
-    took = watch(here, "pg-1", "patronictl list", canvas, until="leader", timeout=5, every=0.01)
+    fake_lab = lab({"pg-1": (0, "a frame\n", "")}, patroni=ChangingPatroni(None, HEADLESS, WHOLE))
+    took = watch(fake_lab, "pg-1", "patronictl list", canvas, until="leader", timeout=5, every=0.01)
     assert took < 5
     assert "a frame" in canvas.plain
     assert "✓ leader after" in canvas.plain
@@ -175,18 +175,20 @@ def test_in_a_batch_the_command_runs_only_for_what_stays_to_be_read(
     monkeypatch: pytest.MonkeyPatch, batch: str, until: str | None, runs: int
 ) -> None:
     monkeypatch.setenv("WORKSHOP_BATCH", batch)
-    here = lab({"pg-1": (0 if until == "leader" else 1, "a frame\n", "")}, patroni=ChangingPatroni(*[None] * 4, WHOLE))
-    run = Mock(wraps=here.nodes.try_run)
-    here.nodes.try_run = run
-    watch(here, "pg-1", "patronictl list", RecordingCanvas(), until=until, timeout=5 if until else 0.1, every=0.01)
+    fake_lab = lab(
+        {"pg-1": (0 if until == "leader" else 1, "a frame\n", "")}, patroni=ChangingPatroni(*[None] * 4, WHOLE)
+    )
+    run = Mock(wraps=fake_lab.nodes.try_run)
+    fake_lab.nodes.try_run = run
+    watch(fake_lab, "pg-1", "patronictl list", RecordingCanvas(), until=until, timeout=5 if until else 0.1, every=0.01)
     assert run.call_count == runs
 
 
 def test_a_watch_in_vain_says_what_it_saw_last() -> None:
     canvas = RecordingCanvas()
-    here = lab({}, patroni=ChangingPatroni(HEADLESS))
+    fake_lab = lab({}, patroni=ChangingPatroni(HEADLESS))
     with pytest.raises(WaitTimeoutError, match="pg-2 replica running"):
-        watch(here, "pg-1", "x", canvas, until="leader", timeout=0.05, every=0.01)
+        watch(fake_lab, "pg-1", "x", canvas, until="leader", timeout=0.05, every=0.01)
     assert "✗ not leader" in canvas.plain
 
 

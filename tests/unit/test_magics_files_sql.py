@@ -49,8 +49,8 @@ class OneFile:
 
     def try_run(self, command: str) -> CommandResult:
         self.asked.append(command)
-        exited = self.exited if self.exited != 0 else (0 if self.text is not None else 1)
-        return CommandResult("e1", command, exited, "", "", 0.1, None if exited is not None else "no answer")
+        exit_status = self.exited if self.exited != 0 else (0 if self.text is not None else 1)
+        return CommandResult("e1", command, exit_status, "", "", 0.1, None if exit_status is not None else "no answer")
 
     def read(self, path: str) -> str:
         assert self.text is not None
@@ -60,9 +60,9 @@ class OneFile:
 def test_a_file_that_could_not_be_looked_at_is_not_taken_for_an_empty_one() -> None:
     assert present(OneFile("a"), "/x") == "a"
     assert present(OneFile(None), "/x") == ""
-    for exited in (None, 127, 137, 255):
+    for exit_status in (None, 127, 137, 255):
         with pytest.raises(CommandFailedError):
-            present(OneFile("a", exited), "/x")
+            present(OneFile("a", exit_status), "/x")
 
 
 def test_a_path_is_one_word_for_the_shell() -> None:
@@ -105,10 +105,10 @@ def test_a_result_without_rows_keeps_its_columns() -> None:
 
 
 def test_a_refusal_is_the_reason_alone() -> None:
-    here = lab({"pg-1": (1, "", "ERROR:  cannot execute INSERT in a read-only transaction\n")})
-    (answer,) = ask_through_psql(here, ["pg-1"], "insert …", database="postgres")
+    fake_lab = lab({"pg-1": (1, "", "ERROR:  cannot execute INSERT in a read-only transaction\n")})
+    (answer,) = ask_through_psql(fake_lab, ["pg-1"], "insert …", database="postgres")
     assert answer.reason == "cannot execute INSERT in a read-only transaction"
-    assert here.nodes.asked[0]["user"] == "postgres"
+    assert fake_lab.nodes.asked[0]["user"] == "postgres"
 
 
 def test_answers_come_together_with_the_node_first() -> None:
@@ -125,7 +125,7 @@ def test_answers_come_together_with_the_node_first() -> None:
 
 
 def test_folded_change_says_how_much_it_hides() -> None:
-    shown = diff_html(["e2"], "-a\n+b\n+c", "/etc/x", "#000", folded=True)
-    assert "<summary" in shown and "/etc/x · 3 changed lines" in shown and ">+c<" in shown
+    markup = diff_html(["e2"], "-a\n+b\n+c", "/etc/x", "#000", folded=True)
+    assert "<summary" in markup and "/etc/x · 3 changed lines" in markup and ">+c<" in markup
     assert "<details" not in diff_html(["e2"], "", "/etc/x", "#000", folded=True)
     assert "<details" not in diff_html(["e2"], "+b", "/etc/x", "#000")

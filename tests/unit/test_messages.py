@@ -1,4 +1,4 @@
-"""The catalogue has the French of every message, and of nothing else."""
+"""The catalogue has a French translation of every message, and no obsolete entry."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from labhelpers.common.catalog_tool import ROOT, extract
 from labhelpers.common.i18n import LOCALE
 
 FRENCH = LOCALE / "fr" / "LC_MESSAGES"
-SPOKEN = ("tr", "plural", "LazyText")
+MESSAGE_FUNCTIONS = ("tr", "plural", "LazyText")
 
 
 @pytest.fixture(scope="module")
@@ -27,8 +27,8 @@ def french() -> Catalog:
 
 
 def catalogue(name: str) -> Catalog:
-    with (FRENCH / f"{name}.po").open("rb") as written:
-        return read_po(written)
+    with (FRENCH / f"{name}.po").open("rb") as file:
+        return read_po(file)
 
 
 def forms(text: Any) -> tuple[str, ...]:
@@ -40,21 +40,21 @@ def fields(template: str) -> set[str]:
     return {name for _, name, _, _ in Formatter().parse(template) if name is not None}
 
 
-def spoken() -> Iterator[tuple[str, str, ast.Call]]:
-    """Where a message stands, the function that it is given to, and the call."""
+def message_calls() -> Iterator[tuple[str, str, ast.Call]]:
+    """Each message's location, the function that it is passed to, and the call."""
     for path in sorted((ROOT / "labhelpers").rglob("*.py")):
         for call in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
-            if isinstance(call, ast.Call) and isinstance(call.func, ast.Name) and call.func.id in SPOKEN:
+            if isinstance(call, ast.Call) and isinstance(call.func, ast.Name) and call.func.id in MESSAGE_FUNCTIONS:
                 yield f"{path.relative_to(ROOT)}:{call.lineno}", call.func.id, call
 
 
 def test_catalogue_and_code_have_the_same_messages(french: Catalog, tmp_path: Path) -> None:
-    """Where they differ: ``python -m labhelpers.common.catalog_tool``, then write the French."""
+    """If this fails, run ``python -m labhelpers.common.catalog_tool``, then write the French."""
     extract(tmp_path / "labhelpers.pot")
     with (tmp_path / "labhelpers.pot").open("rb") as template:
-        said = {message.id for message in read_po(template)}
-    written = {message.id for message in french}
-    assert (said - written, written - said) == (set(), set())
+        source_ids = {message.id for message in read_po(template)}
+    translated_ids = {message.id for message in french}
+    assert (source_ids - translated_ids, translated_ids - source_ids) == (set(), set())
 
 
 def test_every_message_has_its_french(french: Catalog) -> None:
@@ -71,18 +71,18 @@ def test_a_message_has_the_same_fields_in_french(french: Catalog) -> None:
 
 def test_each_call_fills_the_fields_of_its_message() -> None:
     wrong = []
-    for place, function, call in spoken():
-        message, given = call.args[0], {each.arg for each in call.keywords}
+    for place, function, call in message_calls():
+        message, keywords = call.args[0], {keyword.arg for keyword in call.keywords}
         if not (isinstance(message, ast.Constant) and isinstance(message.value, str)):
             wrong.append(f"{place}: the message is a text, without an expression in it")
-        elif function != "LazyText" and given != fields(message.value) - ({"count"} - given):
-            wrong.append(f"{place}: {given} for {message.value!r}")
+        elif function != "LazyText" and keywords != fields(message.value) - ({"count"} - keywords):
+            wrong.append(f"{place}: {keywords} for {message.value!r}")
     assert wrong == []
 
 
 @pytest.mark.parametrize("name", ["labhelpers", "click"])
 def test_the_compiled_catalogue_says_what_its_source_says(name: str) -> None:
-    """gettext reads the one, people the other. Where they differ: ``python -m labhelpers.common.catalog_tool``."""
-    compiled = io.BytesIO()
-    write_mo(compiled, catalogue(name))
-    assert (FRENCH / f"{name}.mo").read_bytes() == compiled.getvalue()
+    """gettext reads the .mo file, people the .po file. To update: ``python -m labhelpers.common.catalog_tool``."""
+    mo_file = io.BytesIO()
+    write_mo(mo_file, catalogue(name))
+    assert (FRENCH / f"{name}.mo").read_bytes() == mo_file.getvalue()

@@ -1,4 +1,4 @@
-"""The minutes that a chapter says it takes are a reader's."""
+"""A chapter's stated duration matches the time that a reader needs."""
 
 from __future__ import annotations
 
@@ -57,6 +57,8 @@ def test_a_report_tells_the_machines_time(tmp_path: Path, capsys: pytest.Capture
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_the_trainee_acts_early_and_often(language: Language) -> None:
-    idle = {each.number: idle_minutes(each, language) for each in CHAPTERS if "02" <= each.number < "90"}
+    idle = {
+        candidate.number: idle_minutes(candidate, language) for candidate in CHAPTERS if "02" <= candidate.number < "90"
+    }
     assert [number for number, its in idle.items() if its[0] > FIRST_TASK_MINUTES or max(its) > IDLE_MINUTES] == []
     assert sum(len(its) - 1 for number, its in idle.items() if number <= "17") >= 80

@@ -28,9 +28,9 @@ def answers(chapter: str, fragments: list[str]) -> list[str]:
 
 @pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: f"#{entry['issue']}")
 def test_one_cell_answers_the_misconception(entry: dict[str, Any]) -> None:
-    found = answers(entry["chapter"], entry["cell"])
-    assert len(found) == 1, (
-        f"patroni#{entry['issue']}, “{entry['belief']}”: {len(found)} cells of chapter {entry['chapter']} hold all of "
+    cells = answers(entry["chapter"], entry["cell"])
+    assert len(cells) == 1, (
+        f"patroni#{entry['issue']}, “{entry['belief']}”: {len(cells)} cells of chapter {entry['chapter']} hold all of "
         f"{entry['cell']}. Name the cell that answers it."
     )
 

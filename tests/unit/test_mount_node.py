@@ -1,4 +1,4 @@
-"""LXC's hook of every node: what it asks of mount, and what it says when a disk can't be laid together."""
+"""The nodes' LXC hook: its mount options, and its error when the overlay can't be mounted."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from labhelpers.lifecycle.snapshots.restore import LONGEST_CHAIN
 from tests.support.disk_lab import HOOK, in_use
 
 LONGEST_OPTION = 255
-"""What fsconfig(2) takes: util-linux mounts by it from 2.39 on, Debian 13 has 2.41."""
+"""The limit of fsconfig(2), which util-linux uses from 2.39 on. Debian 13 has 2.41."""
 
 MOUNT = """#!/bin/bash
 while [ "$1" != -o ]; do shift; done
@@ -22,7 +22,7 @@ lower="$(sed -n 's/^lowerdir=//p' "$SAID")"
 IFS=: read -ra layers <<<"$lower"
 realpath -e "${layers[@]}" >"$SAID.layers"
 """
-"""Stands in for mount: notes its options, one a line, and where the layers' names lead from where it was called."""
+"""A fake mount. It logs its options, one per line, and the layers' paths resolved from its working directory."""
 
 
 def chain(node: Path) -> list[Path]:
@@ -48,9 +48,9 @@ def node(tmp_path: Path) -> Path:
 
 
 def start(node: Path) -> int:
-    said, tools = node / "said", node.parents[2] / "tools"
+    mount_log, tools = node / "said", node.parents[2] / "tools"
     environment = {
-        **os.environ, "PATH": f"{tools}:{os.environ['PATH']}", "SAID": str(said), "LXC_NAME": node.name,
+        **os.environ, "PATH": f"{tools}:{os.environ['PATH']}", "SAID": str(mount_log), "LXC_NAME": node.name,
         "LXC_ROOTFS_PATH": str(node / "root"), "LXC_HOOK_TYPE": "pre-start",
     }  # fmt: skip
     return subprocess.run(["bash", str(HOOK)], env=environment, check=False, timeout=60).returncode

@@ -1,4 +1,4 @@
-"""Who answers a new connection, asked on real sockets of this machine."""
+"""Probing whether a server answers new connections, with real local sockets."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def server() -> Iterator[socket.socket]:
 
 
 def test_a_suspended_postmaster_takes_connections_and_says_nothing(server: socket.socket) -> None:
-    """The kernel takes them for it."""
+    """The kernel accepts the connections on its behalf."""
     assert is_ignored(server.getsockname(), 0.05)
 
 

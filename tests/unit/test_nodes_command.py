@@ -1,4 +1,4 @@
-"""The line that is sent to a node's login shell, here run by shells of this machine as sshd would start them."""
+"""The command line sent to a node's login shell, run here by local shells as sshd would start them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ STARTS = {
     ".config/fish/config.fish": "echo Welcome; cd /tmp; function cat; echo mine; end; set -x PAGER more",
     ".tcshrc": "echo Welcome; cd /tmp; alias cat echo mine; setenv PAGER more; set echo",
 }
-"""What a shell reads before any command, by the file's name."""
+"""The contents of the shells' startup files, by file name."""
 
 
 @pytest.fixture
@@ -41,7 +41,7 @@ def remote(script: str, *, login: bool = False, typed: str | None = None, **env:
 
 
 def run(command: RemoteCommand, home: Path, shell: str = "bash") -> tuple[str, str]:
-    """What it prints on both streams, while its input stays open as a connection's does."""
+    """Return stdout and stderr. Stdin stays open meanwhile, as on an SSH connection."""
     process = subprocess.Popen(
         [shutil.which(shell) or shell, "-c", command.line], cwd=home, text=True,
         env={"HOME": str(home), "PATH": "/usr/bin:/bin", "SSH_CLIENT": "192.0.2.1 50000 22"},
@@ -68,13 +68,13 @@ def test_whatever_a_login_shell_says_and_sets_the_command_is_as_it_was_written(s
 @pytest.mark.parametrize("shell", SHELLS)
 def test_a_persons_command_has_what_the_login_set(shell: str, home: Path) -> None:
     starts_here = shell in ("bash", "fish", "tcsh", "zsh")  # dash reads no file
-    said, complained = run(remote('pwd; echo "${PAGER-}"', login=True), home, shell)
-    assert (said, complained) == (("/tmp\nmore\n" if starts_here else f"{home}\n\n"), "")
+    output, errors = run(remote('pwd; echo "${PAGER-}"', login=True), home, shell)
+    assert (output, errors) == (("/tmp\nmore\n" if starts_here else f"{home}\n\n"), "")
 
 
 def test_the_environment_is_the_same_whatever_was_set(home: Path) -> None:
-    said, _ = run(remote("env | grep -v ^_="), home)
-    environment: Mapping[str, str] = dict(line.split("=", 1) for line in said.splitlines())
+    output, _ = run(remote("env | grep -v ^_="), home)
+    environment: Mapping[str, str] = dict(line.split("=", 1) for line in output.splitlines())
     assert environment == {
         "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "PWD": "/", "SHLVL": "1",
         "HOME": str(Path("~root").expanduser()), "USER": "root", "LOGNAME": "root", "LC_ALL": "C.UTF-8",
@@ -92,12 +92,12 @@ def test_a_shell_that_prints_the_line_itself_does_not_print_the_mark() -> None:
 
 def test_a_variable_reaches_the_script_and_no_command_line(tmp_path: Path) -> None:
     script = 'printf %s "$SECRET"; echo; for p in /proc/[0-9]*; do tr "\\0" " " <$p/cmdline; done 2>/dev/null'
-    said, _ = run(remote(script, SECRET=SECRET, OTHER="x"), tmp_path)
-    assert said.startswith(SECRET + "\n")
-    listed = said.removeprefix(SECRET)
-    assert "for p in /proc" in listed  # the script itself is seen there
-    assert "q7Xk9vPd" not in listed
-    assert exports({"SECRET": SECRET})[:40] not in listed
+    output, _ = run(remote(script, SECRET=SECRET, OTHER="x"), tmp_path)
+    assert output.startswith(SECRET + "\n")
+    listing = output.removeprefix(SECRET)
+    assert "for p in /proc" in listing  # the script itself is seen there
+    assert "q7Xk9vPd" not in listing
+    assert exports({"SECRET": SECRET})[:40] not in listing
 
 
 def test_input_and_variables_go_together_and_are_not_left_open(tmp_path: Path) -> None:
@@ -112,6 +112,6 @@ def test_without_variables_nothing_is_read_from_the_connection(tmp_path: Path) -
 
 def test_a_connection_that_ends_before_the_variables_came_runs_nothing(tmp_path: Path) -> None:
     command = remote(f"touch {tmp_path}/ran", A="b")
-    done = subprocess.run(["bash", "-c", command.line], stdin=subprocess.DEVNULL, timeout=20, check=False)
-    assert done.returncode != 0
+    process = subprocess.run(["bash", "-c", command.line], stdin=subprocess.DEVNULL, timeout=20, check=False)
+    assert process.returncode != 0
     assert list(tmp_path.iterdir()) == []

@@ -1,4 +1,4 @@
-"""The eyes of the tests over the executed course: what is open on a screen, and what is a lab's secret."""
+"""The helpers that inspect executed notebooks: counting visible lines, and finding a lab's secrets."""
 
 from __future__ import annotations
 
@@ -61,5 +61,7 @@ def test_secrets_are_found_and_public_keys_are_none(tmp_path: Path) -> None:
 
 
 def test_git_is_searched_for_what_is_tracked() -> None:
-    here = Path(__file__).parents[2]
-    assert "LICENSE" in leaks_in_git({"x": here.joinpath("LICENSE").read_text(encoding="utf-8").splitlines()[0]}, here)
+    repository = Path(__file__).parents[2]
+    assert "LICENSE" in leaks_in_git(
+        {"x": repository.joinpath("LICENSE").read_text(encoding="utf-8").splitlines()[0]}, repository
+    )

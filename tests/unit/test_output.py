@@ -22,7 +22,7 @@ from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.sql import NodeFrame
 
 LONG = 30_000_000
-"""Characters in one line: it never came to its end when each piece was joined to all before it."""
+"""The length of one line. Such a line never finished when each chunk was concatenated to all previous ones."""
 
 
 class Piece(str):
@@ -78,8 +78,8 @@ def test_of_a_progress_bar_the_last_drawing_is_left() -> None:
 
 
 def test_a_character_across_two_pieces_stays_whole() -> None:
-    written = io.BytesIO(("é" * CHUNK).encode()[1:])  # so that each piece ends within one
-    assert "".join(decoded(written.read))[1:] == "é" * (CHUNK - 1)
+    stream = io.BytesIO(("é" * CHUNK).encode()[1:])  # so that each piece ends within one
+    assert "".join(decoded(stream.read))[1:] == "é" * (CHUNK - 1)
 
 
 def test_what_a_block_shows_is_bounded_whatever_its_lines_are() -> None:
@@ -104,9 +104,9 @@ def test_a_long_line_on_this_machine_arrives_and_leaves_little() -> None:
 
 
 def test_an_error_quotes_the_beginning_of_a_long_line() -> None:
-    failed = CommandFailedError([CommandResult("e1", "x", 1, "", "why " + "x" * LONG, 0.1)])
-    assert "why xxx" in str(failed)
-    assert len(str(failed)) < 2_000
+    error = CommandFailedError([CommandResult("e1", "x", 1, "", "why " + "x" * LONG, 0.1)])
+    assert "why xxx" in str(error)
+    assert len(str(error)) < 2_000
 
 
 def test_a_long_value_is_shown_in_part_and_kept_whole() -> None:

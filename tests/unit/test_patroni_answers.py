@@ -22,19 +22,19 @@ HOSTILE: tuple[Any, ...] = (None, "7", 7, 7.5, True, [], [[]], {}, {"a": []}, "Ã
 
 
 def test_what_patroni_answers_is_read_whole() -> None:
-    seen = read_cluster({"members": [MEMBER, {**MEMBER, "name": "pg-2", "role": "leader"}], "scope": "s"}, "other")
-    assert seen.scope == "s" and seen.leader is not None and seen.leader.name == "pg-2" and not seen.paused
-    [replica] = seen.replicas
+    cluster = read_cluster({"members": [MEMBER, {**MEMBER, "name": "pg-2", "role": "leader"}], "scope": "s"}, "other")
+    assert cluster.scope == "s" and cluster.leader is not None and cluster.leader.name == "pg-2" and not cluster.paused
+    [replica] = cluster.replicas
     assert (replica.timeline, replica.lag_bytes, replica.pending_restart) == (3, 0, True)
     assert replica.tags == {"nofailover": True}
-    paused = read_cluster({"members": [], "pause": True}, "s")
-    assert paused.paused and "patronictl resume s" in str(paused) and "resume" not in str(seen)
+    paused_cluster = read_cluster({"members": [], "pause": True}, "s")
+    assert paused_cluster.paused and "patronictl resume s" in str(paused_cluster) and "resume" not in str(cluster)
     assert read_status(STATUS) == STATUS
     [line] = read_history([[1, 22034376, "no recovery target specified", "2026-12-01T06:53:15+00:00", "pg-1"]])
     assert (line.timeline, line.lsn, line.new_leader) == (1, 22034376, "pg-1")
 
 
-@pytest.mark.parametrize("document", [each for each in HOSTILE if not isinstance(each, dict)])
+@pytest.mark.parametrize("document", [value for value in HOSTILE if not isinstance(value, dict)])
 def test_a_document_of_another_kind_is_a_bad_answer(document: Any) -> None:
     with pytest.raises(BadAnswerError):
         read_cluster(document, "s")
@@ -48,39 +48,39 @@ def test_a_document_of_another_kind_is_a_bad_answer(document: Any) -> None:
 
 @pytest.mark.parametrize(("name", "value"), list(itertools.product(MEMBER, HOSTILE)))
 def test_a_member_with_a_wrong_field_keeps_the_others_and_can_be_told(name: str, value: Any) -> None:
-    seen = read_cluster({"members": [{**MEMBER, name: value}, {**MEMBER, "name": "pg-2"}]}, "s")
-    assert "pg-2" in [member.name for member in seen.members]
-    for member in seen.members:
+    cluster = read_cluster({"members": [{**MEMBER, name: value}, {**MEMBER, "name": "pg-2"}]}, "s")
+    assert "pg-2" in [member.name for member in cluster.members]
+    for member in cluster.members:
         assert member.timeline is None or isinstance(member.timeline, int)
         assert member.lag_bytes is None or isinstance(member.lag_bytes, int)
         assert all(isinstance(text, str) for text in (member.name, member.role, member.state, member.node))
         assert isinstance(member.tags, dict)
-    assert "pg-2" in str(seen) and not health(seen, ["pg-1", "pg-2"]).ok
+    assert "pg-2" in str(cluster) and not health(cluster, ["pg-1", "pg-2"]).ok
 
 
 @pytest.mark.parametrize("name", MEMBER)
 def test_a_member_may_lack_any_field(name: str) -> None:
-    written = {key: value for key, value in MEMBER.items() if key != name}
-    assert len(read_cluster({"members": [written]}, "s").members) == (0 if name == "name" else 1)
+    fields = {key: value for key, value in MEMBER.items() if key != name}
+    assert len(read_cluster({"members": [fields]}, "s").members) == (0 if name == "name" else 1)
 
 
 @pytest.mark.parametrize(("name", "value"), list(itertools.product(STATUS, HOSTILE)))
 def test_a_status_has_no_field_of_a_wrong_type(name: str, value: Any) -> None:
-    seen = read_status({**STATUS, name: value})
-    assert seen is not None
+    status = read_status({**STATUS, name: value})
+    assert status is not None
     for field, right in STATUS.items():
-        assert type(seen.get(field, right)) is type(right)
-    assert all(isinstance(each, dict) for each in seen.get("replication", ()))
+        assert type(status.get(field, right)) is type(right)
+    assert all(isinstance(replica, dict) for replica in status.get("replication", ()))
 
 
 @pytest.mark.parametrize("value", HOSTILE)
 def test_a_position_that_is_no_number_is_unknown(value: Any) -> None:
-    seen = read_status({**STATUS, "xlog": {"replayed_location": value}})
-    assert seen is not None
-    assert seen["xlog"] == ({"replayed_location": 7} if value == 7 and type(value) is int else {})
+    status = read_status({**STATUS, "xlog": {"replayed_location": value}})
+    assert status is not None
+    assert status["xlog"] == ({"replayed_location": 7} if value == 7 and type(value) is int else {})
 
 
 @pytest.mark.parametrize("line", [*HOSTILE, [1], [1, 2], ["x", 2, "r"], [1, None, "r"], [None] * 5])
 def test_a_line_of_history_that_cannot_be_read_is_left_out(line: Any) -> None:
-    kept = read_history([line, [4, 400, "reason"]])
-    assert [each.timeline for each in kept] == [4] and kept[0].new_leader is None
+    entries = read_history([line, [4, 400, "reason"]])
+    assert [entry.timeline for entry in entries] == [4] and entries[0].new_leader is None

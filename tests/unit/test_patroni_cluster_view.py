@@ -1,4 +1,4 @@
-"""Whose answer is believed when the members see different clusters."""
+"""Choosing which member's view to trust when the members see different clusters."""
 
 from __future__ import annotations
 
@@ -12,11 +12,13 @@ from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.nodes.topology import load_topology
 
 
-class CutCluster(Patroni):
-    """``seen``: the leader that each node reads in the DCS; the configuration and the history there name it, too. As
-    Patroni does, a node tells those two from what it last ``read``, and reads only when asked for the cluster.
-    ``roles``: what the nodes say of themselves; one in capitals is stopping. ``scopes``: the other clusters that nodes
-    run."""
+class PartitionedCluster(Patroni):
+    """A cluster whose members have different views of the DCS.
+
+    ``seen``: the leader that each node reads in the DCS, which the configuration and the history there also name.
+    Like Patroni, a node reports those two from what it last ``read``, and reads only when asked for the cluster.
+    ``roles``: the role that each node reports, in capitals if it is stopping. ``scopes``: nodes of other clusters.
+    """
 
     def __init__(self, seen: dict[str, str], roles: dict[str, str]) -> None:
         super().__init__(load_topology("test-unit"))
@@ -69,21 +71,23 @@ class CutCluster(Patroni):
     ],
 )
 def test_leader_that_stepped_down_is_not_believed(seen: dict[str, str], roles: dict[str, str], leader: str) -> None:
-    assert CutCluster(seen, roles).leader() == leader
-    assert CutCluster(seen, roles).config() == {"written under": leader}
-    assert [line.new_leader for line in CutCluster(seen, roles).history()] == [leader]
+    assert PartitionedCluster(seen, roles).leader() == leader
+    assert PartitionedCluster(seen, roles).config() == {"written under": leader}
+    assert [line.new_leader for line in PartitionedCluster(seen, roles).history()] == [leader]
 
 
 def test_leader_is_believed_until_it_steps_down() -> None:
-    cut = CutCluster(dict.fromkeys(("pg-1", "pg-2", "pg-3"), "pg-1"), {"pg-1": "primary", "pg-2": "replica"})
-    assert cut.config() == {"written under": "pg-1"}
-    cut.seen |= {"pg-2": "pg-2", "pg-3": "pg-2"}
-    cut.roles = {"pg-1": "replica", "pg-2": "primary"}
-    assert cut.config() == {"written under": "pg-2"}
+    partitioned_cluster = PartitionedCluster(
+        dict.fromkeys(("pg-1", "pg-2", "pg-3"), "pg-1"), {"pg-1": "primary", "pg-2": "replica"}
+    )
+    assert partitioned_cluster.config() == {"written under": "pg-1"}
+    partitioned_cluster.seen |= {"pg-2": "pg-2", "pg-3": "pg-2"}
+    partitioned_cluster.roles = {"pg-1": "replica", "pg-2": "primary"}
+    assert partitioned_cluster.config() == {"written under": "pg-2"}
 
 
 def test_configuration_and_history_are_read_anew_in_the_dcs() -> None:
-    cluster = CutCluster({"pg-1": "pg-1"}, {"pg-1": "primary", "pg-2": "primary"})
+    cluster = PartitionedCluster({"pg-1": "pg-1"}, {"pg-1": "primary", "pg-2": "primary"})
     assert cluster.config() == {"written under": "pg-1"}
     cluster.seen["pg-1"] = "pg-2"
     assert cluster.config() == {"written under": "pg-2"}
@@ -92,20 +96,20 @@ def test_configuration_and_history_are_read_anew_in_the_dcs() -> None:
 
 
 def test_leader_that_has_moved_to_another_cluster_is_not_asked_for_this_ones_configuration() -> None:
-    cut = CutCluster({"pg-2": "pg-3", "pg-3": "pg-3"}, {"pg-3": "primary"})
-    assert cut.config("pg-3")
-    cut.scopes["pg-3"] = "another"
+    partitioned_cluster = PartitionedCluster({"pg-2": "pg-3", "pg-3": "pg-3"}, {"pg-3": "primary"})
+    assert partitioned_cluster.config("pg-3")
+    partitioned_cluster.scopes["pg-3"] = "another"
     with pytest.raises(PatroniUnreachableError, match="another"):
-        cut.config("pg-3")
+        partitioned_cluster.config("pg-3")
 
 
 def test_leader_that_is_not_to_be_asked_is_not_waited_for() -> None:
-    """Whoever knows that its node is frozen names the others: each question to it would cost a timeout."""
-    cut = CutCluster({"pg-2": "pg-1", "pg-3": "pg-2"}, {"pg-1": "replica", "pg-2": "primary"})
-    seen = cut.cluster("pg-2", "pg-3").leader
-    assert seen is not None and seen.node == "pg-1"
+    """A caller who knows that the leader is frozen names the other nodes, to avoid a timeout per request."""
+    partitioned_cluster = PartitionedCluster({"pg-2": "pg-1", "pg-3": "pg-2"}, {"pg-1": "replica", "pg-2": "primary"})
+    leader = partitioned_cluster.cluster("pg-2", "pg-3").leader
+    assert leader is not None and leader.node == "pg-1"
 
 
 def test_refusal_is_told_rather_than_silence() -> None:
     with pytest.raises(PatroniRefusedError):
-        CutCluster({"pg-1": "refused"}, {}).cluster()
+        PartitionedCluster({"pg-1": "refused"}, {}).cluster()

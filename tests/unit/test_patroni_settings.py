@@ -130,7 +130,7 @@ def test_reading_changes_neither_the_environment_nor_the_log(
 
 
 def test_new_files_have_the_mode_that_the_process_gives_them() -> None:
-    """Patroni's own import makes all later files of its process unreadable for others."""
+    """Importing Patroni makes all files that the process creates later unreadable for other users."""
     code = (
         "import os, sys; from labhelpers.simulation.patroni_settings import Timing; os.umask(0o022)\n"
         "Timing.from_config({'ttl': 5}); sys.exit(os.umask(0) != 0o022)"

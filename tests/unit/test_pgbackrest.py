@@ -1,4 +1,4 @@
-"""Reading what pgBackRest says that it holds."""
+"""Parsing pgBackRest's backup information and configuration."""
 
 from __future__ import annotations
 
@@ -52,8 +52,8 @@ def test_answer_that_is_none_is_a_sentence(text: str) -> None:
 
 
 def test_configuration_is_read_as_pgbackrest_reads_it() -> None:
-    read = read_ini("# a comment\n[main]\npg1-path = /data # no comment\n[global]\nrepo1-host=backup\n")
-    assert read["global"] == {"repo1-host": "backup"} and set(read) == {"main", "global"}
+    sections = read_ini("# a comment\n[main]\npg1-path = /data # no comment\n[global]\nrepo1-host=backup\n")
+    assert sections["global"] == {"repo1-host": "backup"} and set(sections) == {"main", "global"}
     assert read_ini("no section") == {}
 
 

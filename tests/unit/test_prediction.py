@@ -1,4 +1,4 @@
-"""Predictions: the interval told before the fault, with its reason."""
+"""Predictions: the interval announced before a fault, with its reason."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def test_verdict_says_inside_or_outside(monkeypatch: pytest.MonkeyPatch) -> None
 
 def test_sentence_quotes_patroni_and_names_the_rarer_outcome(english: None) -> None:
     rarer = Prediction("until-healed", runs=3)
-    told = Prediction("none", runs=13, otherwise=(rarer,), reason=Line(9, "pg-1", "continue to run", "ha.py:7"))
-    assert told.sentence() == (
+    prediction = Prediction("none", runs=13, otherwise=(rarer,), reason=Line(9, "pg-1", "continue to run", "ha.py:7"))
+    assert prediction.sentence() == (
         "Writes go on. But in 3 of 16 runs: Nobody can write until it is healed. "
         "In the simulation, pg-1 says: “continue to run” (ha.py:7)."
     )

@@ -1,4 +1,4 @@
-"""What a trainee has done is written down where a person does it, read again, and added up."""
+"""The progress log: a trainee's actions are recorded in interactive use, read back and summed up."""
 
 from __future__ import annotations
 
@@ -35,16 +35,16 @@ from labhelpers.trainer.progress_summary import calibration, tally
 from tests.support.scripted_lab import ScriptedContainers, lab
 
 LAB = "test-none"
-"""That of the scripted lab."""
+"""The name of the scripted lab."""
 
 
 @pytest.fixture
 def paths(state: Path) -> Iterator[LabPaths]:
-    """A lab that is there, and a person at work in it."""
+    """An existing lab in interactive use."""
     paths = LabPaths(LAB)
     paths.root.mkdir(parents=True)
-    described = {"lab": LAB, "network": "10.9.9", "bridge": "none-br", "image": "0" * 12, "id_base": 165536}
-    paths.description.write_text(json.dumps(described))
+    description = {"lab": LAB, "network": "10.9.9", "bridge": "none-br", "image": "0" * 12, "id_base": 165536}
+    paths.description.write_text(json.dumps(description))
     progress_log.begin("05")
     yield paths
     progress_log.end()
@@ -69,13 +69,17 @@ OTHER = CheckEntry("05.timeline", True, chapter="05")
     [
         ([FAILED], 1, 0),
         ([FAILED, LINES[1], FAILED], 2, 1),
-        ([OTHER, FAILED, OTHER, FAILED], 2, 0),  # what had passed before is no step forward
+        ([OTHER, FAILED, OTHER, FAILED], 2, 0),  # a check that had already passed is not progress
         ([PASSED, FAILED], 1, 0),
     ],
 )
 def test_a_check_that_goes_on_failing_is_where_somebody_is_stuck(lines: list[Line], failures: int, hints: int) -> None:
-    found = tally(lines).stuck
-    assert found is not None and (found.check, found.failures, found.hints) == ("05.leader", failures, hints)
+    stuck_check = tally(lines).stuck
+    assert stuck_check is not None and (stuck_check.check, stuck_check.failures, stuck_check.hints) == (
+        "05.leader",
+        failures,
+        hints,
+    )
 
 
 @pytest.mark.parametrize("forward", [PASSED, OTHER, *LINES[3:]])
@@ -84,8 +88,8 @@ def test_a_step_forward_ends_it(forward: Line) -> None:
 
 
 def test_who_goes_on_to_another_chapter_is_no_longer_stuck_in_the_last_one() -> None:
-    found = tally([FAILED, CheckEntry("07.leader", False, chapter="07")]).stuck
-    assert found is not None and (found.check, found.failures) == ("07.leader", 1)
+    stuck_check = tally([FAILED, CheckEntry("07.leader", False, chapter="07")]).stuck
+    assert stuck_check is not None and (stuck_check.check, stuck_check.failures) == ("07.leader", 1)
 
 
 def test_each_kind_of_line_comes_back_as_it_was_written(paths: LabPaths) -> None:
@@ -93,8 +97,8 @@ def test_each_kind_of_line_comes_back_as_it_was_written(paths: LabPaths) -> None
     for line in LINES:
         progress_log.write(paths, line)
     assert progress_log.read(paths) == LINES
-    written = [json.loads(line) for line in paths.ledger.read_text().splitlines()]
-    assert [line["kind"] for line in written] == ["check", "hint", "solution", "answer", "outage", "challenge"]
+    documents = [json.loads(line) for line in paths.ledger.read_text().splitlines()]
+    assert [line["kind"] for line in documents] == ["check", "hint", "solution", "answer", "outage", "challenge"]
     assert paths.ledger.stat().st_mode & 0o777 == 0o600
 
 
@@ -152,8 +156,8 @@ def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
         progress_log.write(paths, CheckEntry(str(number), False, wrong))
     files = [path for path in paths.root.iterdir() if path.name.startswith("ledger") and path.suffix == ".jsonl"]
     assert len(files) == 2 and sum(path.stat().st_size for path in files) <= 2 * progress_log.LARGEST_BYTES
-    kept = [int(line.name) for line in progress_log.read(paths)]
-    assert kept == list(range(kept[0], 450)) and len(kept) > 40
+    numbers = [int(line.name) for line in progress_log.read(paths)]
+    assert numbers == list(range(numbers[0], 450)) and len(numbers) > 40
 
 
 @pytest.mark.parametrize("kind", ["link", "pipe", "second name", "directory"])
@@ -176,20 +180,26 @@ def test_what_is_no_ledger_is_not_written_into_and_said_once(
 
 
 def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths) -> None:
-    here = lab(containers=ScriptedContainers({"e3": "frozen"}))
-    session = NotebookSession(chapter="00", lab=lambda: here)
+    fake_lab = lab(containers=ScriptedContainers({"e3": "frozen"}))
+    session = NotebookSession(chapter="00", lab=lambda: fake_lab)
     with pytest.raises(CheckFailedError):
         CourseMagics(None, session).check("")
     CourseMagics(None, session).hint("")
     session.predictions["key"] = predicted(DURATION, 0)
     predictions: Any = PredictionMagics(None, session)
-    with pytest.raises(LabError, match="and after the cells above"):  # the cells above did not run: it is no outcome
+    with pytest.raises(
+        LabError, match="and after the cells above"
+    ):  # the cells above did not run, so this is not an outcome
         predictions.outcome("key --unit s --must 32 31.5")
     predictions.outcome("key --unit s 31.5")
-    check, hint, said = progress_log.read(paths)
+    check, hint, outcome_entry = progress_log.read(paths)
     assert isinstance(check, CheckEntry) and (check.name, check.passed, check.chapter) == ("00.nodes", False, "00")
     assert isinstance(hint, HintEntry) and (hint.name, hint.level) == ("00.nodes", 2)
-    assert isinstance(said, AnswerEntry) and (said.said, said.right, said.off) == ("short", False, 26.5)
+    assert isinstance(outcome_entry, AnswerEntry) and (outcome_entry.said, outcome_entry.right, outcome_entry.off) == (
+        "short",
+        False,
+        26.5,
+    )
 
 
 def test_a_long_text_is_cut_and_any_bytes_of_a_node_are_text(paths: LabPaths) -> None:
@@ -216,10 +226,10 @@ answers:
 
 
 def predicted(body: str, chosen: int | None) -> Any:
-    asked = parse_question("key", body)
+    question = parse_question("key", body)
     if chosen is not None:
-        asked.chosen, asked.touched = chosen, True
-    return asked
+        question.chosen, question.touched = chosen, True
+    return question
 
 
 @pytest.mark.parametrize(("chosen", "right", "off"), [(0, False, 27.0), (1, False, 12.0), (2, True, 0.0)])
@@ -241,12 +251,12 @@ def answer(name: str, right: bool, off: float | None = None) -> AnswerEntry:
 
 
 def test_the_first_answer_counts_and_a_check_that_passed_once() -> None:
-    counted = tally([
+    summary = tally([
         answer("who", False), answer("who", True), answer("lost", True), answer("how_long", False, 12.0),
         CheckEntry("05.leader", True, chapter="05"), CheckEntry("05.leader", False, chapter="05"),
         CheckEntry("05.no-such-check", True, chapter="05"), HintEntry("05.leader", 2, chapter="05"),
     ])  # fmt: skip
-    by_number = {each.chapter: each for each in counted.chapters}
+    by_number = {row.chapter: row for row in summary.chapters}
     assert (by_number["07"].right, by_number["07"].wrong) == (1, 2)
     assert by_number["05"].passed == 1 < by_number["05"].checks and by_number["05"].hints == 1
     assert by_number["03"].last is None
@@ -255,9 +265,9 @@ def test_the_first_answer_counts_and_a_check_that_passed_once() -> None:
 
 def test_progress_shows_it_in_words_and_to_programs(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
     def said(*options: str) -> str:
-        with pytest.raises(SystemExit) as ended:
+        with pytest.raises(SystemExit) as exit_info:
             main(["progress", "--lab", LAB, *options])
-        assert ended.value.code == 0
+        assert exit_info.value.code == 0
         return capsys.readouterr().out
 
     assert said().startswith("Nothing yet.")
@@ -268,11 +278,11 @@ def test_progress_shows_it_in_words_and_to_programs(paths: LabPaths, capsys: pyt
     assert "32 s" in text and "two-leaders" in text and "4 min 00 s" in text
     document = json.loads(said("--json"))
     assert document["calibration"]["right"] == 1 and document["outages"][0]["seconds"] == 31.5
-    assert next(each for each in document["chapters"] if each["chapter"] == "05")["hints"] == 1
+    assert next(row for row in document["chapters"] if row["chapter"] == "05")["hints"] == 1
 
 
 def test_progress_of_a_damaged_ledger_ends_well(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
     paths.ledger.mkdir()
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exit_info:
         main(["progress", "--lab", LAB])
-    assert ended.value.code == 0 and "not a regular file" in capsys.readouterr().err
+    assert exit_info.value.code == 0 and "not a regular file" in capsys.readouterr().err

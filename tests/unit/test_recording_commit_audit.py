@@ -67,7 +67,8 @@ def test_what_was_acknowledged_is_there_or_lost_and_the_rest_is_unknown_or_refus
     attempts = [attempt(sequence, outcome, "pg-1") for sequence, outcome in story]
     account = account_for("app", attempts, {"pg-2": {"app": present}}, "pg-2")
     acknowledged, unanswered = (
-        {sequence for sequence, outcome in story if outcome == wanted} for wanted in ("acknowledged", "unknown")
+        {sequence for sequence, outcome in story if outcome == expected_outcome}
+        for expected_outcome in ("acknowledged", "unknown")
     )
     assert (account.acknowledged, set(account.lost)) == (len(acknowledged), acknowledged - present)
     unanswered -= acknowledged

@@ -1,4 +1,4 @@
-"""Records: facts that survive being written down."""
+"""Serialization of a recording's records."""
 
 from __future__ import annotations
 
@@ -42,9 +42,9 @@ def test_record_comes_back_from_its_line(record: Record) -> None:
 
 
 def test_unknown_is_left_out_of_the_line_and_is_not_zero() -> None:
-    written = to_dict(MemberSample(1.0, "pg-1", "frozen"))
-    assert "lag_bytes" not in written
-    assert "timeline" not in written
+    document = to_dict(MemberSample(1.0, "pg-1", "frozen"))
+    assert "lag_bytes" not in document
+    assert "timeline" not in document
 
 
 def test_known_zero_is_written() -> None:

@@ -1,4 +1,4 @@
-"""What a batch's report keeps of a recording: the figures of the outage, and none that nobody measured."""
+"""The outage figures that a batch report takes from a recording: only those that were measured."""
 
 from __future__ import annotations
 
@@ -22,51 +22,51 @@ from tests.support.scenes import predict
 
 
 def session(records: list[Record], *, prediction: Prediction | None = None, accounts: Sequence[Any] = ()) -> Any:
-    """What the finding asks of a recording's session, over records that were made up."""
+    """A stub of a recording session over artificial records, with the parts that a finding needs."""
     recording = Recording(records)
     outage = measure_outage(recording, prediction=prediction)
     return SimpleNamespace(name="07-freeze", recording=recording, accounts=accounts, outage=lambda: outage)
 
 
 def test_an_outage_is_told_in_figures_that_survive_a_notebooks_file() -> None:
-    found = outage_finding(session(scenes.frozen_primary(), prediction=predict("failover")))
-    assert found is not None
+    finding = outage_finding(session(scenes.frozen_primary(), prediction=predict("failover")))
+    assert finding is not None
     outage = measure_outage(Recording(scenes.frozen_primary()))
     assert outage is not None
-    assert found["seconds"] == pytest.approx(outage.client_seconds)
-    assert found["as_predicted"] is True and found["predicted"] == [20.0, 43.0]
-    assert found["layers"][0][0] == "detect"
-    assert sum(seconds for _, seconds in found["layers"]) == pytest.approx(outage.seconds, abs=0.01)
-    assert json.loads(json.dumps(found, sort_keys=True))["layers"] == found["layers"]
+    assert finding["seconds"] == pytest.approx(outage.client_seconds)
+    assert finding["as_predicted"] is True and finding["predicted"] == [20.0, 43.0]
+    assert finding["layers"][0][0] == "detect"
+    assert sum(seconds for _, seconds in finding["layers"]) == pytest.approx(outage.seconds, abs=0.01)
+    assert json.loads(json.dumps(finding, sort_keys=True))["layers"] == finding["layers"]
 
 
 def test_losses_are_unknown_until_commits_were_counted() -> None:
-    uncounted = outage_finding(session(scenes.frozen_primary()))
-    assert uncounted is not None and uncounted["lost"] is None
+    uncounted_finding = outage_finding(session(scenes.frozen_primary()))
+    assert uncounted_finding is not None and uncounted_finding["lost"] is None
     accounts = [SimpleNamespace(lost=(3, 4), acknowledged=100), SimpleNamespace(lost=(), acknowledged=50)]
-    found = outage_finding(session(scenes.frozen_primary(), accounts=accounts))
-    assert found is not None and (found["lost"], found["acknowledged"]) == (2, 150)
+    finding = outage_finding(session(scenes.frozen_primary(), accounts=accounts))
+    assert finding is not None and (finding["lost"], finding["acknowledged"]) == (2, 150)
 
 
 def test_the_outage_of_a_recording_goes_into_the_ledger(state: Path) -> None:
     paths = LabPaths("test-none")
     paths.root.mkdir(parents=True)
     paths.description.touch()
-    ended = session(scenes.frozen_primary())
-    ended.clients, ended.lab = ["any"], SimpleNamespace(paths=paths)
-    note_outage(ended)  # in a batch
+    ended_session = session(scenes.frozen_primary())
+    ended_session.clients, ended_session.lab = ["any"], SimpleNamespace(paths=paths)
+    note_outage(ended_session)  # in a batch
     progress_log.begin("07")
     try:
-        note_outage(ended)
-        ended.clients = []
-        note_outage(ended)  # nobody measured one
+        note_outage(ended_session)
+        ended_session.clients = []
+        note_outage(ended_session)  # nobody measured one
     finally:
         progress_log.end()
     [line] = progress_log.read(paths)
-    fault = find_fault(ended.recording)
+    fault = find_fault(ended_session.recording)
     assert isinstance(line, progress_log.OutageEntry) and fault is not None
     assert (line.name, line.fault, line.lost) == ("07-freeze", fault.what, None)
-    assert line.seconds == pytest.approx(ended.outage().client_seconds)
+    assert line.seconds == pytest.approx(ended_session.outage().client_seconds)
 
 
 def test_an_outage_that_was_not_measured_is_not_written_down(state: Path) -> None:
@@ -74,13 +74,13 @@ def test_an_outage_that_was_not_measured_is_not_written_down(state: Path) -> Non
     paths.root.mkdir(parents=True)
     paths.description.touch()
     late = [record for record in scenes.frozen_primary() if record.at > scenes.ZERO + 60 or isinstance(record, Mark)]
-    ended = session(late)
-    ended.clients, ended.lab = ["any"], SimpleNamespace(paths=paths)
-    found = outage_finding(ended)
-    assert found is not None and found["seconds"] is None
+    ended_session = session(late)
+    ended_session.clients, ended_session.lab = ["any"], SimpleNamespace(paths=paths)
+    finding = outage_finding(ended_session)
+    assert finding is not None and finding["seconds"] is None
     progress_log.begin("07")
     try:
-        note_outage(ended)
+        note_outage(ended_session)
     finally:
         progress_log.end()
     assert progress_log.read(paths) == []

@@ -24,12 +24,12 @@ def write(path: Path, *records: object) -> None:
 def test_recording_loads_what_was_written(tmp_path: Path) -> None:
     path = tmp_path / "a.jsonl"
     write(path, *scenes.frozen_primary())
-    loaded = Recording.load(path)
+    loaded_recording = Recording.load(path)
     original = Recording(scenes.frozen_primary())
-    assert loaded.header == original.header
-    assert len(loaded.samples) == len(original.samples)
-    assert len(loaded.attempts) == len(original.attempts)
-    assert loaded.marks == original.marks
+    assert loaded_recording.header == original.header
+    assert len(loaded_recording.samples) == len(original.samples)
+    assert len(loaded_recording.attempts) == len(original.attempts)
+    assert loaded_recording.marks == original.marks
 
 
 def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
@@ -93,8 +93,8 @@ def test_file_without_header_is_refused_by_name(tmp_path: Path) -> None:
 
 def test_later_mark_of_the_same_id_replaces_the_earlier() -> None:
     began = Mark(5.0, "m1", "primary-frozen", ("pg-1",))
-    ended = Mark(5.0, "m1", "primary-frozen", ("pg-1",), until=9.0)
-    assert Recording([began, ended]).marks == [ended]
+    ended_mark = Mark(5.0, "m1", "primary-frozen", ("pg-1",), until=9.0)
+    assert Recording([began, ended_mark]).marks == [ended_mark]
 
 
 def test_pandas_reads_the_file_itself(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Incidents are noticed as they come and go, whoever injects them."""
+"""The start and end of incidents are detected, whichever process injects them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Entry:
 
 
 class Scene:
-    """A journal of one file an incident, and what the follower told of it."""
+    """A journal with one file per incident, and the records that the follower emitted for it."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -48,7 +48,7 @@ def test_incident_begins_and_ends_once(tmp_path: Path) -> None:
     assert (scene.began, scene.ended) == (["i1"], ["i1"])
 
 
-def test_incident_whose_act_was_done_is_told_once_more(tmp_path: Path) -> None:
+def test_incident_whose_injection_finished_is_told_once_more(tmp_path: Path) -> None:
     scene = Scene(tmp_path)
     (tmp_path / "i1").touch()
     scene.follower.look()

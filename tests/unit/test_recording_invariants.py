@@ -1,4 +1,4 @@
-"""What must hold is judged, what else was seen is told, and the two are never mixed."""
+"""The report on a recording keeps invariants, which pass or fail, apart from other observations."""
 
 from __future__ import annotations
 
@@ -32,15 +32,15 @@ def test_one_after_the_other_is_not_at_once() -> None:
 def test_old_leader_without_patroni_breaks_the_second_invariant() -> None:
     recording = Recording(scenes.two_leaders())
     both = [*recording.attempts, *acknowledged("pg-2", *(scenes.ZERO + 37 + tick / 4 for tick in range(80)))]
-    found = report(both, [], None, None)
-    assert [finding.holds for finding in found.judged] == [False] and not found.holds
-    assert "two did for 19.8 s" in str(found)
+    result = report(both, [], None, None)
+    assert [finding.holds for finding in result.judged] == [False] and not result.holds
+    assert "two did for 19.8 s" in str(result)
 
 
 def test_commits_that_were_not_counted_are_not_judged() -> None:
-    said = str(report(acknowledged("pg-1", 1.0), [], None, None))
-    assert "nothing that was acknowledged is lost" not in said
-    assert "the commits were not counted" in said
+    text = str(report(acknowledged("pg-1", 1.0), [], None, None))
+    assert "nothing that was acknowledged is lost" not in text
+    assert "the commits were not counted" in text
     assert "counted" not in str(report([], [], None, None))
 
 
@@ -48,9 +48,9 @@ def test_failover_without_loss_keeps_both_and_tells_the_share_of_the_fault() -> 
     recording = Recording(scenes.frozen_primary())
     rows = {"pg-2": {"app-1": {a.sequence for a in recording.attempts if a.outcome == "acknowledged"}}}
     accounts = [account_for("app-1", recording.attempts, rows, "pg-2")]
-    found = report(recording.attempts, accounts, measure_outage(recording), find_fault(recording))
-    assert found.holds
-    assert "clients waited for 58 % of the fault (32.2 s)" in str(found)
+    result = report(recording.attempts, accounts, measure_outage(recording), find_fault(recording))
+    assert result.holds
+    assert "clients waited for 58 % of the fault (32.2 s)" in str(result)
 
 
 def one(sequence: int, outcome: AttemptOutcome, at: float = 0.0) -> Attempt:

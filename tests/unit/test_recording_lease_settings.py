@@ -1,4 +1,4 @@
-"""What a batch's parameters may be, and that Patroni's own rule holds for each."""
+"""The valid parameters of a batch run, all of which satisfy Patroni's rule for its lease settings."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_the_way_of_the_ordinary_client_can_be_cut() -> None:
 
 
 class ScriptedLab:
-    """A cluster whose leader takes a new lease some looks after its length was changed."""
+    """A cluster whose leader takes a new lease a few polls after the ttl was changed."""
 
     def __init__(self, config: dict[str, int], looks: int = 3) -> None:
         self.patroni = self.etcd = self

@@ -1,4 +1,4 @@
-"""What chapters ask of a recording: a fault made by hand, and when clients write again."""
+"""Recording features that chapters use: faults injected by hand, and the time at which clients write again."""
 
 from __future__ import annotations
 
@@ -72,44 +72,46 @@ def test_what_a_hand_froze_has_the_catalogues_name(nodes: tuple[str, ...], kind:
 
 
 def test_nodes_that_freeze_one_after_the_other_are_one_incident_that_ends_with_the_last_thaw() -> None:
-    one = session(*frozen("e1"))
-    first = one.marks.by_hand()
-    cast(Scripted, one).records += [*frozen("e2", "e3", at=10.5)[2:], NodeChange(Z + 20, "e1", "running")]
-    second = one.marks.by_hand()
+    scripted_session = session(*frozen("e1"))
+    first = scripted_session.marks.by_hand()
+    cast(Scripted, scripted_session).records += [*frozen("e2", "e3", at=10.5)[2:], NodeChange(Z + 20, "e1", "running")]
+    second = scripted_session.marks.by_hand()
     assert first is not None
     assert second is not None
     assert (first.id, second.what) == (second.id, "dcs-lost")
-    assert [mark.until for mark in one.recording.marks] == [None]
-    cast(Scripted, one).records += [NodeChange(Z + at, node, "running") for at, node in ((21, "e2"), (22, "e3"))]
-    one.marks.by_hand()
-    assert [mark.until for mark in one.recording.marks] == [Z + 22]
+    assert [mark.until for mark in scripted_session.recording.marks] == [None]
+    cast(Scripted, scripted_session).records += [
+        NodeChange(Z + at, node, "running") for at, node in ((21, "e2"), (22, "e3"))
+    ]
+    scripted_session.marks.by_hand()
+    assert [mark.until for mark in scripted_session.recording.marks] == [Z + 22]
 
 
 def test_later_freeze_is_an_incident_of_its_own() -> None:
-    one = session(*frozen("e1"), NodeChange(Z + 20, "e1", "running"))
-    first = one.marks.by_hand()
-    cast(Scripted, one).records += frozen("pg-1", at=60.0)
-    second = one.marks.by_hand()
+    scripted_session = session(*frozen("e1"), NodeChange(Z + 20, "e1", "running"))
+    first = scripted_session.marks.by_hand()
+    cast(Scripted, scripted_session).records += frozen("pg-1", at=60.0)
+    second = scripted_session.marks.by_hand()
     assert first is not None
     assert second is not None
     assert (second.what, second.nodes, second.at) == ("primary-frozen", ("pg-1",), Z + 60)
-    assert [mark.until for mark in one.recording.marks] == [Z + 20, None]
+    assert [mark.until for mark in scripted_session.recording.marks] == [Z + 20, None]
 
 
 def test_same_node_frozen_again_is_an_incident_of_its_own() -> None:
     again = [NodeChange(Z + 20, "pg-2", "running"), NodeChange(Z + 60, "pg-2", "frozen")]
-    one = session(*frozen("pg-2"), *again, NodeChange(Z + 70, "pg-2", "running"))
-    mark = one.marks.by_hand()
+    scripted_session = session(*frozen("pg-2"), *again, NodeChange(Z + 70, "pg-2", "running"))
+    mark = scripted_session.marks.by_hand()
     assert mark is not None
-    assert [(each.at, each.until) for each in one.recording.marks] == [(Z + 60, Z + 70)]
+    assert [(record.at, record.until) for record in scripted_session.recording.marks] == [(Z + 60, Z + 70)]
 
 
 def test_freeze_by_the_panel_is_not_a_hands() -> None:
     engine = Mark(Z + 9.5, "primary-frozen-1a2b3c", "primary-frozen", ("pg-1",))
-    one = session(engine, *frozen("pg-1"))
-    assert one.marks.by_hand() is None
-    cast(Scripted, one).records += frozen("e2", at=12.0)
-    mark = one.marks.by_hand()
+    scripted_session = session(engine, *frozen("pg-1"))
+    assert scripted_session.marks.by_hand() is None
+    cast(Scripted, scripted_session).records += frozen("e2", at=12.0)
+    mark = scripted_session.marks.by_hand()
     assert mark is not None
     assert (mark.what, mark.nodes) == ("etcd-node-lost", ("e2",))
 
@@ -124,9 +126,9 @@ def test_a_new_leader_counts_once_the_client_that_waited_there_has_written() -> 
         ClientInfo(Z, "at-pg-2", "pg-2", 20.0),
         Attempt(Z + 36, Z + 36, "at-pg-2", 1, 1, "refused", "pg-2"),
     ]
-    one = cast(Session, Scripted([*scenes.two_leaders(), *waiting]))
+    scripted_session = cast(Session, Scripted([*scenes.two_leaders(), *waiting]))
     with pytest.raises(WaitTimeoutError):
-        experiment.wait_for_writes(one, timeout=0)
-    cast(Scripted, one).records.append(Attempt(Z + 37, Z + 37, "at-pg-2", 1, 2, "acknowledged", "pg-2", 4))
-    outage = experiment.wait_for_writes(one, timeout=0)
+        experiment.wait_for_writes(scripted_session, timeout=0)
+    cast(Scripted, scripted_session).records.append(Attempt(Z + 37, Z + 37, "at-pg-2", 1, 2, "acknowledged", "pg-2", 4))
+    outage = experiment.wait_for_writes(scripted_session, timeout=0)
     assert outage is not None and outage.new_leader == "pg-2"

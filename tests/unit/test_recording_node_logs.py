@@ -1,4 +1,4 @@
-"""The nodes' own history, read from what a script printed."""
+"""Parsing the nodes' log events from a script's output."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The outage: where its seconds went, from stamps that are not the sampler's."""
+"""The breakdown of an outage into phases, from timestamps that don't come from the sampler."""
 
 from __future__ import annotations
 
@@ -172,7 +172,7 @@ def test_incident_written_down_before_it_is_done_counts_from_the_deed() -> None:
     assert (outage.fault_at, outage.fault_source) == (Z + 20, "lxc")
 
 
-def test_clean_shutdown_counts_from_the_act_not_from_the_containers_end() -> None:
+def test_clean_shutdown_counts_from_the_injection_not_from_the_containers_end() -> None:
     """The key is released at once; the container stops seconds later, when clients write again."""
     recording = scene(
         Mark(Z + 5.4, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5), NodeChange(Z, "pg-1", "running"),
@@ -189,7 +189,7 @@ def test_clean_shutdown_counts_from_the_act_not_from_the_containers_end() -> Non
     assert "noticed nothing" not in outage.sentence()
 
 
-def test_key_released_before_the_act_was_reported_done_belongs_to_it() -> None:
+def test_key_released_before_the_injection_was_reported_done_belongs_to_it() -> None:
     recording = scene(
         Mark(Z + 9, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5), *steady(0, 5.5, "pg-1", 3),
         KeyEvent(Z + 6.5, "absent", None, 5), KeyEvent(Z + 6.6, "held", "pg-2", 6),
@@ -201,8 +201,8 @@ def test_key_released_before_the_act_was_reported_done_belongs_to_it() -> None:
     assert outage.client_seconds == pytest.approx(2.5, abs=0.1)
 
 
-def test_power_cut_counts_from_the_link_not_from_the_containers_end() -> None:
-    """The link goes first, then the node: the client's last commit tells better than the end of the act."""
+def test_power_failure_counts_from_the_link_not_from_the_containers_end() -> None:
+    """The link goes down before the node. The client's last commit is more exact than the end of the injection."""
     recording = scene(
         Mark(Z + 6, "m", "primary-power-cut", ("pg-1",), ordered_at=Z + 4.9), NodeChange(Z, "pg-1", "running"),
         *steady(0, 5, "pg-1", 3), NodeChange(Z + 5.9, "pg-1", "stopped"),

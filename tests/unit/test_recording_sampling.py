@@ -1,4 +1,4 @@
-"""What a sample says, and what it does not claim to know."""
+"""The contents of samples, including the values that they leave unknown."""
 
 from __future__ import annotations
 
@@ -45,20 +45,20 @@ def test_node_runs_while_some_of_its_groups_end(tmp_path: Path, monkeypatch: pyt
 
 
 def test_leader_is_not_in_recovery_and_has_a_position() -> None:
-    seen = sample(LEADER)
-    assert (seen.role, seen.in_recovery, seen.location, seen.lag_bytes) == ("leader", False, 5000, None)
+    member = sample(LEADER)
+    assert (member.role, member.in_recovery, member.location, member.lag_bytes) == ("leader", False, 5000, None)
 
 
 def test_replica_tells_pause_and_pending_restart() -> None:
-    seen = sample(REPLICA)
-    assert (seen.role, seen.in_recovery, seen.replay_paused) == ("replica", True, True)
-    assert (seen.cluster_paused, seen.pending_restart) == (True, True)
+    member = sample(REPLICA)
+    assert (member.role, member.in_recovery, member.replay_paused) == ("replica", True, True)
+    assert (member.cluster_paused, member.pending_restart) == (True, True)
 
 
 def test_stopped_postgresql_has_no_role_whatever_patroni_remembers() -> None:
-    seen = sample({"state": "stopped", "role": "replica"})
-    assert seen.answered
-    assert (seen.role, seen.timeline, seen.in_recovery) == (None, None, None)
+    member = sample({"state": "stopped", "role": "replica"})
+    assert member.answered
+    assert (member.role, member.timeline, member.in_recovery) == (None, None, None)
 
 
 def test_older_word_for_the_leader_is_understood() -> None:
@@ -86,13 +86,13 @@ def test_replica_ahead_of_the_leaders_last_known_position_is_not_behind() -> Non
 
 
 def test_etcd_node_without_a_leader_says_so() -> None:
-    seen = read_etcd_status({"header": {"member_id": "7", "revision": "9"}}, "e1", 1.0)
-    assert (seen.answered, seen.has_leader, seen.is_leader) == (True, False, False)
+    status = read_etcd_status({"header": {"member_id": "7", "revision": "9"}}, "e1", 1.0)
+    assert (status.answered, status.has_leader, status.is_leader) == (True, False, False)
 
 
 def test_etcd_leader_knows_itself() -> None:
-    seen = read_etcd_status({"header": {"member_id": "7"}, "leader": "7"}, "e1", 1.0)
-    assert (seen.has_leader, seen.is_leader, seen.revision) == (True, True, None)
+    status = read_etcd_status({"header": {"member_id": "7"}, "leader": "7"}, "e1", 1.0)
+    assert (status.has_leader, status.is_leader, status.revision) == (True, True, None)
 
 
 def test_two_frozen_nodes_of_three_leave_no_majority() -> None:
@@ -124,7 +124,7 @@ def test_one_look_in_vain_is_not_silence() -> None:
 
 
 class ScriptedContainers:
-    """A cgroup directory a node, as the kernel has it; counts how often a node is looked for."""
+    """One cgroup directory per node, as in the kernel. Counts the lookups of a node."""
 
     def __init__(self, root: Path) -> None:
         self.root, self.looked = root, 0
@@ -148,10 +148,10 @@ class ScriptedContainers:
 def test_states_are_read_from_files_that_are_found_once(tmp_path: Path) -> None:
     containers = ScriptedContainers(tmp_path)
     containers.make("pg-1", "THAWED\n")
-    read = StatesReader(containers, ["pg-1"])
-    assert read() == {"pg-1": "running"}
+    reader = StatesReader(containers, ["pg-1"])
+    assert reader() == {"pg-1": "running"}
     containers.make("pg-1", "FROZEN\n")
-    assert [read() for _ in range(50)][-1] == {"pg-1": "frozen"}
+    assert [reader() for _ in range(50)][-1] == {"pg-1": "frozen"}
     assert containers.looked == 1
 
 
@@ -159,17 +159,17 @@ def test_killed_node_whose_cgroup_is_left_behind_is_stopped(tmp_path: Path) -> N
     now = [0.0]
     containers = ScriptedContainers(tmp_path)
     containers.make("pg-1", "THAWED\n")
-    read = StatesReader(containers, ["pg-1"], clock=lambda: now[0])
-    assert read() == {"pg-1": "running"}
+    reader = StatesReader(containers, ["pg-1"], clock=lambda: now[0])
+    assert reader() == {"pg-1": "running"}
     containers.make("pg-1", "THAWED\n", processes="")
-    assert read() == {"pg-1": "stopped"}
+    assert reader() == {"pg-1": "stopped"}
     containers.make("pg-1", "THAWED\n")
     now[0] = 1.0
-    assert read() == {"pg-1": "running"}
+    assert reader() == {"pg-1": "running"}
 
 
 def test_stopped_node_is_not_looked_for_each_time(tmp_path: Path) -> None:
     containers = ScriptedContainers(tmp_path)
-    read = StatesReader(containers, ["pg-1"], clock=lambda: 5.0)
-    assert {tuple(read().items()) for _ in range(20)} == {(("pg-1", "stopped"),)}
+    reader = StatesReader(containers, ["pg-1"], clock=lambda: 5.0)
+    assert {tuple(reader().items()) for _ in range(20)} == {(("pg-1", "stopped"),)}
     assert containers.looked == 1

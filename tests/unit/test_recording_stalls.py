@@ -1,4 +1,4 @@
-"""What a recording makes of the time in which its own processes did not run."""
+"""Stalls: how a recording treats periods in which its own processes did not run."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_of_a_suspended_recording_only_the_bounds_of_the_wait_are_known() -> Non
     assert "clients waited at least 3.6 s, at most 93.6 s" in headline(recording, outage, ())
 
 
-def test_answer_that_was_read_after_the_standstill_may_have_come_before_it() -> None:
+def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
     """The frozen leader had acknowledged the last commit; the client read that 90 s later."""
     unread = Attempt(Z + 8.95, Z + 99.01, CLIENT, 999, 1, "acknowledged", "pg-1", 3)
     recording = recorded(
@@ -107,17 +107,19 @@ def test_answer_that_was_read_after_the_standstill_may_have_come_before_it() -> 
     assert max(milliseconds for trace in arrays[4:7] for milliseconds in trace["y"]) < 10
 
 
-def test_client_that_still_waits_after_its_standstill_says_who_leads() -> None:
+def test_client_that_still_waits_after_its_stall_says_who_leads() -> None:
     recording = recorded(
         *commits("pg-1", 0, 9), *failover(99.02, 99.03), *refusals(100, 103),
         *ran(CLIENT, (0, 9), (99, 102)), *ran(SAMPLER, (0, 9), (99, 102)),
     )  # fmt: skip
-    said = measured(recording).sentence()
-    assert said.startswith("pg-2 took over from pg-1. The client has been waiting for at least 3.1 s, at most 93.1 s.")
-    assert "Nobody" not in said
+    sentence = measured(recording).sentence()
+    assert sentence.startswith(
+        "pg-2 took over from pg-1. The client has been waiting for at least 3.1 s, at most 93.1 s."
+    )
+    assert "Nobody" not in sentence
 
 
-def test_standstill_without_a_pause_around_it_is_no_outage_and_not_undisturbed_either() -> None:
+def test_stall_without_a_pause_around_it_is_no_outage_and_not_undisturbed_either() -> None:
     recording = recorded(*commits("pg-1", 0, 20), *commits("pg-1", 50, 60), *ran(CLIENT, (0, 20), (50, 60)))
     outage = measured(recording)
     assert not outage.interrupted and not outage.undisturbed
@@ -133,7 +135,7 @@ def test_client_that_a_busy_machine_delays_for_a_second_makes_no_outage() -> Non
 
 
 @pytest.mark.parametrize(("stood", "waited"), [(10.0, None), (1.0, 30.0)])
-def test_standstill_in_an_outage_makes_bounds_unless_it_is_short(stood: float, waited: float | None) -> None:
+def test_stall_in_an_outage_makes_bounds_unless_it_is_short(stood: float, waited: float | None) -> None:
     recording = recorded(
         *commits("pg-1", 0, 10), *refusals(11, 40), *commits("pg-2", 40, 50), *failover(38, 39),
         *ran(CLIENT, (0, 20), (20 + stood, 50)), *ran(SAMPLER, (0, 50)),
@@ -145,7 +147,7 @@ def test_standstill_in_an_outage_makes_bounds_unless_it_is_short(stood: float, w
 
 
 def test_sampler_that_stood_still_does_not_change_what_the_client_measured() -> None:
-    """The client's outage is exact. When the key changed is not known: the sampler saw it after its standstill."""
+    """The client's outage is exact. The time of the key change is unknown: the sampler saw it after its stall."""
     recording = recorded(
         *commits("pg-1", 0, 10), *refusals(11, 40), *commits("pg-2", 40, 70), *failover(60.1, 60.1),
         NodeChange(Z + 60.01, "pg-1", "frozen"), NodeEvent(Z + 39, "pg-2", "promoted", 4, "history file"),
@@ -182,7 +184,7 @@ def test_recording_of_an_earlier_version_is_measured_as_before() -> None:
 
 
 def test_challenge_does_not_cost_the_time_in_which_the_laptop_slept() -> None:
-    attempts = [one for one in [*commits("pg-1", 0, 10), *commits("pg-1", 70, 80)] if isinstance(one, Attempt)]
+    attempts = [record for record in [*commits("pg-1", 0, 10), *commits("pg-1", 70, 80)] if isinstance(record, Attempt)]
     assert sum(pauses(attempts, Z + 80).values()) == pytest.approx(60, abs=0.2)
     assert sum(pauses(attempts, Z + 80, [Stall(Z + 10, Z + 70)]).values()) == 0
 
@@ -218,9 +220,9 @@ def test_chart_is_empty_where_nobody_watched() -> None:
     assert None in [value for _, value in digest.lag["pg-1"].points()]
 
 
-def test_chart_makes_no_outage_of_the_standstill_and_no_time_of_what_was_seen_late() -> None:
+def test_chart_makes_no_outage_of_the_stall_and_no_time_of_what_was_seen_late() -> None:
     digest = drawn()
-    texts = [each["text"] for each in band_annotations(digest, Window(0, 110))]
+    texts = [annotation["text"] for annotation in band_annotations(digest, Window(0, 110))]
     assert texts == ["<b>3.5 s</b> without a commit"]
     above = [label.text for label in labels(digest)]
     assert "nothing recorded for 90.0 s" in above
@@ -252,39 +254,39 @@ class Clocks:
 
 
 def stalls_of(told: Sequence[Awake], until: float) -> list[Stall]:
-    found = Stalls()
+    stalls = Stalls()
     for record in told:
-        found.add(record)
-    return found.of(CLIENT, until)
+        stalls.add(record)
+    return stalls.of(CLIENT, until)
 
 
 @pytest.mark.parametrize(("passes", "slept"), [(20.0, 0.0), (0.05, 20.0)])
-def test_standstill_is_found_whether_the_clock_went_on_or_slept_too(passes: float, slept: float) -> None:
-    clocks, told = Clocks(), list[Awake]()
-    heart = clocks.heart(told)
+def test_stall_is_found_whether_the_clock_went_on_or_slept_too(passes: float, slept: float) -> None:
+    clocks, awake_records = Clocks(), list[Awake]()
+    heart = clocks.heart(awake_records)
     clocks.beat(heart, 5)
     clocks.now, clocks.slept = clocks.now + passes, clocks.slept + slept
     clocks.beat(heart, 5)
-    (stood,) = stalls_of(told, clocks.now)
+    (stood,) = stalls_of(awake_records, clocks.now)
     assert stood.seconds == pytest.approx(20, abs=0.2)
     assert stood.begin == pytest.approx(Z + 5)
-    assert len(told) < 15
+    assert len(awake_records) < 15
 
 
 def test_process_that_does_not_come_back_stands_still_from_its_last_word() -> None:
-    clocks, told = Clocks(), list[Awake]()
-    clocks.beat(clocks.heart(told), 5)
-    assert stalls_of(told, clocks.now + 1) == []
-    assert stalls_of(told, clocks.now + 60)[0].end == clocks.now + 60
+    clocks, awake_records = Clocks(), list[Awake]()
+    clocks.beat(clocks.heart(awake_records), 5)
+    assert stalls_of(awake_records, clocks.now + 1) == []
+    assert stalls_of(awake_records, clocks.now + 60)[0].end == clocks.now + 60
 
 
 def test_events_after_a_sleep_are_where_the_monotonic_clock_has_them() -> None:
-    found = Stalls()
-    found.add(Awake(Z + 10, Z, SAMPLER))
-    found.add(Awake(Z + 20, Z + 10.1, SAMPLER, slept_seconds=90))
-    assert [found.without_sleep(Z + at) for at in (5, 103, 50)] == pytest.approx([Z + 5, Z + 13, Z + 10.1])
+    stalls = Stalls()
+    stalls.add(Awake(Z + 10, Z, SAMPLER))
+    stalls.add(Awake(Z + 20, Z + 10.1, SAMPLER, slept_seconds=90))
+    assert [stalls.without_sleep(Z + at) for at in (5, 103, 50)] == pytest.approx([Z + 5, Z + 13, Z + 10.1])
 
 
-def test_parts_outside_a_standstill() -> None:
+def test_parts_outside_a_stall() -> None:
     assert list(parts_outside([Stall(3, 5), Stall(8, 12)], 2, 10)) == [(2, 3), (5, 8)]
     assert list(parts_outside([], 2, 10)) == [(2, 10)]

@@ -92,12 +92,12 @@ class ScriptedEtcd:
 
 @asynccontextmanager
 async def watching(*nodes: ScriptedEtcd) -> AsyncIterator[tuple[list[KeyEvent], KeyWatch]]:
-    told: list[KeyEvent] = []
+    events: list[KeyEvent] = []
     services = {f"e{number}": Service(Endpoint(await node.start())) for number, node in enumerate(nodes, 1)}
-    watch = KeyWatch(services, "17-main", told.append)
+    watch = KeyWatch(services, "17-main", events.append)
     task = asyncio.create_task(watch.run())
     try:
-        yield told, watch
+        yield events, watch
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
@@ -116,17 +116,17 @@ async def until(condition: Callable[[], object]) -> None:
 def test_change_heard_from_three_nodes_is_told_once() -> None:
     async def scene() -> None:
         nodes = [ScriptedEtcd("pg-1", 10) for _ in range(3)]
-        async with watching(*nodes) as (told, watch):
+        async with watching(*nodes) as (events, watch):
             await until(lambda: len(watch.live) == 3)
             for node in nodes:
                 node.say(delete(11))
                 node.say(put("pg-2", 12))
-            await until(lambda: len(told) >= 3)
+            await until(lambda: len(events) >= 3)
             await asyncio.sleep(0.1)
-            assert [(event.state, event.holder) for event in told] == [
+            assert [(event.state, event.holder) for event in events] == [
                 ("held", "pg-1"), ("absent", None), ("held", "pg-2")
             ]  # fmt: skip
-            assert [event.exact for event in told] == [False, True, True]
+            assert [event.exact for event in events] == [False, True, True]
 
     asyncio.run(scene())
 
@@ -134,11 +134,11 @@ def test_change_heard_from_three_nodes_is_told_once() -> None:
 def test_watch_goes_on_while_a_node_is_deaf() -> None:
     async def scene() -> None:
         deaf, well = ScriptedEtcd(None, 10, deaf=True), ScriptedEtcd("pg-1", 10)
-        async with watching(deaf, well) as (told, watch):
+        async with watching(deaf, well) as (events, watch):
             await until(lambda: "e2" in watch.live)
             well.say(delete(11))
-            await until(lambda: len(told) == 2)
-            assert told[1].via == "e2"
+            await until(lambda: len(events) == 2)
+            assert events[1].via == "e2"
 
     asyncio.run(scene())
 
@@ -146,15 +146,15 @@ def test_watch_goes_on_while_a_node_is_deaf() -> None:
 def test_broken_stream_is_opened_again_from_the_next_revision() -> None:
     async def scene() -> None:
         node = ScriptedEtcd("pg-1", 10)
-        async with watching(node) as (told, watch):
+        async with watching(node) as (events, watch):
             await until(lambda: watch.live)
             node.revision = 11
             node.hang_up()
             await until(lambda: len([a for a in node.asked if "create_request" in a]) >= 2 and node.streams)
             assert node.asked[-1]["create_request"]["start_revision"] == "11"  # type: ignore[index]
             node.say(delete(11))
-            await until(lambda: len(told) == 2)
-            assert told[1].exact is False, "it had happened before the stream was open"
+            await until(lambda: len(events) == 2)
+            assert events[1].exact is False, "it had happened before the stream was open"
 
     asyncio.run(scene())
 
@@ -162,11 +162,11 @@ def test_broken_stream_is_opened_again_from_the_next_revision() -> None:
 def test_same_holder_again_is_no_change() -> None:
     async def scene() -> None:
         node = ScriptedEtcd("pg-1", 10)
-        async with watching(node) as (told, watch):
+        async with watching(node) as (events, watch):
             await until(lambda: watch.live)
             node.say(put("pg-1", 11))
             node.say(delete(12))
-            await until(lambda: len(told) >= 2)
-            assert [event.state for event in told] == ["held", "absent"]
+            await until(lambda: len(events) >= 2)
+            assert [event.state for event in events] == ["held", "absent"]
 
     asyncio.run(scene())

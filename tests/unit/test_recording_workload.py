@@ -1,4 +1,4 @@
-"""The client: what it believes, at which pace, and that it never outlives who started it."""
+"""The workload client: the outcomes that it records, its pace, and that it never outlives its parent process."""
 
 from __future__ import annotations
 
@@ -66,12 +66,12 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 def test_pace_is_steady_whatever_a_commit_takes(clock: Clock) -> None:
     pace = Pace(100.0)
-    begun: list[float] = []
+    start_times: list[float] = []
     for turn in range(30):
         clock.now += pace.wait_seconds()
-        begun.append(clock.now)
+        start_times.append(clock.now)
         clock.now += (turn % 3) * 0.004
-    assert [later - earlier for earlier, later in pairwise(begun)] == pytest.approx([0.01] * 29)
+    assert [later - earlier for earlier, later in pairwise(start_times)] == pytest.approx([0.01] * 29)
 
 
 def test_client_that_was_held_up_does_not_burst(clock: Clock) -> None:
@@ -110,10 +110,12 @@ def attempts(log: Path) -> list[Attempt]:
 
 def test_refused_number_is_tried_again_under_the_same_number(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     _, log = client
-    seen = wait_until(lambda: attempts(log) if len(attempts(log)) >= 3 else None, what="three attempts", timeout=20)
-    assert {attempt.outcome for attempt in seen} == {"refused"}
-    assert {attempt.sequence for attempt in seen} == {1}
-    assert [attempt.attempt for attempt in seen[:3]] == [1, 2, 3]
+    logged_attempts = wait_until(
+        lambda: attempts(log) if len(attempts(log)) >= 3 else None, what="three attempts", timeout=20
+    )
+    assert {attempt.outcome for attempt in logged_attempts} == {"refused"}
+    assert {attempt.sequence for attempt in logged_attempts} == {1}
+    assert [attempt.attempt for attempt in logged_attempts[:3]] == [1, 2, 3]
 
 
 def test_client_ends_when_its_standard_input_closes(client: tuple[subprocess.Popen[bytes], Path]) -> None:
@@ -130,24 +132,24 @@ def test_client_that_was_suspended_tells_when_it_did_not_run(client: tuple[subpr
     with log.open("a", encoding="utf-8") as file:
         file.write(to_json(scenes.header()) + "\n")
     process.send_signal(signal.SIGSTOP)
-    stopped = time.monotonic()
-    wait_until(lambda: time.monotonic() > stopped + 1.5, what="a while", timeout=5)
+    stopped_at = time.monotonic()
+    wait_until(lambda: time.monotonic() > stopped_at + 1.5, what="a while", timeout=5)
     process.send_signal(signal.SIGCONT)
 
     def is_told() -> bool:
-        stood = Recording.load(log).stalls.of("app-1", until=stopped)
-        return any(each.begin < stopped + 0.5 and stopped + 1.5 <= each.end for each in stood)
+        stalls = Recording.load(log).stalls.of("app-1", until=stopped_at)
+        return any(stall.begin < stopped_at + 0.5 and stopped_at + 1.5 <= stall.end for stall in stalls)
 
     wait_until(is_told, what="the standstill", timeout=20)
 
 
 @pytest.mark.parametrize("answered", [True, False])
 def test_answer_that_came_while_the_client_was_suspended_is_read(answered: bool) -> None:
-    """After the standstill the time-out is over, and the answer has been waiting."""
-    ours, servers = socket.socketpair()
-    with ours, servers:
+    """After the stall the timeout has expired, but the answer has already arrived."""
+    client_socket, servers = socket.socketpair()
+    with client_socket, servers:
         writer = Writer(ClientSettings("app-1", NOBODY, {}), lambda _: None, threading.Event())
-        link = cast(PGconn, SimpleNamespace(socket=ours.fileno()))
+        link = cast(PGconn, SimpleNamespace(socket=client_socket.fileno()))
         if answered:
             servers.send(b"Z")
         with nullcontext() if answered else pytest.raises(NoReplyError):

@@ -1,4 +1,4 @@
-"""What the leader's WAL says about a replica, with lines that pg_waldump printed on a lab."""
+"""Detecting a replica's divergence in the leader's WAL, with real pg_waldump output."""
 
 from __future__ import annotations
 
@@ -33,15 +33,15 @@ OVERWRITTEN = (
 
 
 class Leader:
-    """Its answers to the two questions about a replica: what is at its last checkpoint, and where its replay ended."""
+    """A leader that answers two queries: its WAL record at a replica's last checkpoint, and at the end of replay."""
 
     def __init__(self, *records: str) -> None:
         self.records, self.scripts = records, list[str]()
 
     def try_run(self, names: Sequence[str], command: str, *, timeout: float) -> list[CommandResult]:
         self.scripts.append(command)
-        printed = "".join(f"=====wal\n{record}" for record in self.records)
-        return [CommandResult(name, command, 0, printed, "", 0.1) for name in names]
+        output = "".join(f"=====wal\n{record}" for record in self.records)
+        return [CommandResult(name, command, 0, output, "", 0.1) for name in names]
 
 
 def has_strayed(leader: Leader, replayed: int = 0x545ED18) -> bool:

@@ -1,4 +1,4 @@
-"""A shift without a lab: what is drawn, who pays, and what it earns."""
+"""A shift without a lab: the random draw of faults, the attribution of harm, and the score."""
 
 from __future__ import annotations
 
@@ -81,17 +81,17 @@ def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], point
 
 
 @pytest.mark.parametrize("chapter", CASE_STUDIES)
-def test_no_seed_spares_a_commission_its_deciding_trials(chapter: str) -> None:
-    commission = CASE_STUDIES[chapter]
-    draws = {frozenset(commission.draw(seed)) for seed in range(20)}
-    assert len(draws) > 1 and all(len(trials) == 3 and trials >= set(commission.always) for trials in draws)
+def test_no_seed_spares_a_case_study_its_deciding_trials(chapter: str) -> None:
+    case_study = CASE_STUDIES[chapter]
+    draws = {frozenset(case_study.draw(seed)) for seed in range(20)}
+    assert len(draws) > 1 and all(len(trials) == 3 and trials >= set(case_study.always) for trials in draws)
     assert {trial.incident for trials in draws for trial in trials} <= set(CATALOGUE)
 
 
 @pytest.mark.usefixtures("state")
 def test_whoever_comes_back_after_the_end_gets_the_report_before_a_new_shift() -> None:
-    paths, said = LabPaths("test-x"), list[str]()
+    paths, messages = LabPaths("test-x"), list[str]()
     state_files.write(state.path_of(paths), state.Logbook(1, 45, ("07",), False, "", "mine", 6, is_over=True))
     assert commands.has_news(paths)
-    commands.listen(paths, said.append)
-    assert "Points: 0 of 60" in said[-1] and not commands.has_news(paths)
+    commands.listen(paths, messages.append)
+    assert "Points: 0 of 60" in messages[-1] and not commands.has_news(paths)

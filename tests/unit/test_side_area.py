@@ -1,4 +1,4 @@
-"""The panel's place: what JupyterLab is told."""
+"""The widget state that tells JupyterLab where to place the panel."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from labhelpers.jupyter.widgets.side_area import EdgeSidecar
 
 def test_the_panel_asks_for_a_neighbour_that_is_nowhere() -> None:
     panel = EdgeSidecar(title="Incidents")
-    told = panel.get_state()
-    assert told["anchor"] == "split-right"
-    assert told["ref"] == f"IPY_MODEL_{panel.ref.model_id}"
+    widget_state = panel.get_state()
+    assert widget_state["anchor"] == "split-right"
+    assert widget_state["ref"] == f"IPY_MODEL_{panel.ref.model_id}"
     assert panel.ref.get_state()["_widget_id"] == "nobody"
     panel.close()

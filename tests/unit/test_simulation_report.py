@@ -1,4 +1,4 @@
-"""``workshop simulate``: one's own cluster, without a lab, root or Linux, and without a word of its secrets."""
+"""``workshop simulate`` on a user's own cluster: it needs no lab, root or Linux, and prints no secret."""
 
 from __future__ import annotations
 
@@ -89,14 +89,14 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
         written(tmp_path, f"{{name: {name}, tags: {{nofailover: {tag}}}}}", f"{name}.yml")
         for name, tag in (("ada", "true"), ("bob", "false"), ("eve", "false"), ("kim", "false"))
     ]
-    one = describe(files, Wishes())
-    assert (list(one.cluster.members), one.leader) == (["ada", "bob", "eve", "kim"], "bob")
-    assert one.cluster.members["ada"]["tags"] == {"nofailover": True}
+    description = describe(files, Wishes())
+    assert (list(description.cluster.members), description.leader) == (["ada", "bob", "eve", "kim"], "bob")
+    assert description.cluster.members["ada"]["tags"] == {"nofailover": True}
 
 
 def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
     sites = {"paris": ("pg-1", "e1"), "lyon": ("pg-2", "e2"), "tours": ("e3",)}
-    names = [trouble.name for trouble in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
+    names = [scenario.name for scenario in scenarios_for(described(tmp_path, "ttl: 30", sites=sites, members=5))]
     assert {"paris-lost", "paris-cut-from-lyon", "tours-isolated"} <= set(names) and len(names) == len(set(names))
     with pytest.raises(UnknownNodeError, match="pg-9"):
         described(tmp_path, "ttl: 30", sites={"paris": ("pg-9",)})
@@ -110,12 +110,12 @@ def test_other_settings_go_with_the_same_nodes(tmp_path: Path) -> None:
 
 def test_settings_that_patroni_changes_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATRONI_CONFIGURATION", "{ttl: 99}")
-    found = effective_settings(described(tmp_path, MEMBER)).corrections
-    assert found == (Correction("loop_wait", "10", "1"), Correction("max_connections", "300", "100"))
+    corrections = effective_settings(described(tmp_path, MEMBER)).corrections
+    assert corrections == (Correction("loop_wait", "10", "1"), Correction("max_connections", "300", "100"))
     assert os.environ["PATRONI_CONFIGURATION"] == "{ttl: 99}"
     text = "{synchronous_mode: qorum, ttl: '30', failsafe_mode: yes, member_slots_ttl: 10min}"
-    typed = effective_settings(described(tmp_path, text))
-    assert typed.corrections == (Correction("synchronous_mode", "qorum", "off"),) and not typed.synchronous
+    settings = effective_settings(described(tmp_path, text))
+    assert settings.corrections == (Correction("synchronous_mode", "qorum", "off"),) and not settings.synchronous
 
 
 def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) -> None:
@@ -128,30 +128,32 @@ def test_settings_that_patroni_refuses_are_refused_in_its_words(tmp_path: Path) 
     [f"password: *{SECRET}", f"password: !{SECRET}", f"password: a: {SECRET}", f"password: '{SECRET}", f"- {SECRET}"],
 )
 def test_a_damaged_file_is_refused_without_quoting_it(tmp_path: Path, line: str) -> None:
-    with pytest.raises(UsageError, match=r"patroni\.yml") as refused:
+    with pytest.raises(UsageError, match=r"patroni\.yml") as error_info:
         described(tmp_path, f"scope: shop\n{line}\n")
-    assert SECRET not in str(refused.value)
+    assert SECRET not in str(error_info.value)
 
 
 @pytest.mark.slow
 def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file, page = written(tmp_path, MEMBER), tmp_path / "page.html"
-    exited, said = answer(capfd, file, *ONE_RUN, "--html", str(page))
-    assert (exited, SECRET in said) == (0, False) and "promoted self to leader" in said
-    drawn = page.read_text(encoding="utf-8")
+    exit_status, output = answer(capfd, file, *ONE_RUN, "--html", str(page))
+    assert (exit_status, SECRET in output) == (0, False) and "promoted self to leader" in output
+    markup = page.read_text(encoding="utf-8")
     assert (
-        SECRET not in drawn and "<svg" in drawn and "http" not in drawn.replace("http://www.w3.org", "").split("<h2")[0]
+        SECRET not in markup
+        and "<svg" in markup
+        and "http" not in markup.replace("http://www.w3.org", "").split("<h2")[0]
     )
-    exited, said = answer(capfd, file, *ONE_RUN, "--json")
-    document: Any = read_document(said, json_output.SimulateJson)
-    assert (exited, SECRET in said, document["not_simulated"]) == (0, False, ["callbacks"])
-    assert answer(capfd, file, *ONE_RUN, "--json") == (0, said), "the same call gives another answer"
+    exit_status, output = answer(capfd, file, *ONE_RUN, "--json")
+    document: Any = read_document(output, json_output.SimulateJson)
+    assert (exit_status, SECRET in output, document["not_simulated"]) == (0, False, ["callbacks"])
+    assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 
 
 def test_a_file_that_is_no_page_is_not_overwritten(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     file = written(tmp_path, MEMBER)
-    exited, said = answer(capfd, file, "--html", file)
-    assert exited == 2 and "stays as it is" in said and Path(file).read_text(encoding="utf-8") == MEMBER
+    exit_status, output = answer(capfd, file, "--html", file)
+    assert exit_status == 2 and "stays as it is" in output and Path(file).read_text(encoding="utf-8") == MEMBER
 
 
 class Member(BaseHTTPRequestHandler):
@@ -167,13 +169,13 @@ class Member(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         self.asked.append((self.command, self.path, self.headers.get("Authorization")))
-        written = json.dumps(self.answers[self.path]).encode()
+        body = json.dumps(self.answers[self.path]).encode()
         self.send_response(200)
         self.end_headers()
-        self.wfile.write(written)
+        self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Nobody reads it."""
+        """Suppress the request log."""
 
 
 @pytest.fixture
@@ -186,9 +188,13 @@ def living() -> Iterator[str]:
 
 
 def test_a_living_cluster_is_only_read(living: str) -> None:
-    one = describe([f"http://me:{SECRET}@{living}"], Wishes())
-    assert (list(one.cluster.members), one.leader, one.cluster.settings["ttl"]) == (["ada", "bob"], "bob", 40)
-    assert one.cluster.members["ada"] == {"tags": {"nosync": True}}
+    description = describe([f"http://me:{SECRET}@{living}"], Wishes())
+    assert (list(description.cluster.members), description.leader, description.cluster.settings["ttl"]) == (
+        ["ada", "bob"],
+        "bob",
+        40,
+    )
+    assert description.cluster.members["ada"] == {"tags": {"nosync": True}}
     assert Member.asked == [("GET", "/config", None), ("GET", "/cluster", None)]
 
 
@@ -210,7 +216,7 @@ for name in ("geteuid", "getuid", "getgroups", "fchown", "chown", "O_NOFOLLOW", 
 for name in ("SIGKILL", "SIGHUP", "SIGUSR1", "SIGALRM", "SIGSTOP", "SIGCONT"):
     delattr(signal, name)
 """
-"""What Windows lacks, and what a lab needs."""
+"""Modules that Windows lacks, and modules that only a lab needs."""
 
 
 @pytest.mark.slow

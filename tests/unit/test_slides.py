@@ -1,4 +1,4 @@
-"""The slides: what is on them, what the speaker reads, and what is said of chapters without any."""
+"""The slides: their contents, the speaker notes, and the message for chapters without slides."""
 
 from __future__ import annotations
 
@@ -125,14 +125,14 @@ def test_speaker_reads_the_prose_up_to_the_next_slide(decks: Decks) -> None:
 
 
 def test_question_comes_from_its_cell(decks: Decks) -> None:
-    asked = slides(decks, "fr")[1].select_one(".question")
-    assert text_of(asked) == "Quel nœud est\N{NON-BREAKING HYPHEN}il leader ? pg-2 <maintenant> personne"
+    question = slides(decks, "fr")[1].select_one(".question")
+    assert text_of(question) == "Quel nœud est\N{NON-BREAKING HYPHEN}il leader ? pg-2 <maintenant> personne"
 
 
 def test_chart_comes_from_the_executed_notebook(decks: Decks) -> None:
-    drawn = slides(decks, "en")[2].select_one(".chart svg")
-    assert drawn is not None
-    assert "pg-1" in str(drawn["aria-label"])
+    chart = slides(decks, "en")[2].select_one(".chart svg")
+    assert chart is not None
+    assert "pg-1" in str(chart["aria-label"])
 
 
 def test_deck_of_a_chapter_that_was_not_executed_lacks_its_charts_and_says_so(decks: Decks) -> None:
@@ -153,11 +153,11 @@ def test_chapters_without_slides_are_left_out(decks: Decks, course: Path, tmp_pa
 
 
 def test_command_says_what_is_left_out_and_what_lacks(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exit_info:
         main(["slides", "06", "99", "--from", str(tmp_path), "--output", str(tmp_path / "out")])
-    assert ended.value.code == 0
-    said = capsys.readouterr()
-    assert said.out == f"2 decks in {(tmp_path / 'out').as_uri()}\n"
-    assert "left out: 99." in said.err
-    assert "run 06 --language en" in said.err
+    assert exit_info.value.code == 0
+    output = capsys.readouterr()
+    assert output.out == f"2 decks in {(tmp_path / 'out').as_uri()}\n"
+    assert "left out: 99." in output.err
+    assert "run 06 --language en" in output.err
     assert (tmp_path / "out" / "fr" / "06_loss_of_the_dcs.html").is_file()

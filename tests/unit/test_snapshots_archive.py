@@ -27,7 +27,7 @@ from tests.unit.test_snapshots_records import SNAPSHOT
 
 BASE = 1048576
 ROOM = 1 << 30
-WANTED = {"layers": list(SNAPSHOT.layers), "nodes": list(SNAPSHOT.nodes), "base": BASE}
+EXPECTED = {"layers": list(SNAPSHOT.layers), "nodes": list(SNAPSHOT.nodes), "base": BASE}
 LAYER = "layers/11111111/e1"
 
 
@@ -45,8 +45,8 @@ def pack(path: Path, *entries: tarfile.TarInfo, first: str = "save.json", record
         head = tarfile.TarInfo(first)
         head.size = len(text)
         archive.addfile(head, io.BytesIO(text))
-        for each in entries:
-            archive.addfile(each)
+        for member in entries:
+            archive.addfile(member)
     return path
 
 
@@ -73,7 +73,7 @@ def unpack(file: Path, tmp_path: Path) -> None:
     part = tmp_path / "saves" / "part"
     part.mkdir(parents=True)
     subprocess.run(["tar", *ATTRIBUTES, "-xzpf", str(file), "-C", str(part)], check=True)
-    archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **WANTED})
+    archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **EXPECTED})
 
 
 def capability(revision: int, *root: int) -> dict[str, str]:
@@ -85,22 +85,22 @@ def capability(revision: int, *root: int) -> dict[str, str]:
 def test_root_writes_to_no_file_that_another_user_puts_in_the_way(
     state: Path, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    paths, shared = LabPaths("test"), tmp_path_factory.mktemp("shared")
+    paths, shared_directory = LabPaths("test"), tmp_path_factory.mktemp("shared")
     for node in SNAPSHOT.nodes:
         (paths.snapshots / "layers" / "11111111" / node).mkdir(parents=True)
-    victim = shared / "victim"
+    victim = shared_directory / "victim"
     victim.write_text("untouched")
 
     def as_root_beside_an_attacker(argv: list[str], **options: Any) -> Any:
         if argv[0] == "tar":
-            (shared / "mine.part").unlink()
-            (shared / "mine.part").symlink_to(victim)
+            (shared_directory / "mine.part").unlink()
+            (shared_directory / "mine.part").symlink_to(victim)
         return as_root(argv, **options)
 
     monkeypatch.setattr(archive, "as_root", as_root_beside_an_attacker)
     monkeypatch.setattr(archive, "locked", lambda *_: nullcontext())
     monkeypatch.setattr(archive, "call", lambda *_: {"11111111": 0})
-    archive.export(replace(SNAPSHOT, layers=("11111111",)), paths, shared / "mine")
+    archive.export(replace(SNAPSHOT, layers=("11111111",)), paths, shared_directory / "mine")
     assert victim.read_text() == "untouched"
 
 
@@ -155,14 +155,14 @@ def test_capability_of_the_nodes_own_root_is_taken(tmp_path: Path) -> None:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="owners are given by root")
 def test_link_to_a_file_of_this_machine_is_refused(tmp_path: Path) -> None:
-    """However it may have come there."""
+    """The file is refused however it got there."""
     (tmp_path / "shadow").touch()
     os.chown(tmp_path / "shadow", BASE, BASE)
     (tmp_path / "saves/part" / LAYER).mkdir(parents=True)
     os.chown(tmp_path / "saves/part" / LAYER, BASE, BASE)
     os.link(tmp_path / "shadow", tmp_path / "saves/part" / LAYER / "shadow")
     with pytest.raises(DiskError, match="shadow"):
-        archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **WANTED})
+        archive_check.judge({"lab_dir": str(tmp_path), "part": "part", **EXPECTED})
 
 
 def test_file_that_unpacks_to_more_than_there_is_room_is_not_read_to_its_end(tmp_path: Path) -> None:
@@ -171,7 +171,7 @@ def test_file_that_unpacks_to_more_than_there_is_room_is_not_read_to_its_end(tmp
 
 
 def test_file_with_holes_needs_no_room_for_them(tmp_path: Path) -> None:
-    """``truncate -s 1T`` in a node: packed as zeros, it would keep the lab for hours."""
+    """``truncate -s 1T`` in a node: packing the zeros would block the lab for hours."""
     node = tmp_path / "layers/11111111/e1"
     node.mkdir(parents=True)
     with (node / "holes").open("wb") as file:

@@ -34,7 +34,7 @@ def test_what_a_killed_import_left_goes(tmp_path: Path) -> None:
     assert list((tmp_path / "saves").iterdir()) == []
 
 
-def test_only_named_saves_outlive_the_lab(tmp_path: Path) -> None:
+def test_only_named_snapshots_outlive_the_lab(tmp_path: Path) -> None:
     for layer in ("one", "two"):
         (tmp_path / "saves" / "layers" / layer / NODE).mkdir(parents=True)
     (tmp_path / "saves" / "1.json").write_text('{"layers": ["one"], "kind": "named"}')
@@ -45,12 +45,12 @@ def test_only_named_saves_outlive_the_lab(tmp_path: Path) -> None:
     assert not tmp_path.exists()
 
 
-def seen(tmp_path: Path) -> Any:
+def inspect_disk(tmp_path: Path) -> Any:
     in_use(tmp_path, "/image/root")
     return scan({"lab_dir": str(tmp_path), "nodes": [NODE]})[NODE]
 
 
-def test_the_last_save_of_a_lab_that_is_gone_takes_its_directory_along(tmp_path: Path) -> None:
+def test_the_last_snapshot_of_a_lab_that_is_gone_takes_its_directory_along(tmp_path: Path) -> None:
     """Else 'down --purge' of the last other lab would leave the image."""
     lab = tmp_path / "labs" / "test-gone"
     (lab / "saves" / "layers" / "11111111").mkdir(parents=True)
@@ -63,7 +63,7 @@ def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
     for directory in ("etc", "var/log", "var/lib/postgresql/17/main/base", "var/lib/etcd/default"):
         (upper / directory).mkdir(parents=True)
     (upper / "etc/hosts").write_text("127.0.0.1 localhost\n")
-    before = seen(tmp_path)
+    before = inspect_disk(tmp_path)
     for name in (
         "var/log/syslog",
         "var/lib/postgresql/17/main/base/1",
@@ -72,7 +72,7 @@ def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
     ):
         (upper / name).write_text("x")
     (upper / "var/lib/postgresql/17/main/postmaster.pid").write_text("7")
-    assert seen(tmp_path) == before
+    assert inspect_disk(tmp_path) == before
 
 
 @pytest.mark.parametrize(
@@ -82,11 +82,11 @@ def test_what_a_node_writes_by_itself_is_no_change(tmp_path: Path) -> None:
 def test_what_a_person_writes_is_a_change(tmp_path: Path, name: str) -> None:
     path = disk(tmp_path, NODE) / name
     path.parent.mkdir(parents=True)
-    before = seen(tmp_path)["digest"]
+    before = inspect_disk(tmp_path)["digest"]
     path.write_text("x")
-    changed = seen(tmp_path)["digest"]
+    changed_digest = inspect_disk(tmp_path)["digest"]
     path.write_text("y")
-    assert len({before, changed, seen(tmp_path)["digest"]}) == 3
+    assert len({before, changed_digest, inspect_disk(tmp_path)["digest"]}) == 3
 
 
 @as_root
@@ -94,12 +94,12 @@ def test_a_directory_that_was_emptied_or_renamed_is_a_change(tmp_path: Path) -> 
     """No file says so: ``rm -r /etc/skel; mkdir /etc/skel``, or two directories that change places."""
     directory = disk(tmp_path, NODE) / "etc" / "skel"
     directory.mkdir(parents=True)
-    before = seen(tmp_path)["digest"]
+    before = inspect_disk(tmp_path)["digest"]
     os.setxattr(directory, OPAQUE, b"y")
-    emptied = seen(tmp_path)["digest"]
+    emptied_digest = inspect_disk(tmp_path)["digest"]
     os.removexattr(directory, OPAQUE)
     os.setxattr(directory, REDIRECT, b"apt")
-    assert before not in (emptied, seen(tmp_path)["digest"])
+    assert before not in (emptied_digest, inspect_disk(tmp_path)["digest"])
 
 
 def test_linked_files_weigh_once(tmp_path: Path) -> None:
@@ -122,10 +122,10 @@ def test_merged_layers_show_the_uppermost_file_and_copy_nothing(tmp_path: Path) 
     upper = write(tmp_path / "upper", both="new", only_upper="1", d__x="x")
     lower = write(tmp_path / "lower", both="old", only_lower="2", d__y="y")
     merge([upper, lower], tmp_path, tmp_path / "merged")
-    merged = tmp_path / "merged"
-    assert (merged / "both").read_text() == "new"
-    assert sorted(p.name for p in (merged / "d").iterdir()) == ["x", "y"]
-    assert (merged / "only_lower").stat().st_ino == (lower / "only_lower").stat().st_ino
+    merged_layer = tmp_path / "merged"
+    assert (merged_layer / "both").read_text() == "new"
+    assert sorted(p.name for p in (merged_layer / "d").iterdir()) == ["x", "y"]
+    assert (merged_layer / "only_lower").stat().st_ino == (lower / "only_lower").stat().st_ino
 
 
 @as_root

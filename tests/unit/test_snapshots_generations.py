@@ -1,4 +1,4 @@
-"""What a new generation has, what stays of the old one, and how a lab gets its first."""
+"""Disk generations: the contents of a new one, the remains of the old one, and the creation of the first."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ def lab(state: Path) -> Path:
     return make_lab(state / "labs")
 
 
-def test_a_save_counts_from_the_switch_on_and_keeps_its_disks(lab: Path) -> None:
-    save = replace(SNAPSHOT, id=OLD, layers=("aaaaaaaa",))
-    write(lab / "saves" / f"{OLD}.json", save)
+def test_a_snapshot_counts_from_the_switch_on_and_keeps_its_disks(lab: Path) -> None:
+    snapshot = replace(SNAPSHOT, id=OLD, layers=("aaaaaaaa",))
+    write(lab / "saves" / f"{OLD}.json", snapshot)
     assert read_snapshots(LabPaths("lab")) == []
     assert go(lab)[0] == 0
-    assert read_snapshots(LabPaths("lab")) == [save]
+    assert read_snapshots(LabPaths("lab")) == [snapshot]
     collect({"lab_dir": str(lab)})
     assert {(lab / "saves/layers/aaaaaaaa" / node / "state").read_text() for node in NODES} == {"old"}
     assert sizes({"lab_dir": str(lab)})["aaaaaaaa"] > 0

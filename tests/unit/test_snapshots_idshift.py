@@ -1,4 +1,4 @@
-"""Files from a machine with another range of ids belong to the same users of a node afterwards."""
+"""After ID shifting, files from a machine with another ID range belong to the same users of a node."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from labhelpers.lifecycle.snapshots.disks.idshift import ACL_ENTRY, CAPABILITY, 
 OLD, NEW = 1000000, 1065536
 POSTGRES = 105
 CAPABLE = CAPABILITY.pack(0x03000001, 1 << 13, 0, 0, 0)
-"""Of the third revision: permitted is CAP_NET_RAW."""
+"""A file capability of revision 3 that permits CAP_NET_RAW."""
 
 
 def moved(number: int) -> int:
@@ -74,8 +74,8 @@ def test_capability_outlives_the_change_of_owner(layer: Path) -> None:
 
 def test_access_list_names_the_users_new_ids() -> None:
     owner, group, other = (ACL_ENTRY.pack(tag, 6, 0xFFFFFFFF) for tag in (0x01, 0x04, 0x20))
-    named = ACL_ENTRY.pack(0x02, 6, OLD + 4), ACL_ENTRY.pack(0x08, 4, OLD + 5)
-    before = struct.pack("<I", 2) + owner + named[0] + group + named[1] + other
+    named_entries = ACL_ENTRY.pack(0x02, 6, OLD + 4), ACL_ENTRY.pack(0x08, 4, OLD + 5)
+    before = struct.pack("<I", 2) + owner + named_entries[0] + group + named_entries[1] + other
     after = move_acl(before, moved)
     assert after[:4] == before[:4]
     ids = [number for _, _, number in ACL_ENTRY.iter_unpack(after[4:])]

@@ -1,4 +1,4 @@
-"""After an update the lab has a new image, and its nodes are still on the old one: each save keeps its own."""
+"""Each snapshot keeps its own image when an update gives the lab a new image and its nodes stay on the old one."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ OLD, NEW = "0123456789ab", "ba9876543210"
 
 @pytest.fixture
 def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """One that was built on the old image, and brought up again after an update."""
+    """A lab that was built on the old image, and brought up again after an update."""
     monkeypatch.setattr(compatibility, "STATE", state)
     monkeypatch.setattr(compatibility, "packages_of", lambda image: f"packages of {image}")
     lab = Lab(load_topology("test-image"))
@@ -33,23 +33,23 @@ def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return lab
 
 
-def test_a_save_keeps_the_image_on_which_the_nodes_are(lab: Lab) -> None:
-    save = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
-    assert save.image == OLD
-    assert save.layers[1:] == ("11111111",)
-    assert why_unusable(lab, save) is None
-    assert image_for(lab, save) == OLD
+def test_a_snapshot_keeps_the_image_on_which_the_nodes_are(lab: Lab) -> None:
+    snapshot = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
+    assert snapshot.image == OLD
+    assert snapshot.layers[1:] == ("11111111",)
+    assert why_unusable(lab, snapshot) is None
+    assert image_for(lab, snapshot) == OLD
 
 
 def test_new_nodes_get_the_new_image(lab: Lab) -> None:
     assert image_for(lab, fresh(lab)) == NEW
 
 
-def test_without_its_image_a_save_needs_one_with_the_same_packages(
+def test_without_its_image_a_snapshot_needs_one_with_the_same_packages(
     lab: Lab, state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    save = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
+    snapshot = new_snapshot(lab, "mine", "named", NOTHING_EXPECTED)
     shutil.rmtree(state / "images" / OLD)
-    assert "other versions of the packages" in str(why_unusable(lab, save))
-    monkeypatch.setattr(compatibility, "packages_of", lambda image: save.packages)
-    assert image_for(lab, save) == NEW
+    assert "other versions of the packages" in str(why_unusable(lab, snapshot))
+    monkeypatch.setattr(compatibility, "packages_of", lambda image: snapshot.packages)
+    assert image_for(lab, snapshot) == NEW

@@ -1,4 +1,4 @@
-"""A save that was interrupted: the same command finishes it, and the newest save of a name counts."""
+"""The same command finishes an interrupted snapshot, and the newest snapshot of a name is used."""
 
 from __future__ import annotations
 
@@ -31,20 +31,20 @@ SAVING = Position(SNAPSHOT.id, SNAPSHOT.name, None, False, None, NOTHING_EXPECTE
 
 @pytest.fixture
 def lab(state: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
-    """A lab in which a replacement of the save ``mine`` was interrupted after the new one was made."""
+    """A lab in which replacing the snapshot ``mine`` was interrupted after the new snapshot was created."""
     monkeypatch.setattr(operations, "locked", lambda *_: nullcontext())
     monkeypatch.setattr(operations, "call", lambda *_: None)
     monkeypatch.setattr(operations, "resume", lambda *_: "finished")
     monkeypatch.setattr(operations, "is_up", lambda *_: True)
     lab = scripted_lab.lab()
     lab.paths.snapshots.mkdir(parents=True)
-    for save in (SNAPSHOT, OLDER):
-        state_files.write(record_path(lab.paths, save), save)
+    for snapshot in (SNAPSHOT, OLDER):
+        state_files.write(record_path(lab.paths, snapshot), snapshot)
     write_position(lab.paths, SAVING)
     return lab
 
 
-def test_the_same_command_finishes_an_interrupted_save(lab: Any) -> None:
+def test_the_same_command_finishes_an_interrupted_snapshot(lab: Any) -> None:
     assert operations.save(lab, "mine").snapshot == SNAPSHOT
     assert read_snapshots(lab.paths) == [SNAPSHOT]
 
@@ -56,7 +56,7 @@ def test_another_interrupted_command_does_not_free_the_name(lab: Any, other: dic
         operations.save(lab, "mine")
 
 
-def test_a_save_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
+def test_a_snapshot_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(operations, "is_up", lambda *_: False)
@@ -64,7 +64,7 @@ def test_a_save_after_which_the_lab_did_not_come_up_is_not_reported_as_finished(
         operations.save(lab, "mine")
 
 
-def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
+def test_what_was_done_after_an_interruption_is_not_taken_for_the_snapshot(
     lab: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the next goto would not keep it."""
@@ -75,15 +75,15 @@ def test_what_was_done_after_an_interruption_is_not_taken_for_the_save(
     monkeypatch.setattr(Transition, "_start", lambda self: None)
     lab.nodes = SimpleNamespace(close=lambda: None)
     assert Transition(lab).resume() is not None
-    where = read_position(lab.paths)
-    assert where is not None
-    assert (where.settled, where.fingerprint) == (True, None)
+    position = read_position(lab.paths)
+    assert position is not None
+    assert (position.settled, position.fingerprint) == (True, None)
 
 
-def test_the_newest_save_of_a_name_is_found(lab: Any) -> None:
+def test_the_newest_snapshot_of_a_name_is_found(lab: Any) -> None:
     assert operations.find_in(lab.paths, "mine") == SNAPSHOT
 
 
-def test_all_saves_of_a_name_are_deleted(lab: Any) -> None:
+def test_all_snapshots_of_a_name_are_deleted(lab: Any) -> None:
     assert operations.delete(lab.name, "mine") == SNAPSHOT
     assert read_snapshots(lab.paths) == []

@@ -1,4 +1,4 @@
-"""Saves as records: names, what is kept, what can't be read."""
+"""Snapshot records: names, retention, and unreadable files."""
 
 from __future__ import annotations
 
@@ -50,9 +50,9 @@ def test_record_of_a_later_version_is_read_so_that_it_can_be_refused(tmp_path: P
     path = tmp_path / "x.json"
     later = {**asdict(SNAPSHOT), "format": FORMAT + 1, "unheard_of": True, "expected": {"etcd": True, "proxies": 2}}
     path.write_text(json.dumps(later))
-    read = try_read(path, Snapshot)
-    assert read is not None
-    assert read.format == FORMAT + 1
+    record = try_read(path, Snapshot)
+    assert record is not None
+    assert record.format == FORMAT + 1
 
 
 @pytest.mark.parametrize("name", ["mine", "a", "before-my-idea", "v1.2_x", "x" * 40])
@@ -80,10 +80,10 @@ def test_bad_name_is_refused(name: str) -> None:
     ],
 )
 def test_a_refused_name_comes_with_one_that_would_do(name: str, proposed: str) -> None:
-    with pytest.raises(UsageError, match=f" {proposed}$") as refused:
+    with pytest.raises(UsageError, match=f" {proposed}$") as error_info:
         checked_name(name, [])
     assert checked_name(proposed, []) == proposed
-    assert f"workshop snapshot {proposed}" in str(refused.value)
+    assert f"workshop snapshot {proposed}" in str(error_info.value)
 
 
 def test_a_reserved_prefix_is_named() -> None:
@@ -97,23 +97,27 @@ def test_taken_name_is_refused_unless_it_is_to_be_replaced() -> None:
     assert checked_name("mine", [SNAPSHOT], replace=True) == "mine"
 
 
-def test_only_the_oldest_automatic_saves_go() -> None:
+def test_only_the_oldest_automatic_snapshots_go() -> None:
     automatic = [replace(SNAPSHOT, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
     state = replace(SNAPSHOT, kind="state", name="after-03")
-    assert [save.name for save in outdated([SNAPSHOT, *automatic, state])] == ["auto-0", "auto-1"]
+    assert [snapshot.name for snapshot in outdated([SNAPSHOT, *automatic, state])] == ["auto-0", "auto-1"]
 
 
-def test_the_save_at_which_the_lab_stands_does_not_go() -> None:
+def test_the_snapshot_at_which_the_lab_stands_does_not_go() -> None:
     automatic = [replace(SNAPSHOT, id=str(n), name=f"auto-{n}", kind="automatic") for n in range(7)]
-    assert [save.name for save in outdated(automatic, stands_at="0")] == ["auto-1"]
+    assert [snapshot.name for snapshot in outdated(automatic, stands_at="0")] == ["auto-1"]
 
 
-def test_few_automatic_saves_all_stay() -> None:
+def test_few_automatic_snapshots_all_stay() -> None:
     assert outdated([replace(SNAPSHOT, kind="automatic")] * 5) == []
 
 
 def test_a_taken_name_gets_a_number() -> None:
-    assert [free_name("mine", taken) for taken in ([], ["mine"], ["mine", "mine-2"])] == ["mine", "mine-2", "mine-3"]
+    assert [free_name("mine", existing_names) for existing_names in ([], ["mine"], ["mine", "mine-2"])] == [
+        "mine",
+        "mine-2",
+        "mine-3",
+    ]
 
 
 def test_automatic_name_is_new() -> None:
@@ -121,17 +125,17 @@ def test_automatic_name_is_new() -> None:
     assert automatic_name([first]) != first
 
 
-def test_unknown_target_lists_chapters_and_saves() -> None:
-    said = str(_unknown_target("x", ["00", "03"], ["mine"]))
-    assert "00, 03" in said
-    assert "mine" in said
+def test_unknown_target_lists_chapters_and_snapshots() -> None:
+    message = str(_unknown_target("x", ["00", "03"], ["mine"]))
+    assert "00, 03" in message
+    assert "mine" in message
     assert _unknown_target("x", [], []).exit_code == 2
 
 
-def test_unknown_save_lists_saves_and_proposes_the_nearest() -> None:
-    said = str(UnknownSnapshotError("min", ["mine", "other"]))
-    assert "Snapshots: mine, other." in said
-    assert said.count("mine") == 2
+def test_unknown_snapshot_lists_snapshots_and_proposes_the_nearest() -> None:
+    message = str(UnknownSnapshotError("min", ["mine", "other"]))
+    assert "Snapshots: mine, other." in message
+    assert message.count("mine") == 2
     assert UnknownSnapshotError("x", []).exit_code == 2
 
 

@@ -36,8 +36,8 @@ def test_the_name_of_what_was_kept_is_told_whatever_ends_it(
 
 
 def test_nothing_is_told_where_nothing_was_kept_yet(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
-    for kept in (KEPT, None):
-        with pytest.raises(KeyboardInterrupt), naming_kept_snapshot(paths, kept):
+    for snapshot in (KEPT, None):
+        with pytest.raises(KeyboardInterrupt), naming_kept_snapshot(paths, snapshot):
             raise KeyboardInterrupt
     assert capsys.readouterr().err == ""
 
@@ -46,7 +46,7 @@ def test_a_chapter_that_starts_anywhere_says_that_the_lab_stays() -> None:
     assert "stays as it is" in RestoreResult(None, None, 0.0, {}).describe()
 
 
-def test_saves_of_a_lab_that_is_absent_name_the_way_to_it() -> None:
-    done = CliRunner().invoke(snapshots_command, ["--lab", "test-absent"])
-    assert isinstance(done.exception, LabNotFoundError)
-    assert done.exception.exit_code != 0
+def test_snapshots_of_a_lab_that_is_absent_name_the_way_to_it() -> None:
+    result = CliRunner().invoke(snapshots_command, ["--lab", "test-absent"])
+    assert isinstance(result.exception, LabNotFoundError)
+    assert result.exception.exit_code != 0

@@ -75,7 +75,7 @@ def test_what_is_written_is_read_again(path: Path) -> None:
     assert read(path, Thing) == THING == try_read(path, Thing)
     assert path.stat().st_mode & 0o777 == 0o600
     assert json.loads(path.read_text(encoding="utf-8"))["name"] == "é"
-    assert [each.name for each in path.parent.iterdir()] == ["thing.json"]
+    assert [file.name for file in path.parent.iterdir()] == ["thing.json"]
 
 
 def test_fields_of_a_later_version_are_passed_over(path: Path) -> None:
@@ -89,34 +89,34 @@ def test_damage_is_set_aside_named_once_and_none(damage: str, path: Path, capfd:
     assert try_read(path, Thing) is None
     [aside] = set_aside_of(path)
     assert aside.read_bytes() == DAMAGE[damage] and not path.exists()
-    said = capfd.readouterr().err
-    assert said.count(str(path)) == 1 and aside.name in said and said.count("\n") == 1
+    stderr = capfd.readouterr().err
+    assert stderr.count(str(path)) == 1 and aside.name in stderr and stderr.count("\n") == 1
     assert try_read(path, Thing) is None
     assert capfd.readouterr().err == ""
 
 
 def test_who_reads_only_leaves_the_file_where_it_is(path: Path) -> None:
     path.write_bytes(b"[]")
-    with pytest.raises(StateFileDamagedError) as raised:
+    with pytest.raises(StateFileDamagedError) as error_info:
         read(path, Thing)
-    assert path.exists() and str(path) in str(raised.value)
+    assert path.exists() and str(path) in str(error_info.value)
 
 
 def test_links_pipes_and_directories_are_neither_followed_nor_waited_for(path: Path, tmp_path: Path) -> None:
     target = tmp_path / "target"
     target.write_bytes(WHOLE)
-    made = {
+    makers = {
         "link": lambda: path.symlink_to(target),
         "link to nothing": lambda: path.symlink_to(tmp_path / "nothing"),
         "pipe": lambda: os.mkfifo(path),
         "directory": path.mkdir,
     }
-    for number, make in enumerate(made.values(), 1):
+    for number, make in enumerate(makers.values(), 1):
         make()
-        done = threading.Thread(target=try_read, args=(path, Thing), daemon=True)
-        done.start()
-        done.join(5)
-        assert not done.is_alive()
+        reader = threading.Thread(target=try_read, args=(path, Thing), daemon=True)
+        reader.start()
+        reader.join(5)
+        assert not reader.is_alive()
         assert not path.is_symlink() and not path.exists() and len(set_aside_of(path)) == number
     assert target.read_bytes() == WHOLE
 
@@ -149,16 +149,16 @@ def test_a_damaged_file_takes_no_place_of_an_older_one_and_a_few_stay(path: Path
     for number in range(8):
         path.write_text(f"[{number}]")
         assert try_read(path, Thing) is None
-    kept = {each.read_text() for each in set_aside_of(path)}
-    assert len(kept) == state_files.SET_ASIDE_KEPT and "[7]" in kept
+    contents = {file.read_text() for file in set_aside_of(path)}
+    assert len(contents) == state_files.SET_ASIDE_KEPT and "[7]" in contents
 
 
 def test_a_file_that_somebody_mended_meanwhile_is_not_set_aside(path: Path) -> None:
     path.write_text("[]")
-    with pytest.raises(StateFileDamagedError) as raised:
+    with pytest.raises(StateFileDamagedError) as error_info:
         read(path, Thing)
     write(path, THING)
-    assert state_files.set_aside(raised.value).aside is None
+    assert state_files.set_aside(error_info.value).aside is None
     assert read(path, Thing) == THING
 
 
@@ -185,7 +185,7 @@ def test_a_writing_that_fails_leaves_the_old_file_and_nothing_else(path: Path) -
     with pytest.raises(OSError):
         write_text(path.parent / "full", "x")  # a directory can't be replaced by a file
     assert read(path, Thing) == THING
-    assert sorted(each.name for each in path.parent.iterdir()) == ["full", "thing.json"]
+    assert sorted(file.name for file in path.parent.iterdir()) == ["full", "thing.json"]
 
 
 def test_the_new_file_is_private_from_its_first_byte(path: Path) -> None:
@@ -194,11 +194,13 @@ def test_the_new_file_is_private_from_its_first_byte(path: Path) -> None:
         pytest.skip("no strace here")
     writing = "import sys; from pathlib import Path; from labhelpers.common.state_files import write\n"
     writing += "write(Path(sys.argv[1]), {}, mode=0o600)"
-    seen = subprocess.run(
+    process = subprocess.run(
         [strace, "-f", "-e", "trace=openat,fchmod,fsync,rename", sys.executable, "-c", writing, str(path)],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
-    calls = [line for line in seen.stderr.splitlines() if "thing.json" in line or "fsync" in line or "fchmod" in line]
+    calls = [
+        line for line in process.stderr.splitlines() if "thing.json" in line or "fsync" in line or "fchmod" in line
+    ]
     kinds = [call.partition("(")[0].split()[-1] for call in calls]
     assert kinds == ["openat", "fchmod", "fsync", "rename", "fsync"]
     assert "0600" in calls[0]
@@ -217,22 +219,22 @@ def test_two_writers_at_once_never_mix(path: Path) -> None:
     for thread in threads:
         thread.join()
     assert path.read_text() in texts
-    assert [each.name for each in path.parent.iterdir()] == ["thing.json"]
+    assert [file.name for file in path.parent.iterdir()] == ["thing.json"]
 
 
 def test_objects_are_read_without_msgspec(path: Path) -> None:
     path.write_text('{"kind": "named"}')
-    blocked = (
+    blocking_code = (
         "import sys; sys.modules['msgspec'] = None\nfrom pathlib import Path\n"
         "from labhelpers.common.state_files import try_read\nprint(try_read(Path(sys.argv[1]), dict))"
     )
-    run = subprocess.run([sys.executable, "-c", blocked, str(path)], capture_output=True, text=True, check=False)
+    run = subprocess.run([sys.executable, "-c", blocking_code, str(path)], capture_output=True, text=True, check=False)
     assert run.stdout == "{'kind': 'named'}\n", run.stderr
 
 
 def test_the_module_itself_is_quick_to_import() -> None:
-    loaded = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", "import sys, labhelpers.common.state_files; print('msgspec' in sys.modules)"],
         capture_output=True, text=True, check=True,
     )  # fmt: skip
-    assert loaded.stdout == "False\n"
+    assert process.stdout == "False\n"

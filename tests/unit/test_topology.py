@@ -74,9 +74,9 @@ def test_unknown_node_is_refused_with_the_list() -> None:
 def test_spoilt_inventory_is_named_with_what_is_wrong(tmp_path: Path, spoilt: str, where: str) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(spoilt)
-    with pytest.raises(UsageError, match=where) as refused:
+    with pytest.raises(UsageError, match=where) as error_info:
         load_topology("main", inventory)
-    assert str(inventory) in str(refused.value)
+    assert str(inventory) in str(error_info.value)
 
 
 def test_spoilt_address_is_named_with_its_line(tmp_path: Path) -> None:

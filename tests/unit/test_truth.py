@@ -1,4 +1,4 @@
-"""The table of all cuts without a lab: what is on it, and how a night is continued."""
+"""The table of all network partitions, without a lab: its cases, and resuming an overnight run."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def quick_machine(english: None, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("WORKSHOP_SLOWNESS", raising=False)
 
 
-def test_each_cut_is_there_once_with_every_setting() -> None:
+def test_each_partition_is_there_once_with_every_setting() -> None:
     assert len({str(case) for case in CASES}) == len(CASES)
     from_etcd = [case for case in CASES if case.cut == Cut(("leader", "etcd"))]
     assert {(case.failsafe, case.synchronous) for case in from_etcd} == {
@@ -34,19 +34,19 @@ def test_each_cut_is_there_once_with_every_setting() -> None:
 def test_every_way_to_divide_the_cluster_is_there() -> None:
     """With a named standby there are 4 × 4 of them, less the one without a second side."""
     members = healthy(TOPOLOGY.postgres, TOPOLOGY.etcd).cluster.members
-    named = [replace(each, role="sync_standby") if each.node == "pg-2" else each for each in members]
-    cluster = replace(healthy(TOPOLOGY.postgres, TOPOLOGY.etcd).cluster, members=tuple(named))
-    divided = set()
+    sync_members = [replace(member, role="sync_standby") if member.node == "pg-2" else member for member in members]
+    cluster = replace(healthy(TOPOLOGY.postgres, TOPOLOGY.etcd).cluster, members=tuple(sync_members))
+    divisions = set()
     for case in CASES:
         if case.synchronous != "on" or "clients" in case.cut.sides or case.cut.kind != "partition":
             continue
         groups = sides_of(TOPOLOGY, cluster, *case.cut.sides)
         if len(groups) == 2 and len([node for group in groups for node in group]) == len(TOPOLOGY.names):
-            divided.add(frozenset(groups))
-    assert len(divided) == 15
+            divisions.add(frozenset(groups))
+    assert len(divisions) == 15
 
 
-def test_a_cut_lasts_until_nobody_can_take_over_any_more() -> None:
+def test_a_partition_lasts_until_nobody_can_take_over_any_more() -> None:
     timing = Timing(20, 5, 5)
     assert certain_after_seconds(Prediction("read-only", 5, 15), timing) == 31
     assert certain_after_seconds(Prediction("standby", 55, 68), timing) == 71
@@ -62,7 +62,9 @@ def test_a_cut_lasts_until_nobody_can_take_over_any_more() -> None:
         ([], [20.0, 24.9], True),
     ],
 )
-def test_a_cut_ends_early_once_another_node_took_over(old: list[float], new: list[float], taken_over: bool) -> None:
+def test_a_partition_ends_early_once_another_node_took_over(
+    old: list[float], new: list[float], taken_over: bool
+) -> None:
     assert is_taken_over({"pg-1": old, "pg-2": new, "pg-3": []}, "pg-1", 25.0) == taken_over
 
 

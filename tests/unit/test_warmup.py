@@ -1,4 +1,4 @@
-"""What the warm-up takes from this machine: free ids for the nodes' users, and Debian's mirror."""
+"""The settings that the warm-up reads from this machine: free IDs for the nodes' users, and the Debian mirror."""
 
 from __future__ import annotations
 

@@ -70,14 +70,14 @@ def test_wrong_sides_are_refused_with_their_reason() -> None:
         _incident(LAB_STATE, ("clients", "etcd"), one_way=False)
 
 
-def test_each_cut_is_an_incident_of_the_catalogue() -> None:
+def test_each_partition_is_an_incident_of_the_catalogue() -> None:
     assert _incident(LAB_STATE, ("leader", "clients"), one_way=False) == ("primary-cut-from-client", ())
     assert _incident(LAB_STATE, ("leader", "etcd"), one_way=True)[0] == "one-way-partition"
 
 
-def test_a_cut_is_described_by_roles() -> None:
-    trapped = (("pg-1", "pg-2"), ("e1", "e2", "e3", "pg-3", "backup"))
-    assert in_roles(TOPOLOGY, "pg-2", trapped) == "leader + 1 replica | 1 replica + etcd"
+def test_a_partition_is_described_by_roles() -> None:
+    trapped_sides = (("pg-1", "pg-2"), ("e1", "e2", "e3", "pg-3", "backup"))
+    assert in_roles(TOPOLOGY, "pg-2", trapped_sides) == "leader + 1 replica | 1 replica + etcd"
     assert in_roles(TOPOLOGY, "pg-2", (("pg-2",), ("e1", "e2")), one_way=True) == "leader → e1 + e2"
 
 
@@ -107,12 +107,12 @@ def test_a_prediction_says_who_is_leader_and_whether_clients_can_write(
         (Prediction("standby", 59, 66, ("pg-1",), old_leader="pg-1"), 69),
     ],
 )
-def test_a_cut_lasts_until_its_effect_is_certain(prediction: Prediction, seconds: float) -> None:
+def test_a_partition_lasts_until_its_effect_is_certain(prediction: Prediction, seconds: float) -> None:
     assert watch_seconds(prediction, SHORT) == seconds
 
 
 def recorded(until: float, *, in_recovery: bool, new_leader: str | None = None) -> Recording:
-    """A cut after 10 s; the client wrote ``until``. Then there is another leader, or none."""
+    """A partition after 10 s. The client wrote up to ``until``; afterwards there is another leader, or none."""
     zero = scenes.ZERO
     records: list[Record] = [scenes.header(), ClientInfo(zero, "app", None, 10.0), KeyEvent(zero, "held", "pg-1", 1)]
     records += [Attempt(zero + n / 10, zero + n / 10 + 0.01, "app", n, 1, "acknowledged", "pg-1", 3)
@@ -175,17 +175,19 @@ class ScriptedExplorer:
 
 def test_a_click_moves_a_node_to_the_next_side() -> None:
     explorer = ScriptedExplorer()
-    shown = _Map(cast(Explorer, explorer), TOPOLOGY)
+    map_widget = _Map(cast(Explorer, explorer), TOPOLOGY)
     for node, clicks in (("pg-1", 1), ("e1", 2), ("e2", 2), ("e3", 4)):
         for _ in range(clicks):
-            shown._buttons[node].click()
-    wait_until(lambda: "Writes go on." in shown._message.value, what="the prediction", timeout=10)
-    assert shown.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
-    assert shown._buttons["e1"].description == "e1 · B" and not shown._run_button.disabled
-    assert "Writes go on." in shown._message.value and "Leader: pg-2" in shown._leader.value
+            map_widget._buttons[node].click()
+    wait_until(lambda: "Writes go on." in map_widget._message.value, what="the prediction", timeout=10)
+    assert map_widget.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
+    assert map_widget._buttons["e1"].description == "e1 · B" and not map_widget._run_button.disabled
+    assert "Writes go on." in map_widget._message.value and "Leader: pg-2" in map_widget._leader.value
 
 
 def test_commits_that_were_not_counted_are_not_called_kept() -> None:
     session = SimpleNamespace(accounts=[], outage=lambda: None)
-    cut = PartitionRun("leader | etcd", "asynchronous", None, PartitionOutcome("nobody", False), cast(Session, session))
-    assert cut.lost is None and cut.row()["commits lost"] == "—"
+    partition_run = PartitionRun(
+        "leader | etcd", "asynchronous", None, PartitionOutcome("nobody", False), cast(Session, session)
+    )
+    assert partition_run.lost is None and partition_run.row()["commits lost"] == "—"

@@ -1,4 +1,4 @@
-"""Predictions, the quorum and the map as they read without a kernel."""
+"""The prediction, quorum and map widgets as they appear without a kernel."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ def test_default_by_text_and_by_place() -> None:
     ("measured", "right"), [(1.2, "less than 3 s"), (3, "3 to 10 s"), (31.8, "longer"), (10.0, "longer")]
 )
 def test_a_condition_says_which_answer_is_right(measured: float, right: str) -> None:
-    asked = parse_question("k", BODY)
-    assert [answer.label for answer in asked.right_answers(measured)] == [right]
+    question = parse_question("k", BODY)
+    assert [answer.label for answer in question.right_answers(measured)] == [right]
 
 
 @pytest.mark.parametrize(
@@ -54,8 +54,8 @@ def test_a_condition_says_which_answer_is_right(measured: float, right: str) -> 
     ],
 )
 def test_a_plain_answer_is_compared_with_what_was_measured(answer: str, measured: object, right: bool) -> None:
-    asked = parse_question("k", f"question: q\nanswers: ['{answer}', 'zzz']")
-    assert asked.answers[0].is_right(measured) is right
+    question = parse_question("k", f"question: q\nanswers: ['{answer}', 'zzz']")
+    assert question.answers[0].is_right(measured) is right
 
 
 @pytest.mark.parametrize(
@@ -78,20 +78,20 @@ def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
 
 
 def test_a_default_that_nobody_chose_is_nobodys_opinion() -> None:
-    asked = parse_question("k", BODY)
-    html = outcome_html(asked, "k", 31.8, "s")
+    question = parse_question("k", BODY)
+    html = outcome_html(question, "k", 31.8, "s")
     assert "nobody chose" in html
     assert "as predicted" not in html
     assert "the answer: longer" in html
 
 
 def test_a_chosen_answer_is_held_against_the_measure() -> None:
-    asked = parse_question("k", BODY)
-    asked.chosen, asked.touched = 0, True
-    assert "✗ not as predicted: longer" in outcome_text(asked, 31.8, "s")
-    asked.chosen = 2
-    assert "✓ as predicted" in outcome_text(asked, 31.8, "s")
-    assert "31.8 s" in outcome_text(asked, 31.8, "s")
+    question = parse_question("k", BODY)
+    question.chosen, question.touched = 0, True
+    assert "✗ not as predicted: longer" in outcome_text(question, 31.8, "s")
+    question.chosen = 2
+    assert "✓ as predicted" in outcome_text(question, 31.8, "s")
+    assert "31.8 s" in outcome_text(question, 31.8, "s")
 
 
 def test_an_outcome_without_a_prediction_still_shows_the_measure() -> None:
@@ -99,18 +99,18 @@ def test_an_outcome_without_a_prediction_still_shows_the_measure() -> None:
 
 
 def test_what_is_known_is_not_called_measured() -> None:
-    for said in (outcome_text(None, 3, known=True), outcome_html(None, "k", 3, known=True)):
-        assert "answer" in said and "measured" not in said
+    for text in (outcome_text(None, 3, known=True), outcome_html(None, "k", 3, known=True)):
+        assert "answer" in text and "measured" not in text
 
 
 def test_a_value_that_no_answer_fits_gets_no_verdict() -> None:
-    asked = parse_question("k", "question: q\nanswers: [a, b]")
-    assert asked.verdict("c") is None
+    question = parse_question("k", "question: q\nanswers: [a, b]")
+    assert question.verdict("c") is None
 
 
 def test_a_value_that_can_not_be_compared_fits_no_condition() -> None:
-    asked = parse_question("k", BODY)
-    assert asked.right_answers(None) == [] and asked.right_answers("x") == []
+    question = parse_question("k", BODY)
+    assert question.right_answers(None) == [] and question.right_answers("x") == []
 
 
 def test_the_question_reads_as_text() -> None:

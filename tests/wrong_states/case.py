@@ -1,6 +1,6 @@
 """The class for a wrong state: how to make and undo it, and what a check must report.
 
-A :class:`OnCallScenario` is declared, never written as a test: the runner makes it, waits for the check to say the
+A ``Case`` is declared, never written as a test: the runner makes it, waits for the check to say the
 expected thing, undoes it, and waits for the check to pass again. The undoing is done whatever happened.
 """
 
@@ -15,8 +15,8 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.toolkit.challenge import RepairableFault, carry_out
 from labhelpers.lab.lab import Lab
 
-KEPT = "before-wrong"
-"""What the name of a file that was put aside ends with."""
+BACKUP_SUFFIX = "before-wrong"
+"""The suffix of the name of a file that was put aside."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,7 +45,7 @@ class Case:
     steps: tuple[Step, ...]
     fast: bool = False
     before: tuple[Step, ...] = ()
-    """What the check needs in order to pass at all, where the lab has not got it."""
+    """Steps that make the check pass in the first place, on a lab where it does not."""
 
     @property
     def is_right(self) -> bool:
@@ -88,11 +88,11 @@ def _names(lab: Lab, nodes: str) -> list[str]:
 
 def edited(path: str, nodes: str, script: str) -> Step:
     """A file changed by a script that finds its path in ``$f``; the undoing puts the file back as it was."""
-    kept = f"{path}.{KEPT}"
+    backup = f"{path}.{BACKUP_SUFFIX}"
     return on(
         nodes,
-        f"set -e\nf={shlex.quote(path)}\ncp -a $f {shlex.quote(kept)}\n{script}\n! cmp -s $f {shlex.quote(kept)}",
-        f"if [ -e {shlex.quote(kept)} ]; then mv {shlex.quote(kept)} {shlex.quote(path)}; fi",
+        f"set -e\nf={shlex.quote(path)}\ncp -a $f {shlex.quote(backup)}\n{script}\n! cmp -s $f {shlex.quote(backup)}",
+        f"if [ -e {shlex.quote(backup)} ]; then mv {shlex.quote(backup)} {shlex.quote(path)}; fi",
     )
 
 
@@ -103,8 +103,8 @@ def written(path: str, nodes: str, text: str) -> Step:
 
 def put_aside(path: str, nodes: str) -> Step:
     """A file or directory that is not there."""
-    kept, path = shlex.quote(f"{path}.{KEPT}"), shlex.quote(path)
-    return on(nodes, f"mv {path} {kept}", f"if [ -e {kept} ]; then rm -rf {path}; mv {kept} {path}; fi")
+    backup, path = shlex.quote(f"{path}.{BACKUP_SUFFIX}"), shlex.quote(path)
+    return on(nodes, f"mv {path} {backup}", f"if [ -e {backup} ]; then rm -rf {path}; mv {backup} {path}; fi")
 
 
 def psql(statement: str, back: str, *, database: str = "postgres") -> Step:
@@ -121,8 +121,8 @@ def stored(do: dict[str, Any], undo: dict[str, Any]) -> Step:
 def parameter(name: str, value: Any, back: Any) -> Step:
     """A parameter of PostgreSQL in the dynamic configuration."""
 
-    def patch(to: Any) -> dict[str, Any]:
-        return {"postgresql": {"parameters": {name: to}}}
+    def patch(setting: Any) -> dict[str, Any]:
+        return {"postgresql": {"parameters": {name: setting}}}
 
     return stored(patch(value), patch(back))
 

@@ -20,7 +20,7 @@ class ChallengeCase:
     in_vain: tuple[Script, ...] = ()
 
     def moves(self, challenge: Challenge) -> tuple[tuple[Script, ...], tuple[Script, ...]]:
-        """What is not enough, and what then is. Of several faults all but one are repaired at first."""
+        """An insufficient attempt, then the solution. Of several faults all but one are repaired at first."""
         if self.in_vain:
             return self.in_vain, challenge.solution
         last = challenge.faults[0].repair
@@ -28,7 +28,7 @@ class ChallengeCase:
 
 
 def _says(where: str, question: str, answer: str, user: str = "postgres") -> Script:
-    """What ``question`` prints fits the pattern."""
+    """A script that succeeds if the output of ``question`` matches the pattern ``answer``."""
     script = f'said=$({question} 2>&1 || true)\n[[ $said == {answer} ]] || {{ echo "$said" >&2; exit 1; }}'
     return Script(where, script, user)
 
@@ -57,10 +57,10 @@ A_TARGET = _says("leader", "patronictl show-config", "*recovery_target_time*$yea
 
 
 def _through(port: int, times: int = 1) -> str:
-    """What databases behind a proxy say of themselves: t is read-only."""
+    """A script that prints ``pg_is_in_recovery()`` of the nodes behind a proxy's port."""
     login = "PGPASSWORD=$(cut -d '\"' -f 4 /etc/pgbouncer/userlist.txt)"
-    asked = f"psql -XAt -h 127.0.0.1 -p {port} -U app -d app -c 'select pg_is_in_recovery()'"
-    return f"for _ in $(seq {times}); do {login} {asked}; done | sort -u"
+    query = f"psql -XAt -h 127.0.0.1 -p {port} -U app -d app -c 'select pg_is_in_recovery()'"
+    return f"for _ in $(seq {times}); do {login} {query}; done | sort -u"
 
 
 _REWIND_LOGIN = """\
@@ -71,8 +71,8 @@ _MAY_NOT = """\
 select count(*) > 0 from pg_roles, unnest(array['pg_ls_dir(text, boolean, boolean)',
 'pg_stat_file(text, boolean)', 'pg_read_binary_file(text)']::regprocedure[]) as f
 where rolname ~ 'rewind' and not has_function_privilege(pg_roles.oid, f, 'execute')"""
-ROUNDS = f"sleep 12; journalctl -qu {UNIT} --since -12s -o cat | grep -c 'INFO: no action'"
-"""Of Patroni, each with its requests: two at most where it makes one in ten seconds."""
+COUNT_HA_CYCLES = f"sleep 12; journalctl -qu {UNIT} --since -12s -o cat | grep -c 'INFO: no action'"
+"""Counts Patroni's HA loop cycles in 12 seconds: two at most if ``loop_wait`` is ten seconds."""
 
 CASES = {
     "deaf-arbiter": ChallengeCase(
@@ -115,7 +115,7 @@ CASES = {
         (_sql("leader", "show work_mem", "$value"),),
         (Script("leader", "patronictl restart 17-main --force", "postgres"),),
     ),
-    "busy-arbiters": ChallengeCase((Script("leader", f"[ $({ROUNDS}) -gt 4 ]"),), _restart("e1", "etcd")),
+    "busy-arbiters": ChallengeCase((Script("leader", f"[ $({COUNT_HA_CYCLES}) -gt 4 ]"),), _restart("e1", "etcd")),
     "growing-disk": ChallengeCase((NOT_ARCHIVED,), (Script("leader", "psql -Xc checkpoint", "postgres"),)),
     "nobody-to-copy": ChallengeCase((NO_ADVICE,), (Script("backup", "chmod 755 leader.sh", "postgres"),)),
     "restore-drill": ChallengeCase((PAUSED, NOT_ARCHIVED, NO_ADVICE)),

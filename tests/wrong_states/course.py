@@ -17,7 +17,7 @@ FOUNDATION = "90"
 """It starts from a whole cluster, with its clients."""
 
 ONE_AFTER_ANOTHER = ("05", "07", "08", "09", "10", "17")
-"""What wrong states change and the start of that chapter lacks. ``goto`` would undo each of them for the next."""
+"""Chapters whose work the cases need and ``FOUNDATION`` lacks. ``goto`` would undo each of them for the next."""
 SETTLED_SECONDS = 8.0
 
 LET_ARCHIVING_GO_ON = """
@@ -43,14 +43,14 @@ def go_through_the_course(lab: Lab) -> None:
         if file.number in ONE_AFTER_ANOTHER and not is_done(lab, file.number):
             _say(f"going through chapter {file.number}")
             ensure_kernels()
-            done = execute_notebook(
+            record = execute_notebook(
                 file.notebook("en"), lab.paths.log / "wrong_states" / f"{file.name}.ipynb", lab=lab.name, language="en"
             )
-            assert done.outcome == "passed", f"chapter {file.number}: {done.reason}"
+            assert record.outcome == "passed", f"chapter {file.number}: {record.reason}"
 
 
 def is_done(lab: Lab, chapter: str) -> bool:
-    """Whether its checks pass; one that does not is looked at for some seconds, for a lab is never still."""
+    """Return whether the chapter's checks pass within a few seconds; a lab's state keeps changing."""
 
     def holds() -> bool:
         return all(run_check(lab, check.name).passed for check in checks_of(chapter))

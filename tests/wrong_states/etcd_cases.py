@@ -1,4 +1,4 @@
-"""Chapters 00 to 03: nodes, names, and the arbiters."""
+"""Chapters 00 to 03: nodes, names, and etcd."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ CASES: tuple[Case, ...] = (
     wrong("a name leads to another node", "02.hosts", "hosts-wrong", "e1",
           edited(HOSTS, "e1", "sed -i -E 's/^([0-9.]+)[.]102/\\1.103/' $f")),
     right("aliases and comments in /etc/hosts", "02.hosts",
-          edited(HOSTS, "pg-1", "tac $f.before-wrong | sed 's/$/ # lab/; s/ e1 / e1 arbiter-1 /' >$f")),
+          edited(HOSTS, "pg-1", "tac $f.before-wrong | sed 's/$/ # lab/; s/ e1 / e1 etcd-1 /' >$f")),
     wrong("jq is missing", "03.packages", "package-missing", "e2", put_aside("/usr/bin/jq", "e2")),
     wrong("etcdctl is missing", "03.packages", "package-missing", "e3", put_aside("/usr/bin/etcdctl", "e3")),
     _named("the configuration is still the package's", "config-missing", "e2", "echo '# ETCD_NAME=' >$f"),
@@ -51,21 +51,21 @@ CASES: tuple[Case, ...] = (
     wrong("clients are listened to at another port", "03.config", "config-listen", "e3",
           faulty(ch03.ANOTHER_PORT, node="e3", port="2378")),
     right("double quotes, other order, comments", "03.config",
-          edited(ETC, "e2", "tac $f.before-wrong | tr \"'\" '\"' | sed '1i # the second arbiter' >$f"), fast=True),
+          edited(ETC, "e2", "tac $f.before-wrong | tr \"'\" '\"' | sed '1i # the second etcd member' >$f"), fast=True),
     right("no quotes at all", "03.config", edited(ETC, "e1", "sed -i \"s/'//g\" $f")),
     right("the members in another order on all three", "03.config",
           edited(ETC, "e1 e2 e3", "sed -i -E "
                  "'/^ETCD_INITIAL_CLUSTER=/s/(e1=[^,]*),(e2=[^,]*),(e3=[^,\\x27]*)/\\3,\\1,\\2/' $f")),
     wrong("etcd keeps every old value", "03.compaction", "config-compaction", "e2",
           edited(ETC, "e2", "sed -i '/^ETCD_AUTO_COMPACTION_RETENTION=/d' $f")),
-    wrong("an arbiter is stopped", "03.cluster", "etcd-stopped", "e3", on("e3", "systemctl stop etcd",
+    wrong("an etcd member is stopped", "03.cluster", "etcd-stopped", "e3", on("e3", "systemctl stop etcd",
         "systemctl start etcd"),
           fast=True),
-    wrong("an arbiter runs and does not answer", "03.cluster", "etcd-unreachable", "e2",
+    wrong("an etcd member runs and does not answer", "03.cluster", "etcd-unreachable", "e2",
           faulty(shared_faults.FROZEN_ETCD_MEMBER, arbiter="e2")),
     wrong("etcd was started alone", "03.cluster", "cluster-old-data", "e3",
           faulty(ch03.FOUNDED_ALONE, node="e3", token="etcd-cluster")),
-    wrong("one arbiter is started, and waits for a majority", "03.cluster", "etcd-stopped", "e1",
+    wrong("one etcd member is started, and waits for a majority", "03.cluster", "etcd-stopped", "e1",
           on("e1 e2 e3", "systemctl stop etcd", "systemctl start etcd"),
           on("e1", "systemctl start --no-block etcd", "true")),
     wrong("etcd has no room left", "03.cluster", "etcd-full", "e1",

@@ -29,18 +29,18 @@ _LOGIN += "      username: wrong_rewind\\n      password: rewind-pass/' $f"
 
 def _where_missing(check: str, *steps: Step) -> Step:
     """Steps that make the check pass; nothing where it does already."""
-    made: list[Step] = []
+    applied_steps: list[Step] = []
 
     def do(lab: Lab) -> None:
         if run_check(lab, check).passed:
             return
         for step in steps:
-            made.append(step)
+            applied_steps.append(step)
             step.do(lab)
 
     def undo(lab: Lab) -> None:
-        while made:
-            made.pop().undo(lab)
+        while applied_steps:
+            applied_steps.pop().undo(lab)
 
     return Step(do, undo)
 
@@ -52,7 +52,7 @@ REWIND = _where_missing(
     edited(CONFIG, "pg-1 pg-2 pg-3", _LOGIN),
 )
 NO_REPLAY = Step(lambda lab: incidents.inject(lab, "replica-lag", "pg-3"), lambda lab: incidents.heal(lab, wait=False))
-"""A pause alone would last only until Patroni's next loop."""
+"""A pause alone would last only until Patroni's next HA loop cycle."""
 COMMITS = _where_missing(
     "07.one-history",
     psql(
@@ -63,7 +63,7 @@ COMMITS = _where_missing(
 )
 
 
-def _lead_goes_round(lab: Lab) -> None:
+def _switch_over_to_every_node(lab: Lab) -> None:
     for node in ("pg-2", "pg-3", "pg-1"):
         lab.patroni.wait_for_healthy(timeout=90)
         lab.patroni.switchover(node)
@@ -73,11 +73,12 @@ def _lead_goes_round(lab: Lab) -> None:
 def _tagged(value: str, back: str) -> Step:
     """The tag nofailover of pg-3, in the file and in use."""
 
-    def script(wanted: str) -> str:
+    def script(setting: str) -> str:
         return (
             f"grep -q nofailover: {CONFIG} || printf 'tags:\\n  nofailover: false\\n' >>{CONFIG}; "
-            f"sed -i -E 's/nofailover: (true|false)/nofailover: {wanted}/' {CONFIG}; systemctl reload patroni@17-main; "
-            f"until [ \"$(curl -s http://pg-3:8008/patroni | jq '.tags.nofailover == true')\" = {wanted} ]; "
+            f"sed -i -E 's/nofailover: (true|false)/nofailover: {setting}/' {CONFIG}; "
+            "systemctl reload patroni@17-main; "
+            f"until [ \"$(curl -s http://pg-3:8008/patroni | jq '.tags.nofailover == true')\" = {setting} ]; "
             "do sleep 0.5; done"
         )
 
@@ -96,20 +97,21 @@ def _restarts(value: str) -> str:
 _BACK = f"{_restarts('always')} && systemctl daemon-reload"
 RESTART = on("pg-1 pg-2 pg-3", _BACK, _REVERT)
 
-ROUND = _where_missing("05.history", Step(_lead_goes_round, lambda lab: None))
+SWITCHOVERS = _where_missing("05.history", Step(_switch_over_to_every_node, lambda lab: None))
 
 CASES: tuple[Case, ...] = (
-    wrong("the history of the lead is lost", "05.history", "history-truncated", None,
+    wrong("the timeline history is lost", "05.history", "history-truncated", None,
           on("e1", f"set -e; etcdctl get --print-value-only {HISTORY} >/root/history.kept; etcdctl del {HISTORY}",
-             f"etcdctl put {HISTORY} </root/history.kept; rm /root/history.kept")).given(ROUND),
-    wrong("an arbiter is stopped like a machine", "06.cluster", "node-stopped", "e3", container("stop", "start", "e3")),
+             f"etcdctl put {HISTORY} </root/history.kept; rm /root/history.kept")).given(SWITCHOVERS),
+    wrong("an etcd member is stopped like a machine", "06.cluster", "node-stopped", "e3",
+          container("stop", "start", "e3")),
     wrong("a replica was promoted by hand", "06.writers", "writers", "pg-1",
           faulty(ch11.TWO_PRIMARIES, node="pg-3")),
     wrong("Patroni is stopped on a replica that goes on", "07.cluster", "patroni-stopped", "pg-2",
           on("pg-2", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
-    wrong("an arbiter is frozen", "06.arbiters", "node-frozen", "e2", container("freeze", "unfreeze", "e2"),
+    wrong("an etcd member is frozen", "06.arbiters", "node-frozen", "e2", container("freeze", "unfreeze", "e2"),
           fast=True),
-    wrong("an arbiter's service stands still", "06.arbiters", "etcd-silent", "e3",
+    wrong("an etcd member's service is frozen", "06.arbiters", "etcd-silent", "e3",
           faulty(shared_faults.FROZEN_ETCD_MEMBER, arbiter="e3")),
     wrong("patroni is paused after an incident", "07.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("one node has no rewind role", "07.rewind", "rewind-unset", "pg-2",
@@ -126,7 +128,7 @@ CASES: tuple[Case, ...] = (
     wrong("the clients' table is not there", "07.one-history", "commits-missing", None,
           psql("alter table commits rename to kept", "alter table kept rename to commits", database="app"))
     .given(COMMITS),
-    wrong("nobody said that the last database must not lead", "90.never-leads", "tag-missing", "pg-3",
+    wrong("nobody said that the last member must not lead", "90.never-leads", "tag-missing", "pg-3",
           _tagged("false", "true"), fast=True).given(_tagged("true", "false")),
     wrong("Patroni is stopped on a replica after a comparison", "11.cluster", "patroni-stopped", "pg-3",
           on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
@@ -148,7 +150,7 @@ CASES: tuple[Case, ...] = (
           on("pg-2", _REVERT, _BACK)).given(RESTART),
     wrong("systemd has not read the drop-in", "12.restart", "unit-not-read", "pg-3",
           on("pg-3", f"{_REVERT} && {_restarts('always')}", "systemctl daemon-reload")).given(RESTART),
-    wrong("Patroni stands still on a replica", "12.alive", "patroni-frozen", "pg-3",
+    wrong("Patroni is frozen on a replica", "12.alive", "patroni-frozen", "pg-3",
           faulty(ch12.FROZEN_PATRONI, node="pg-3")),
     wrong("a member requires a watchdog that there is not", "12.watchdog", "watchdog-missing", "pg-2",
           faulty(ch12.NO_WATCHDOG, node="pg-2", device="/dev/no-watchdog"), fast=True),
@@ -161,11 +163,11 @@ CASES: tuple[Case, ...] = (
           on("pg-1", f"{_restarts('on-failure')} && systemctl daemon-reload", _BACK)).given(RESTART),
     wrong("HAProxy is stopped", "17.haproxy", "haproxy-silent", "backup",
           on("backup", "systemctl stop haproxy", "systemctl start haproxy")),
-    wrong("HAProxy takes every healthy database", "17.haproxy", "wrong-servers", "backup",
+    wrong("HAProxy takes every healthy member", "17.haproxy", "wrong-servers", "backup",
           faulty(ch17.WRONG_HEALTH_CHECK, path="/health"), fast=True),
     wrong("PgBouncer is stopped", "17.pooler", "pooler-stopped", "backup",
           on("backup", "systemctl stop pgbouncer", "systemctl start pgbouncer")),
-    wrong("PgBouncer knows one database only", "17.pooler", "pooler-bypasses", "backup",
+    wrong("PgBouncer knows one member only", "17.pooler", "pooler-bypasses", "backup",
           faulty(ch17.POOLER_BYPASSES_HAPROXY, node="pg-2")),
     wrong("HAProxy takes its time", "17.quick", "slow-checks", "backup",
           edited(ch17.HAPROXY, "backup", "sed -i 's/inter 1s/inter 5s/' $f")),
@@ -188,16 +190,16 @@ CASES: tuple[Case, ...] = (
              f"sed -i 's/inter 500ms/inter 1s/' {ch17.HAPROXY} && systemctl reload haproxy")),
     wrong("a chapter begins without the rewind role", "start.rewind", "rewind-unset", "pg-2",
           edited(CONFIG, "pg-2", "sed -i '/^    rewind:/,/password:/d' $f")).given(REWIND),
-    wrong("a replica reaches one arbiter only", "13.network", "unreachable", "pg-3",
+    wrong("a replica reaches one etcd member only", "13.network", "unreachable", "pg-3",
           faulty(ch13.ONE_ETCD_MEMBER_LEFT, node="pg-3", arbiter="e2"), fast=True),
     wrong("a firewall hides a member's Patroni from the others", "13.network", "unreachable", "pg-1",
           faulty(ch13.CLOSED_API, node="pg-2", table="hardening")),
-    wrong("Patroni is stopped on a replica after a cut", "13.cluster", "patroni-stopped", "pg-3",
+    wrong("Patroni is stopped on a replica after a network partition", "13.cluster", "patroni-stopped", "pg-3",
           on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
-    wrong("patroni is paused after a cut", "13.home", "paused", None, faulty(shared_faults.PAUSED)),
-    wrong("synchronous mode was left on after a cut", "13.settings", "synchronous-left", None,
+    wrong("patroni is paused after a network partition", "13.home", "paused", None, faulty(shared_faults.PAUSED)),
+    wrong("synchronous mode was left on after a network partition", "13.settings", "synchronous-left", None,
           faulty(ch11.SYNCHRONOUS, mode="true")),
-    wrong("two arbiters stand still, and no database accepts writes", "16.writer", "no-writer", None,
+    wrong("two etcd members are frozen, and no member accepts writes", "16.writer", "no-writer", None,
           on("e1 e2", "systemctl kill -s STOP etcd", "systemctl kill -s CONT etcd")),
     wrong("Patroni is stopped on a replica that was dead", "16.cluster", "patroni-stopped", "pg-3",
           on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
@@ -208,11 +210,11 @@ CASES: tuple[Case, ...] = (
           faulty(ch16.TIGHT_LIMIT, limit="1"), fast=True),
     right("synchronous mode stored as off", "11.settings",
           stored({"synchronous_mode": False}, {"synchronous_mode": None})),
-    wrong("two arbiters stand still and nobody can write", "14.writer", "no-writer", None,
+    wrong("two etcd members are frozen and nobody can write", "14.writer", "no-writer", None,
           on("e1 e2", "systemctl kill -s STOP etcd", "systemctl kill -s CONT etcd")),
-    wrong("Patroni is stopped on a replica after the arbiters are back", "14.cluster", "patroni-stopped", "pg-2",
+    wrong("Patroni is stopped on a replica after etcd is back", "14.cluster", "patroni-stopped", "pg-2",
           on("pg-2", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),
-    wrong("patroni is paused after the arbiters are back", "14.home", "paused", None, faulty(shared_faults.PAUSED)),
+    wrong("patroni is paused after etcd is back", "14.home", "paused", None, faulty(shared_faults.PAUSED)),
     wrong("failsafe mode was left on", "14.settings", "failsafe-left", None,
           faulty(ch14.FAILSAFE, setting="true"), fast=True),
     right("failsafe mode stored as off", "14.settings", stored({"failsafe_mode": False}, {"failsafe_mode": None})),

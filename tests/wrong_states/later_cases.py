@@ -76,7 +76,7 @@ def _lowered(lab: Lab) -> None:
 CASES: tuple[Case, ...] = (
     wrong("a chapter begins with a frozen node", "start.nodes", "node-frozen", "pg-3",
           container("freeze", "unfreeze", "pg-3")),
-    wrong("a chapter begins without an arbiter", "start.etcd", "etcd-stopped", "e2",
+    wrong("a chapter begins without an etcd member", "start.etcd", "etcd-stopped", "e2",
           on("e2", "systemctl stop etcd", "systemctl start etcd"), fast=True),
     wrong("a chapter begins without a replica", "start.healthy", "patroni-stopped", "pg-3",
           on("pg-3", "systemctl stop patroni@17-main", "systemctl start patroni@17-main")),

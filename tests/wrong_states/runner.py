@@ -14,33 +14,34 @@ from labhelpers.jupyter.magics.checkview import SHOWN_FINDINGS, merged
 from labhelpers.lab.lab import Lab
 from tests.wrong_states.case import Case
 
-SEEN_WITHIN = 45.0
+DETECTION_TIMEOUT_SECONDS = 45.0
 """Seconds for a state to show: Patroni's loop takes ten of them, and a check looks more than once."""
-WELL_WITHIN = 120.0
+RECOVERY_TIMEOUT_SECONDS = 120.0
 """Seconds for the lab to be well again."""
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What became of a case. ``said`` are the findings, as ``key@node``."""
+    """The result of a case. Each of ``findings`` has the form ``key@node``."""
 
     case: Case
     caught: bool
     restored: bool
-    said: tuple[str, ...]
+    findings: tuple[str, ...]
     seconds: float
     reason: str = ""
 
     def line(self) -> str:
         mark = "✓" if self.caught and self.restored else "✗"
-        wanted = f"{self.case.key}@{self.case.node or '*'}" if self.case.key else "passes"
-        said = ", ".join(self.said) or "passes"
-        trouble = f"  {self.reason}" if self.reason else ""
-        return f"{mark} {self.case.name:<44} {self.case.check:<18} {wanted:<34} {self.seconds:5.1f} s  {said}{trouble}"
+        expected = f"{self.case.key}@{self.case.node or '*'}" if self.case.key else "passes"
+        findings = ", ".join(self.findings) or "passes"
+        suffix = f"  {self.reason}" if self.reason else ""
+        title = f"{self.case.name:<44} {self.case.check:<18}"
+        return f"{mark} {title} {expected:<34} {self.seconds:5.1f} s  {findings}{suffix}"
 
 
 def caught_by(case: Case, result: CheckResult) -> bool:
-    """Whether the check says what it must, where a trainee sees it: the kind, the node, what it found, three hints."""
+    """Return whether a trainee is shown the expected finding: its kind, its node, its values and three hints."""
     if case.is_right:
         return result.passed
     return any(
@@ -55,38 +56,40 @@ def caught_by(case: Case, result: CheckResult) -> bool:
 
 def try_case(lab: Lab, case: Case) -> Outcome:
     """Make the state, look, undo it, look again. Raises nothing of the lab's."""
-    began = time.monotonic()
-    last: list[CheckResult] = []
+    started_at = time.monotonic()
+    last_results: list[CheckResult] = []
     caught, restored, reason = False, False, ""
 
     def look() -> CheckResult:
-        last[:] = [run_check(lab, case.check)]
-        return last[0]
+        last_results[:] = [run_check(lab, case.check)]
+        return last_results[0]
 
-    done = []
+    applied_steps = []
     try:
         for step in case.before:
-            done.append(step)
+            applied_steps.append(step)
             step.do(lab)
-        _await_passing(look, WELL_WITHIN)
+        _await_passing(look, RECOVERY_TIMEOUT_SECONDS)
         for step in case.steps:
-            done.append(step)
+            applied_steps.append(step)
             step.do(lab)
-        wait_until(lambda: caught_by(case, look()), what=case.name, timeout=SEEN_WITHIN, every=1.0)
+        wait_until(lambda: caught_by(case, look()), what=case.name, timeout=DETECTION_TIMEOUT_SECONDS, every=1.0)
         caught = True
     except LabError as error:
         reason = _short(error)
-    said = tuple(sorted({f"{finding.key}@{finding.node}" for result in last for finding in result.findings}))
+    findings = tuple(
+        sorted({f"{finding.key}@{finding.node}" for result in last_results for finding in result.findings})
+    )
     try:
-        for step in reversed(done[len(case.before) :]):
+        for step in reversed(applied_steps[len(case.before) :]):
             step.undo(lab)
-        _await_passing(look, WELL_WITHIN)
-        for step in reversed(done[: len(case.before)]):
+        _await_passing(look, RECOVERY_TIMEOUT_SECONDS)
+        for step in reversed(applied_steps[: len(case.before)]):
             step.undo(lab)
         restored = True
     except LabError as error:
         reason = f"{reason} not restored: {_short(error)}".strip()
-    return Outcome(case, caught, restored, said, time.monotonic() - began, reason)
+    return Outcome(case, caught, restored, findings, time.monotonic() - started_at, reason)
 
 
 def _await_passing(look: Callable[[], CheckResult], timeout: float) -> None:

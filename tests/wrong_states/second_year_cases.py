@@ -21,7 +21,7 @@ CASES: tuple[Case, ...] = (
           faulty(ch20.NOT_RESTARTED, node="pg-3"), fast=True),
     wrong("a standby of nobody", "21.writes", "standby-cluster", None, faulty(ch21.STANDBY_CLUSTER, port="5441"),
           fast=True).given(WHOLE),
-    wrong("a fourth arbiter that never came", "22.members", "member-too-many", None,
+    wrong("a fourth etcd member that never came", "22.members", "member-too-many", None,
           faulty(ch22.FOURTH_ETCD_MEMBER, port="2380"), fast=True),
     wrong("a forgotten nofailover", "23.candidates", "never-leads", "pg-2", faulty(ch23.NEVER_LEADS, node="pg-2")),
     wrong("replicas that replay tomorrow", "23.replay", "replay-delayed", None,

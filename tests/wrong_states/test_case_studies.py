@@ -1,4 +1,4 @@
-"""Each commission refuses a plausible mistake, and accepts a right solution."""
+"""Each case study refuses a plausible mistake, and accepts a right solution."""
 
 from __future__ import annotations
 

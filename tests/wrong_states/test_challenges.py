@@ -16,10 +16,10 @@ from tests.wrong_states.terminal import terminal, type_scripts
 
 pytestmark = pytest.mark.live
 
-BEGUN_SECONDS = 180
-PROVED_SECONDS = 300
+START_TIMEOUT_SECONDS = 180
+PROOF_TIMEOUT_SECONDS = 300
 NOT_ACCEPTED_SECONDS = 12
-"""Some looks at the lab."""
+"""Long enough for the challenge to check the lab several times."""
 FAST = ("after-the-storm",)
 """It has three faults at once."""
 
@@ -29,28 +29,28 @@ FAST = ("after-the-storm",)
 )
 def test_the_symptom_is_true_and_the_hidden_solution_alone_ends_the_challenge(lab: Lab, name: str) -> None:
     challenge, case = engine.find(name), CASES[name]
-    given = [REWIND] if "07.rewind" in challenge.checks else []
-    for step in given:
+    prerequisites = [REWIND] if "07.rewind" in challenge.checks else []
+    for step in prerequisites:
         step.do(lab)
-    waiting = terminal("workshop", lab.name, "challenge", name, "--seed", "1")
+    challenge_terminal = terminal("workshop", lab.name, "challenge", name, "--seed", "1")
     shell = terminal("bash", lab.name, "--norc", "--noprofile")
-    this = None
+    attempt = None
     try:
-        waiting.expect_exact("Find the cause", timeout=BEGUN_SECONDS)
-        this = engine.current(lab)
-        assert this is not None
-        carry_out(lab, case.symptom, this.values)
-        in_vain, solution = case.moves(challenge)
-        type_scripts(shell, in_vain, this.values, lab.patroni.known_leader() or "")
+        challenge_terminal.expect_exact("Find the cause", timeout=START_TIMEOUT_SECONDS)
+        attempt = engine.current(lab)
+        assert attempt is not None
+        carry_out(lab, case.symptom, attempt.values)
+        failed_repair, solution = case.moves(challenge)
+        type_scripts(shell, failed_repair, attempt.values, lab.patroni.known_leader() or "")
         with pytest.raises(pexpect.TIMEOUT):
-            waiting.expect_exact("looks right", timeout=NOT_ACCEPTED_SECONDS)
-        type_scripts(shell, solution, this.values, lab.patroni.known_leader() or "")
-        waiting.expect_exact("Solved in", timeout=PROVED_SECONDS)
-        waiting.expect(pexpect.EOF)
+            challenge_terminal.expect_exact("looks right", timeout=NOT_ACCEPTED_SECONDS)
+        type_scripts(shell, solution, attempt.values, lab.patroni.known_leader() or "")
+        challenge_terminal.expect_exact("Solved in", timeout=PROOF_TIMEOUT_SECONDS)
+        challenge_terminal.expect(pexpect.EOF)
     finally:
-        waiting.close(force=True)
+        challenge_terminal.close(force=True)
         shell.close(force=True)
-        if this is not None:  # the next one begins from there at once, and what was tried in vain is gone
-            operations.goto(lab, this.back, keep=False)
-        for step in given:
+        if attempt is not None:  # the next one begins from there at once, and what was tried in vain is gone
+            operations.goto(lab, attempt.back, keep=False)
+        for step in prerequisites:
             step.undo(lab)

@@ -21,14 +21,14 @@ from tests.wrong_states.terminal import terminal
 pytestmark = pytest.mark.live
 
 SEED = next(seed for seed in itertools.count() if draw(seed, 1, ["07"])[0][0].name == "primary-frozen")
-PATIENCE_SECONDS = 400
+TIMEOUT_SECONDS = 400
 
 
 def workshop(lab: Lab, name: str, *words: str, typed: str = "", fails: bool = False) -> str:
     argv = [sys.executable, "-m", "labhelpers.cli", name, "--lab", lab.name, *words]
-    done = subprocess.run(argv, input=typed, capture_output=True, encoding="utf-8", timeout=PATIENCE_SECONDS)
-    assert bool(done.returncode) == fails, done.stderr
-    return done.stdout + done.stderr
+    process = subprocess.run(argv, input=typed, capture_output=True, encoding="utf-8", timeout=TIMEOUT_SECONDS)
+    assert bool(process.returncode) == fails, process.stderr
+    return process.stdout + process.stderr
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -47,9 +47,9 @@ def paged(lab: Lab) -> Iterator[None]:
     lab.patroni.wait_for_healthy(timeout=90)
     pager = terminal("workshop", lab.name, *f"shift --exam --minutes 10 --chapters 07 --seed {SEED}".split())
     try:
-        pager.expect_exact("--next", timeout=PATIENCE_SECONDS)
+        pager.expect_exact("--next", timeout=TIMEOUT_SECONDS)
         workshop(lab, "shift", "--next")
-        pager.expect_exact("PAGE 1: A test order got no answer.", timeout=PATIENCE_SECONDS)
+        pager.expect_exact("PAGE 1: A test order got no answer.", timeout=TIMEOUT_SECONDS)
         pager.close(force=True)
         lab.patroni.wait_for_leader("pg-2", "pg-3")
         yield
@@ -63,18 +63,20 @@ def result(lab: Lab, *last_words: str) -> tuple[dict[str, Any], str]:
     pager = terminal("workshop", lab.name, "shift")
     pager.expect_exact("PAGE 1")
     workshop(lab, "shift", *last_words)
-    pager.expect(r"The report: (\S+\.html)", timeout=PATIENCE_SECONDS)
+    pager.expect(r"The report: (\S+\.html)", timeout=TIMEOUT_SECONDS)
     page = Path(pager.match[1])
     pager.close()
     book = json.loads(page.with_suffix(".json").read_bytes())
     [call] = book["calls"]
     lines = map(json.loads, Path(book["recording"]).read_bytes().splitlines())
-    confirmed = [line for line in lines if line.get("outcome") == "acknowledged"]
-    gaps = [after["finished"] - before["finished"] for before, after in itertools.pairwise(confirmed)]
+    commits = [line for line in lines if line.get("outcome") == "acknowledged"]
+    gaps = [after["finished"] - before["finished"] for before, after in itertools.pairwise(commits)]
     with lab.postgres.connect(attributes="read-write") as leader:
         rows = set(leader.execute("select client, sequence from commits").fetchall())
     fault, repair = call["by_fault"], call["by_repair"]
-    assert fault["lost"] + repair["lost"] == sum((each["client"], each["sequence"]) not in rows for each in confirmed)
+    assert fault["lost"] + repair["lost"] == sum(
+        (commit["client"], commit["sequence"]) not in rows for commit in commits
+    )
     assert fault["seconds"] + repair["seconds"] == pytest.approx(sum(gap for gap in gaps if gap >= 1.5), abs=3)
     assert fault["seconds"] > 15 and fault["lost"] < 10
     return call, page.read_text(encoding="utf-8")
@@ -93,12 +95,12 @@ def test_a_good_repair_earns_all_points(lab: Lab) -> None:
 
 
 def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
-    for forbidden in (["heal"], ["goto", "fresh"], ["shift", "--hint"]):
-        assert "--give-up" in workshop(lab, *forbidden, fails=True)
+    for arguments in (["heal"], ["goto", "fresh"], ["shift", "--hint"]):
+        assert "--give-up" in workshop(lab, *arguments, fails=True)
     leader = lab.patroni.wait_for_leader()
-    [healthy] = {"pg-2", "pg-3"} - {leader}
-    workshop(lab, "ssh", leader, f"sudo -iu postgres patronictl reinit 17-main {healthy} --force")
-    for node in (healthy, leader):
+    [replica] = {"pg-2", "pg-3"} - {leader}
+    workshop(lab, "ssh", leader, f"sudo -iu postgres patronictl reinit 17-main {replica} --force")
+    for node in (replica, leader):
         workshop(lab, "ssh", node, "systemctl stop patroni@17-main; rm -rf /var/lib/postgresql/17/main/*")
     workshop(lab, "ssh", leader, "sudo -iu postgres patronictl remove 17-main", typed="17-main\nYes I am aware\n")
     lab.containers.unfreeze("pg-1")
@@ -113,8 +115,8 @@ def test_a_bad_repair_pays_for_what_it_has_destroyed(lab: Lab) -> None:
 def test_a_cell_takes_the_pager_over_until_the_end(lab: Lab) -> None:
     workshop(lab, "shift", "--next")
     cell = [sys.executable, "-m", "IPython", "--ext", "labhelpers", "-c", "%shift"]
-    shown = subprocess.check_output(["env", f"WORKSHOP_LAB={lab.name}", *cell], text=True, timeout=PATIENCE_SECONDS)
-    assert "PAGE 1" in shown and "The report: " in shown
+    output = subprocess.check_output(["env", f"WORKSHOP_LAB={lab.name}", *cell], text=True, timeout=TIMEOUT_SECONDS)
+    assert "PAGE 1" in output and "The report: " in output
 
 
 @pytest.mark.long
