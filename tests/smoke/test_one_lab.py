@@ -49,7 +49,7 @@ def test_up_starts_seven_nodes(course: CourseLab) -> None:
         assert [cluster_lab.lxc_state(lab, node) for node in lab.topology.names] == ["RUNNING"] * 7
 
 
-@pytest.mark.parametrize(("number", "language"), [("00", "fr"), ("03", "en"), ("04", "en")])
+@pytest.mark.parametrize(("number", "language"), [("03", "en"), ("04", "en"), ("05", "fr")])
 def test_chapter_passes_under_papermill(course: CourseLab, number: str, language: Language) -> None:
     [file] = choose([number], chapter_files())
     course.prepare(number)

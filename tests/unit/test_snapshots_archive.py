@@ -46,7 +46,10 @@ def pack(path: Path, *entries: tarfile.TarInfo, first: str = "save.json", record
         head.size = len(text)
         archive.addfile(head, io.BytesIO(text))
         for member in entries:
-            archive.addfile(member)
+            # The header alone, whatever size it claims. Since Python 3.13, addfile refuses to write that.
+            header = member.tobuf(archive.format)
+            archive.fileobj.write(header)
+            archive.offset += len(header)
     return path
 
 
