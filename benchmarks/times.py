@@ -93,7 +93,7 @@ def _let_lead(lab: Lab, member: str) -> None:
 
 def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:
     cluster = lab.patroni.cluster()
-    if record.is_cut:
+    if record.is_partition:
         sides = sides_of(lab.topology, cluster, *re.split(r" [|→] ", record.what))
         return [incidents.inject(lab, "one-way-partition" if "→" in record.what else "partition", *sides)]
     other, standby = sorted(cluster.replicas, key=lambda member: member.is_synchronous)
