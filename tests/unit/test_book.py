@@ -71,6 +71,7 @@ def test_newest_whole_run_stands_for_the_chapter(course: Path, runs: Path, tmp_p
     assert "2026-11-25" in first(soup(book, "en/05_switchover.html"), "main > footer").get_text()
 
 
+@pytest.mark.slow
 def test_several_directories_are_one_book(course: Path, runs: Path, tmp_path: Path) -> None:
     executed_course.execute(course, tmp_path / "elsewhere", "06_loss", "fr")
     book = build_book([runs, tmp_path / "elsewhere"], tmp_path / "book", notebooks=course)

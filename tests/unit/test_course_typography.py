@@ -89,6 +89,7 @@ def test_course_changes_in_spaces_only_and_no_code_tag_or_address_changes() -> N
         assert before == after
 
 
+@pytest.mark.slow
 def test_no_sign_of_the_course_can_wrap_alone() -> None:
     no_prose = re.compile(r"^```.*?^```$|`[^`]*`|<[^>]*>|!=", re.DOTALL | re.MULTILINE)
     alone = re.compile(r".{0,20}(?: [;?!:»]|« )")
