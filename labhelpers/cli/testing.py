@@ -1,4 +1,4 @@
-"""``workshop test``: runs the tests' own runner, ``tests/run.py``."""
+"""``workshop test``: runs the project's tests through ``tests/run.py``."""
 
 from __future__ import annotations
 

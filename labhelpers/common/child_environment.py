@@ -1,8 +1,9 @@
 """Decides which of the user's environment variables and settings child processes and connections inherit.
 
 Only listed variables are inherited, because nobody can name all those that change what a program does (``PYTHONPATH``,
-``BASH_ENV``, ``ANSIBLE_*``, ``PGSERVICE``, …), and root does not go through ``sudo``, which has such a list. A
-trainee's kernels and terminals keep everything except the variables that would affect the lab's own tools.
+``BASH_ENV``, ``ANSIBLE_*``, ``PGSERVICE``, …), and a user who is already root does not go through ``sudo``, which would
+filter them. A trainee's kernels and terminals keep everything except the variables that would affect the lab's own
+tools.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The base class of the errors that a user can cause or meet, and the errors that several packages share.
 
-Each message is one sentence that says what to do next, and is written at the ``raise``. An error has a class of its own
-only if a caller handles it or several modules raise it.
+A message should be short and say what to do next. It is written at the ``raise``. An error has a class of its own only
+if a caller handles it or several modules raise it.
 """
 
 from __future__ import annotations

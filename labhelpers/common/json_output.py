@@ -1,8 +1,8 @@
 """The schemas of the documents that commands print with ``--json``.
 
-Each class is a document (its docstring begins with the command) or a part of one. Later versions may add fields, but
-never remove one. A time is ISO 8601 with its zone. None means unknown or absent. Sentences are in the reader's
-language; names and kinds are the same in every language.
+Each class is a document or a part of one. The docstring of a command's document begins with that command; ``ErrorJson``
+is shared by all commands. Later versions may add fields, but never remove one. A time is ISO 8601 with its zone. None
+means unknown or absent. Sentences are in the reader's language; names and kinds are the same in every language.
 
 Where the program's own model has the same content, it is printed as it is, and the field's description names its class.
 ``progress`` prints ``lab`` and the fields of ``labhelpers.trainer.progress_summary.Tally``.

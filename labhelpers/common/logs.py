@@ -1,7 +1,7 @@
 """The workshop's own log: a file for each user, and stderr with ``--debug``.
 
 Modules log with ``logging.getLogger(__name__)`` at INFO or DEBUG, levels that Python does not print by default. They
-never log the arguments or the output of a command, which may contain a password.
+must not log the arguments or the output of a command, which may contain a password.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The paths of a lab's files.
+"""Defines where a lab's files are on this machine, and which lab names are valid.
 
 A lab outlives the clone that made it: its keys, journal, snapshots and recordings are in its own directory on the
 machine, so that any clone can work with it.

@@ -1,4 +1,4 @@
-"""Injects incidents into the lab, and always undoes them.
+"""Injects incidents into the lab, and undoes them on request or automatically.
 
     frozen = incidents.inject(lab, "primary-frozen")  # the current leader, for at most five minutes
     incidents.extend(lab, frozen, 5)                  # give it more time

@@ -5,8 +5,8 @@ has ended. It closes incidents that somebody repaired by hand. While a notebook 
 that a cell froze with a plain ``lxc-freeze``. If no notebook is open, it heals the lab afterwards, so that no member
 stays diverged. It ends when there is nothing to watch: no incident, no open notebook, or no lab.
 
-Each lab has one, ensured by a lock that ends with it. It runs in its own session, so neither Ctrl-C nor the kernel's
-end stops it.
+A lock allows only one such process for each lab. The process runs in its own session, so it survives Ctrl-C and the
+exit of the Jupyter kernel.
 
     python -m labhelpers.incidents auto_undo --lab main
 """

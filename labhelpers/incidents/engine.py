@@ -1,7 +1,7 @@
 """Injects incidents and undoes them, keeping the journal in step.
 
-The order guarantees that every incident can be undone: first the inverse is written to the disk, then the process that
-undoes it is started, then the action runs. After a crash in between, any process can undo the journal.
+The order of the steps keeps a crash from leaving an unrecorded incident: first the inverse is written to the disk, then
+the process that undoes it is started, then the action runs. After a crash in between, any process can undo the journal.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
-"""Heals the lab: undoes the incidents in the journal, then repairs everything that is not in it.
+"""Heals the lab: undoes the incidents in the journal, repairs leftovers, and waits for a healthy cluster.
 
-**Invariant.** Healing looks for leftovers (``find_leftovers``) and repairs exactly what it finds, so the check for a
-clean lab and the healing can't differ. Repeating it changes nothing.
+A leftover is a difference from a healed lab, such as a frozen node; ``KINDS`` lists those that are detected. Healing
+and the check for a clean lab (``find_leftovers``) use the same inspection, ``survey``. Not every leftover has a repair:
+``service-starting`` is only awaited, and reported if it remains.
+
+While it waits for the cluster, healing also rebuilds diverged members from the leader, which deletes their data
+(``wait_healthy``).
 """
 
 from __future__ import annotations

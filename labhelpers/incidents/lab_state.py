@@ -1,4 +1,4 @@
-"""The lab's present state, as far as incidents and their predictions need it."""
+"""Defines ``LabState``, the view of a lab from which an incident's targets are chosen and its outcome is predicted."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Partitions the network between nodes and slows links, with rules on this machine and never on a node.
 
-**Invariant.** One table of our own in nftables, with the incident's id as each rule's comment; no other table is
-touched, and the table is removed with its last rule. Frames between two nodes cross the bridge's forward hook; packets
-from this machine to a node do not, so SSH and the sampler still work.
+**Invariant.** The rules are in the lab's own nftables table, with the incident's id as each rule's comment; no other
+table is touched, and the table is removed with its last rule. Frames between two nodes cross the bridge's forward hook;
+packets from this machine to a node do not, so SSH and the sampler still work.
 
 The table is of the family ``bridge``. A kernel without it (WSL2's) shows the bridge's packets to the family ``ip``, if
 br_netfilter is on. That is only the second choice, because it concerns every bridge of the machine.

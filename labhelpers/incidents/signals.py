@@ -1,4 +1,4 @@
-"""Blocks signals, so that Ctrl-C, a closed terminal or SIGTERM never interrupts an action or its inverse.
+"""Postpones SIGINT, SIGHUP and SIGTERM, so that they do not interrupt an action or its inverse.
 
 Blocked signals are inherited, so the commands of an action are not interrupted either: an interrupted ``lxc-freeze``
 leaves a node that is neither frozen nor running (observed in tests).

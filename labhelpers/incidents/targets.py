@@ -20,7 +20,7 @@ from labhelpers.lab.nodes.topology import Role, Topology
 from labhelpers.simulation.named_incidents import TargetKind
 
 TOGETHER = frozenset({"small-disk", "wal-writer"})
-"""The only two incidents that a node can have at the same time: one matters because of the other."""
+"""The only two incidents that one node can have at the same time: the WAL writer fills the small disk."""
 
 
 def groups_of(topology: Topology, groups: Sequence[str | Group]) -> tuple[Group, ...]:

@@ -1,8 +1,8 @@
 """Records what a trainee has done in a lab, as JSON lines in ``ledger.jsonl`` in the lab's own directory.
 
-It holds answers to questions of the course, checks, hints, solutions, challenges and measured outages. It never holds
-what is typed: no command, no cell, no key. It is for the trainee (``workshop progress``) and the trainer. It survives
-``goto`` and ``stop``, and is removed by ``down``.
+It holds answers to questions of the course, checks, hints, solutions, challenges and measured outages. Apart from those
+answers, it holds no typed input, such as commands or cells. It is for the trainee (``workshop progress``) and the
+trainer. It survives ``goto`` and ``stop``, and is removed by ``down``.
 
 Only what a person does is recorded. So nothing is written until ``begin`` is called, by a notebook in JupyterLab or
 by a command in a terminal. Batches (``workshop run``, papermill, nbval), tests and scripts have their own reports.

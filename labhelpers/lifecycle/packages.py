@@ -1,7 +1,7 @@
 """Fetches the packages of other Debian releases that the chapters on upgrades install.
 
 They weigh 50 MB and few chapters need them, so they are not in the nodes' image. A node fetches them once from its own
-mirror, where apt checks their signatures. From then on the lab has them without a network, whatever state it is in.
+mirror, where apt checks their signatures. From then on they are available without a network, also after a ``goto``.
 """
 
 from __future__ import annotations

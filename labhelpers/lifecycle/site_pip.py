@@ -5,8 +5,8 @@ is installed, which takes a fifth of the time. If uv fails, pip tries: it suppor
 ``./workshop`` understands its error messages.
 
 The index, the certificates and the proxy are taken from pip's files and from the environment. Nothing else is:
-``user``, ``target`` and ``prefix`` would install beside the environment, and a ``constraint`` contradicts the lock.
-This module needs only Python's standard library.
+``user``, ``target`` and ``prefix`` would install beside the environment, and a ``constraint`` may contradict the pinned
+versions. This module needs only Python's standard library.
 """
 
 from __future__ import annotations

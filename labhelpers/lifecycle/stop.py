@@ -1,8 +1,8 @@
 """Stops a lab's nodes cleanly and keeps their data for the next ``up``.
 
 The next leader must have every commit. So the leader stops while its replicas still receive WAL, and their Patroni is
-suspended meanwhile so that they can't take over. systemd wakes it for its own stop
-(https://www.freedesktop.org/software/systemd/man/latest/systemd.kill.html, ``KillSignal=``).
+suspended meanwhile so that they can't take over. When such a Patroni is stopped in turn, systemd resumes it with
+SIGCONT (https://www.freedesktop.org/software/systemd/man/latest/systemd.kill.html, ``KillSignal=``).
 """
 
 from __future__ import annotations

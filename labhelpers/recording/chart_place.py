@@ -1,7 +1,7 @@
-"""Registers the place in which a lab's incident panel shows the charts of recordings.
+"""Lets an open incident panel display the live charts of its lab's recordings.
 
-Recordings must not import panels, which belong to a higher layer. So an open panel offers its place here, and a
-recording's chart takes it.
+Recordings must not import panels, which belong to a higher layer. So an open panel registers a function here (a
+``Place``), and a recording passes its chart widget to that function.
 """
 
 from __future__ import annotations

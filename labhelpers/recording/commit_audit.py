@@ -1,9 +1,9 @@
 """Audits every commit by comparing the client's log with the rows of its table.
 
-The invariant: each number that a client used ends as acknowledged, unknown or refused, and as only one of these. A
-commit is *lost* if it was acknowledged and is not on the leader afterwards. One that was sent and never answered is
-*unknown*, whatever the table shows, because nothing was promised. (Replication modes and what each can lose:
-https://patroni.readthedocs.io/en/latest/replication_modes.html)
+The invariant: a client numbers its commits, and each number ends as acknowledged, unknown or refused, and as only one
+of these. A commit is *lost* if it was acknowledged and is not on the leader afterwards. One that was sent and never
+answered is *unknown*, whatever the table shows, because nothing was promised. (Replication modes and what each can
+lose: https://patroni.readthedocs.io/en/latest/replication_modes.html)
 """
 
 from __future__ import annotations

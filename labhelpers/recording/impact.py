@@ -1,4 +1,4 @@
-"""Measures the cost of a recording to its clients, whatever the cause: seconds without a commit and lost commits."""
+"""Measures the write downtime and the lost commits of a recording's clients, whatever their cause."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Runs one recording, from its start to the audit of its commits.
 
 Notebooks and scripts get a running ``Session`` from ``labhelpers.experiment.start``. A lab has only one recording at a
-time, across all processes; a second one is refused. When the process exits, for whatever reason, everything that the
-recording started exits too.
+time, across all processes; a second one is refused. A normal exit of the process stops the recording. If the process is
+killed, its clients exit when their standard input closes.
 """
 
 from __future__ import annotations

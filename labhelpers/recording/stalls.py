@@ -1,7 +1,8 @@
 """Detects stalls: periods in which a recording's own process was suspended, starved of CPU, or asleep.
 
-The invariant: silence is an observation only while the observer runs. So each process (the sampler and every client)
-records when it ran, and the time in between, including the machine's sleep, counts as not measured.
+A gap in the records says nothing about the lab if the recording process itself did not run. So each process (the
+sampler and every client) records when it ran, and the time in between, including the machine's sleep, counts as not
+measured.
 
     heartbeat = Heartbeat("app-1", writer.write)
     heartbeat.beat()  # in the process, every BEAT_SECONDS

@@ -1,8 +1,8 @@
 """Runs Patroni's own code on virtual time, to predict what a cluster does after a fault.
 
 The real daemons run, with their HA loop, etcd client, leader race and promotion. Only what is outside Patroni is
-simulated: clock, threads, network, files, processes, etcd and a small PostgreSQL. A run takes less than 0.1 s of
-processor time, needs neither Linux nor a lab, and gives the same result for the same seed.
+simulated: clock, threads, network, files, processes, etcd and a small PostgreSQL. A typical run takes less than 0.1 s
+of processor time, needs neither Linux nor a lab, and gives the same result for the same seed.
 
 >>> from labhelpers.simulation import Fault, InitialState, SimulatedCluster, predict
 >>> cluster = SimulatedCluster({"pg-1": {}, "pg-2": {}, "pg-3": {"tags": {"nofailover": True}}}, settings={"ttl": 20})

@@ -1,4 +1,4 @@
-"""Summarises simulated runs. No other module aggregates them.
+"""Groups simulated runs by their outcome, and summarises the times of each group.
 
 :class:`SimulationSummary` is the result of the public API, :func:`effects` makes the rows of ``workshop simulate``, and
 :func:`prediction_from` makes the prediction for an incident in the lab. All three group the runs and round their times

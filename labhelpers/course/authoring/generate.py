@@ -1,4 +1,4 @@
-"""Generates the two notebooks of each chapter, without outputs and always with the same bytes.
+"""Generates the two notebooks of each chapter, reproducibly and without outputs.
 
 ``notebooks/en/05_switchover.ipynb`` and ``notebooks/fr/05_switchover.ipynb`` are generated and committed; a
 check generates them again and names those that differ. A link at each section, and the navigation at the end,

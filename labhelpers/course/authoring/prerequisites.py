@@ -1,8 +1,10 @@
 """Finds the cells that build the state from which a chapter starts.
 
-A chapter marks them with the tag ``builds``: on fresh nodes, they alone lead to the state that later chapters need. Its
-other cells explain, or break something and repair it. The sources are not parsed as notebooks, because a ``goto`` has
-to be fast.
+``workshop goto`` brings the lab to a chapter's start state. If no snapshot has that state, it executes these cells of
+the earlier chapters on fresh nodes. A chapter's author gives the tag ``builds`` to the cells whose effects later
+chapters need; the other cells explain, or break something and repair it.
+
+The cells are found with a regular expression, because parsing the sources as notebooks would slow ``goto`` down.
 """
 
 from __future__ import annotations

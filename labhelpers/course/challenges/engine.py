@@ -1,4 +1,4 @@
-"""Begins challenges, gives hints, gives challenges up, and waits until the lab is repaired and stays so."""
+"""Begins challenges, gives hints, lets the trainee give up, and waits until the lab is repaired and stays healthy."""
 
 from __future__ import annotations
 

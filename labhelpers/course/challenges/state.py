@@ -1,7 +1,8 @@
-"""The record of the challenge that is in a lab.
+"""Records which challenge is in progress in a lab, and detects when a ``goto`` has removed it.
 
 ``challenge.json`` in the lab's directory is written before the fault is made, so that the lab can always be restored. A
-mark on a node shows that the fault is still in the lab: a ``goto`` removes both.
+marker on the backup node shows that the fault is still in the lab: a ``goto`` removes the marker together with the
+fault.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Declares chapter 00, which checks that the nodes run and answer."""
+"""Declares chapter 00, the welcome to the course: it checks that the nodes run and answer."""
 
 from __future__ import annotations
 

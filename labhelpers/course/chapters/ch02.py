@@ -1,4 +1,4 @@
-"""Declares chapter 02: the seven nodes have their addresses and resolve each other's names."""
+"""Declares chapter 02, on the infrastructure: the seven nodes have their addresses and resolve each other's names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Declares chapter 05, on switchovers: each node has been the leader, and the first node leads again."""
+"""Declares chapter 05, on switchover: each node has been the leader, and the first node leads again."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Declares chapter 06, which checks that the lab is healthy before and after an incident."""
+"""Declares chapter 06, on the loss of the DCS: it checks that the lab is healthy before and after an incident."""
 
 from __future__ import annotations
 

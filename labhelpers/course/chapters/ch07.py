@@ -1,4 +1,7 @@
-"""Declares chapter 07, on failover: pg-1 is the leader, pg_rewind is usable, and all nodes have the same data."""
+"""Declares chapter 07, on failover after the loss of the primary.
+
+It checks that pg-1 is the leader, pg_rewind is usable, and all nodes have the same data.
+"""
 
 from __future__ import annotations
 

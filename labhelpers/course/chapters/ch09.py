@@ -1,4 +1,7 @@
-"""Declares chapter 09, on backups: pgBackRest is configured, every node can archive WAL, and a full backup exists."""
+"""Declares chapter 09, on backups with pgBackRest.
+
+It checks that pgBackRest is configured, every node can archive WAL, and a full backup exists.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Declares chapter 16, on replication lag and slots: at its end a node writes, no slot is unused, limits are reset."""
+"""Declares chapter 16, on replication lag and slots.
+
+At its end a node accepts writes, every replication slot on the leader is active, and the limits are reset.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Declares chapter 21, on standby clusters: at its end the first site accepts writes again, with all its members."""
+"""Declares chapter 21, on standby clusters and disaster recovery.
+
+At its end the first site accepts writes again, with all its members.
+"""
 
 from __future__ import annotations
 

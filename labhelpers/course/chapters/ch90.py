@@ -1,4 +1,4 @@
-"""Declares chapter 90, whose only exercise is a member that never becomes leader."""
+"""Declares chapter 90, "Going further": its only check is that a tag excludes one member from failover."""
 
 from __future__ import annotations
 

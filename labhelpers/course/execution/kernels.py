@@ -5,7 +5,7 @@ A kernel cannot know which notebook it serves, so each language has a kernelspec
 
 Jupyter picks a free TCP port, releases it and passes its number to the kernel, but the port may be taken by then
 (https://github.com/nteract/papermill/issues/511). So a batch's kernels use sockets in their own directory instead,
-where nobody else can take the name.
+where no other process competes for them.
 """
 
 from __future__ import annotations

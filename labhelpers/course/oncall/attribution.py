@@ -1,4 +1,4 @@
-"""Attributes the outage and the lost commits of a call to either the fault or its repair.
+"""Attributes the outage and the lost commits of one on-call alert to either the fault or its repair.
 
 A page is sent only when the fault has had its effect. So an outage that *begins* after the trainee has noticed the page
 is attributed to the repair. A lost commit is attributed to the fault if its loss was inevitable by then: the leader did

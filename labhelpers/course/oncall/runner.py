@@ -1,8 +1,8 @@
 """Runs a shift in its own process.
 
-Each call has an equal share of the time: a quiet period, the fault, the page, the trainee's work. A fault that is not
-repaired when the share ends is repaired automatically (by "a colleague"), so that the next fault meets a healthy
-cluster.
+A shift is divided into calls of equal length. Each has a quiet period, the fault, the page (the alert), and the
+trainee's work. A fault that is not repaired when the call ends is repaired automatically (by "a colleague"), so that
+the next fault meets a healthy cluster.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""The classes for faults and challenges, and the random values in them."""
+"""Defines how a chapter declares a challenge: a symptom, the scripts that inject and repair its faults, and checks.
+
+A fault can have parameters, such as the replica that it affects. Their values are drawn at random when the challenge
+begins (``Challenge.draw``), and the scripts receive them as environment variables.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ``Finding`` class, in which a check reports one problem."""
+"""Defines how a check reports one problem: the node, what was observed and expected, and how to continue."""
 
 from __future__ import annotations
 

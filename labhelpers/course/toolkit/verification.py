@@ -1,4 +1,4 @@
-"""The tests that a repaired lab must pass: it may look right but not survive the next change of leader."""
+"""Tests a lab after a challenge's repair, because a lab can pass its checks and still fail the next switchover."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Predicts the effect of a fault: the next leader, who can write, whether commits can be lost, and when.
 
-Nothing here knows a rule of Patroni: its own code decides, in ``labhelpers.simulation``. Describe the cluster as a
-``PredictionInput``, make a query for a fault, and pass the query to ``predict``.
+Patroni's own code decides the outcome, in ``labhelpers.simulation``. Describe the cluster as a ``PredictionInput``,
+make a query for a fault, and pass the query to ``predict``.
 
 >>> from labhelpers.simulation import Fault
 >>> predict(healthy(("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")).ask(Fault("freeze", ("pg-1",)))).leaders

@@ -1,6 +1,7 @@
 """Runs a shell script on this machine and streams its output.
 
-All processes of the script are terminated at the timeout or at an interrupt.
+At the timeout or at an interrupt, the script's process group is signalled to exit (see ``_end``). A process that has
+left the group keeps running, and so may one that belongs to another user, such as root, and ignores SIGTERM.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lab.nodes.ssh import OnLine
 
 GRACE_SECONDS = 2.0
-"""The time that a script has to end by itself before it is killed."""
+"""Seconds to wait for the script to exit after each signal."""
 
 
 def host_environment(lab: str) -> dict[str, str]:
@@ -39,7 +40,7 @@ def host_environment(lab: str) -> dict[str, str]:
 def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: OnLine | None = None) -> CommandResult:
     """Run a script with bash on this machine.
 
-    A ``KeyboardInterrupt`` terminates the script and everything that it started, and is then raised again.
+    A ``KeyboardInterrupt`` ends the script's process group as a timeout does, and is then raised again.
 
     Args:
         script: The shell script.
@@ -79,7 +80,11 @@ def _stream(name: str, label: str, on_line: OnLine | None) -> OutputStream:
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
-    """End the script's whole process group, including root's processes: first terminate, then kill."""
+    """Send SIGINT, SIGTERM and SIGKILL in turn to the script's process group, until the script exits.
+
+    The rest of the group then gets SIGKILL. If the group still exists, for example with processes started by ``sudo``,
+    root sends it SIGTERM, but never SIGKILL.
+    """
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(process.pid, number)

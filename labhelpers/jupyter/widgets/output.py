@@ -1,4 +1,4 @@
-"""The common style of the course's outputs, and how they are shown and replaced.
+"""Defines the style that the notebooks' outputs share, and displays outputs that can be updated in place.
 
 An executed notebook is read later without a kernel, and often *untrusted*: JupyterLab then drops ``<style>``,
 SVG and every CSS value with ``var()``, and keeps plain tags with simple inline styles. So everything here is

@@ -59,7 +59,7 @@ SIDE_COLOURS = ("#0072b2", "#d55e00", "#009e73")
 """The colours of the sides, from Okabe and Ito's palette. Each side also has a letter."""
 SLACK_SECONDS = 30.0
 PAUSE_SECONDS = 3.0
-"""A client that has had no commit for less time may only be slow: a busy machine pauses it for a second or two."""
+"""Seconds without a commit from which a client counts as blocked; a busy machine alone can cause a shorter pause."""
 NOTHING = "—"
 
 Leadership: TypeAlias = Literal["same", "another", "nobody"]

@@ -1,7 +1,7 @@
 """Prediction questions, which are asked before an experiment and compared with the measurement after it.
 
-The answer given is kept for the comparison. One answer is the default, for batches; a default that nobody chose is
-never shown as somebody's answer. Once the outcome is known the question is closed.
+The answer given is kept for the comparison. A batch run uses the question's default answer, which is not shown as the
+trainee's own. Once the outcome is known the question is closed.
 """
 
 from __future__ import annotations

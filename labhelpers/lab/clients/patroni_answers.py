@@ -1,6 +1,6 @@
 """Converts the answers of Patroni's REST API to types, tolerating other versions and proxies.
 
-A field of the wrong type counts as missing; only a document of the wrong kind is a ``BadAnswerError``.
+A field of the wrong type counts as missing; only a document of the wrong kind raises a ``BadAnswerError``.
 
 Fields: https://patroni.readthedocs.io/en/latest/rest_api.html
 """

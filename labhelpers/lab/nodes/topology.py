@@ -1,4 +1,9 @@
-"""Loads the names, roles and addresses of a lab's nodes from the Ansible inventory, which is their only source."""
+"""Loads the names, roles and addresses of a lab's nodes.
+
+The Ansible inventory gives the names, the roles and the last number of each address. The network comes from
+``lab.json`` once the lab is built. Without a usable ``lab.json``, the main lab has the inventory's network, and any
+other lab has one derived from a hash of its name.
+"""
 
 from __future__ import annotations
 

@@ -9,8 +9,8 @@ A link names the one in use, as in OSTree (https://ostreedev.github.io/ostree/at
     saves/disks/ID/NODE         what the node has written since
     saves/layers/LAYER          a link to the disks of a generation that was saved; a directory, if imported or merged
 
-A layer gets its own name when the snapshot is taken: machines that were cloned from one have the same generation, and
-may exchange snapshots.
+A layer gets a new id when its snapshot is taken, instead of the generation's id. Copies of one virtual machine share
+the generation's id, so their layers' ids would otherwise collide when they exchange snapshots.
 """
 
 from __future__ import annotations
@@ -74,7 +74,10 @@ def below(lab_dir: Path) -> tuple[tuple[str, ...], str]:
 
 
 def begin(lab_dir: Path, generation: str) -> Path:
-    """Make a new generation's directory, with the present keys. Its disks are not collected while it exists.
+    """Make a new generation's directory, with a copy of the present keys.
+
+    While this directory exists, the removal of unused disks (the verb ``collect`` of ``disks``) keeps the generation's
+    disks.
 
     Args:
         lab_dir: The lab's directory.

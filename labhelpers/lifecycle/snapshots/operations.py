@@ -3,9 +3,9 @@
     operations.save(lab, "before-my-idea")  # a clean stop, the disks become layers, and the nodes start again
     operations.goto(lab, "before-my-idea")  # return; the present state becomes an automatic snapshot
 
-Nothing is copied (see ``disks``). After an interruption at any moment, the lab is in the old state or in the new one.
-Every function that changes the state first calls ``resume``, which starts the nodes again. The module ``restore`` has
-the steps from one state to another.
+The disks are overlays, so a snapshot does not copy them (see ``disks``). After an interruption at any moment, the lab
+is in the old state or in the new one. Taking or restoring a snapshot first finishes an interrupted command
+(``resume``), which starts the nodes again. The module ``restore`` has the steps from one state to another.
 """
 
 from __future__ import annotations

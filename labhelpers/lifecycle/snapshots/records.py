@@ -1,4 +1,4 @@
-"""The records of snapshots on the disk: one JSON file for each, and one for the snapshot that the lab is at."""
+"""The records of snapshots on the disk: one JSON file for each, and one for the lab's current snapshot."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reduces a recording, record by record, to what a figure shows, in memory that does not grow with time."""
+"""Reduces a recording, record by record, to what a figure shows, merging equal states and downsampling time series."""
 
 from __future__ import annotations
 

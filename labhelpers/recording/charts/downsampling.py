@@ -1,7 +1,8 @@
 """Downsamples time series in bounded memory: an hour of points becomes a few hundred that look the same.
 
-The invariant: the number of points never exceeds the limit, the extremes of each stretch of time survive, and
-adding a point always costs the same.
+The number of points never exceeds the limit. A line keeps the lowest and the highest point of each time bin; a scatter
+plot keeps the middle point, and the highest if it is an outlier. The cost of adding a point depends on the limit, not
+on the duration.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Builds the lanes of a figure: each member's role and state over time, as stretches without a change.
+"""Builds the lanes of a figure: each member's role and state over time, as intervals (stretches) without a change.
 
 Equal samples extend the last stretch, so a lane's size depends on the number of changes, not on the duration.
 """

@@ -1,7 +1,8 @@
 """Shows the live figure of a running recording, with up to four updates a second.
 
-It follows the recording's file. Its data is bounded (stretches and thinned points), so after an hour an update costs
-what the first one did. Nothing is sent unless something has changed.
+It follows the recording's file. A member's states are stored as one interval for each change (``lanes``), and time
+series are downsampled (``downsampling``), so updates stay fast in a long recording. Nothing is sent unless something
+has changed.
 """
 
 from __future__ import annotations
@@ -196,9 +197,9 @@ def status(chart_data: ChartData) -> str:
 class LiveDisplay:
     """A recording's live figure in a notebook, replaced by a static one in the cell that ends the recording.
 
-    A later reader of the notebook thus sees the question before the answer. If a panel is open, the live figure is
-    there, and the cell says so. A batch run gets only a sentence, because nobody watches and four drawings a second
-    cost more than everything else.
+    In the saved notebook, the result thus comes after the cells that ask for a prediction and inject the incident. If a
+    panel is open, the live figure is there, and the cell says so. A batch run gets only a sentence, because nobody
+    watches and four drawings a second cost more than everything else.
 
     Args:
         session: The running recording.

@@ -6,8 +6,8 @@ meant.
 
 Python's documented way to give a module other built-in functions is its global name ``__builtins__``
 (https://docs.python.org/3/library/functions.html#exec). With it, the copy's ``import`` statements find the stubs of
-``fake_stdlib``, and its ``open`` finds no real file. This needs no list of Patroni's modules, and therefore also works
-for its next version.
+``fake_stdlib``, and its ``open`` finds no real file. This needs no list of Patroni's modules, so a module that a later
+version adds is covered too.
 """
 
 from __future__ import annotations

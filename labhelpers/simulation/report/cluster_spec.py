@@ -1,6 +1,9 @@
 """Derives the cluster to simulate from a user's configuration: its members, etcd nodes, settings and sites.
 
-A file describes one member, and rarely says how many there are. Assumptions are listed in ``ClusterSpec.assumed``.
+A file describes one member, and rarely says how many there are. Unless ``Wishes`` gives them, the numbers of members
+and etcd nodes are guessed from the files, with ``USUAL_NODES`` as the default. These guesses are not listed in
+``ClusterSpec.assumed``, which only notes settings taken from ``bootstrap.dcs`` and, for a REST API, the assumptions
+about etcd and watchdogs.
 """
 
 from __future__ import annotations
@@ -43,7 +46,7 @@ class ClusterSpec:
         sites: The machines of each site. A machine need not belong to any.
         not_simulated: The configured features that the simulation leaves out.
         local_parameters: PostgreSQL parameters in a member's local file, where Patroni ignores some of them.
-        assumed: One sentence for each assumption that was made.
+        assumed: Notes on assumptions, for the user. Numbers of nodes that were guessed from files are not included.
     """
 
     cluster: SimulatedCluster

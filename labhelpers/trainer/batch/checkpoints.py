@@ -1,4 +1,7 @@
-"""Prepares and keeps the lab's states for a batch, with :mod:`labhelpers.course.execution.start_states`."""
+"""Restores the states from which a batch's chapters start, and keeps those that they leave.
+
+These states are snapshots, managed by :mod:`labhelpers.course.execution.start_states`.
+"""
 
 from __future__ import annotations
 

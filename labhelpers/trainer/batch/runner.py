@@ -1,7 +1,7 @@
 """Runs several chapters in order on one lab.
 
 A chapter that builds on a failed one would fail for the same reason and show nothing about itself. So it starts from a
-checkpoint, the state that those chapters left when they last passed. Without a checkpoint it is skipped.
+checkpoint, the state that its prerequisites left when they last passed. Without a checkpoint it is skipped.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Summarises several runs of the same request: failures by cause, and statistics of the outages.
 
-The percentiles are by nearest rank: the smallest measured value that at least so many percent of the values do not
-exceed. So each is a measured value, even with few runs (https://en.wikipedia.org/wiki/Percentile).
+The percentiles are by nearest rank: percentile P is the smallest measured value that at least P percent of the values
+do not exceed. So each is a measured value, even with few runs (https://en.wikipedia.org/wiki/Percentile).
 """
 
 from __future__ import annotations

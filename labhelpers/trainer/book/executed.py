@@ -1,7 +1,7 @@
 """Chooses the notebook for each chapter and language: the newest one that was executed completely.
 
 Without a complete one it takes an incomplete one or else the generated notebook, and the page says so. A chapter
-without code needs no run: its text is the clone's.
+without code cells always uses its generated notebook, from the repository's ``notebooks/`` directory.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Computes the data that the book's simulator shows: a prediction and a typical run.
 
-The same code makes the page's table when the book is built, and answers everything else in the browser, on Pyodide.
+The same code makes the page's table when the book is built, and simulates other settings in the browser, on Pyodide.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Manages a class: many trainees, each with a machine of their own, and one trainer.
 
-The trainer's list of machines is an ordinary Ansible inventory. Ansible reaches them over SSH. Each operation on a
-machine is a playbook in ``playbooks/``, which ``ansible-playbook -i class.yml`` can also run. Start with
-``inventory``, which reads the class, and ``ansible``, which runs the playbooks.
+The trainer's list of machines is an ordinary Ansible inventory. Ansible reaches them over SSH. Apart from polling their
+status, operations on the machines are playbooks in ``playbooks/``, which ``ansible-playbook -i class.yml`` can also
+run. Start with ``inventory``, which reads the class, and ``ansible``, which runs the playbooks.
 """
 
 from __future__ import annotations

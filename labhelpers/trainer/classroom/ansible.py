@@ -1,7 +1,7 @@
 """Runs a playbook on the machines of a class, and returns the result of each.
 
-Ansible reaches at most ``FORKS`` machines at a time, and retries once if one does not answer. A machine that fails
-neither delays nor stops the others. The trainer's own settings of Ansible and SSH apply.
+Ansible reaches at most ``FORKS`` machines at a time, and retries once if one does not answer. A machine that fails does
+not stop the others. The trainer's own settings of Ansible and SSH apply.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Computes a class's statistics: its progress in each chapter, the outages of each experiment, and its predictions."""
+"""Computes a class's statistics: its progress in each chapter, the outages of each experiment, and its predictions.
+
+It also lays out each experiment's dot chart: the end of the axis, and the position and stacking of the dots.
+"""
 
 from __future__ import annotations
 

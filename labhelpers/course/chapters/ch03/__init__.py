@@ -1,4 +1,4 @@
-"""Declares chapter 03, in which three etcd services are installed and form one cluster."""
+"""Declares chapter 03, on etcd: three etcd services are installed and form one cluster."""
 
 from __future__ import annotations
 

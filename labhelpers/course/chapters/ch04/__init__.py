@@ -1,4 +1,4 @@
-"""Declares chapter 04, in which Patroni is installed and takes control of three PostgreSQL instances.
+"""Declares chapter 04, on PostgreSQL and Patroni: Patroni is installed and manages three PostgreSQL instances.
 
 The checks of the running cluster and its clients are in the module ``cluster``.
 """

@@ -1,4 +1,6 @@
-"""Declares chapter 17, on client routing: the proxies route to the leader, and an order can safely be sent twice.
+"""Declares chapter 17, on client routing with libpq, HAProxy and PgBouncer.
+
+It checks that the proxies route to the leader, and that an order can safely be sent twice.
 
 The check of the routing reads HAProxy's statistics page, so it does not depend on how HAProxy's file is written.
 """
