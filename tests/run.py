@@ -19,7 +19,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 import click
@@ -38,7 +38,7 @@ PARTS_WITH_LAB = ("tour", "wrong_states", "live", "trials", "fresh_machine", "la
 """Folders of ``tests/``, the longest first, so that the parts end at about the same time."""
 PARTS_WITHOUT_LAB = ("simulation", "fuzz", "processes", "unit", "static")
 NOTEBOOK_TOOLS = ("papermill", "nbval")
-PARTS = ("fast", *NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB)
+PARTS = (*NOTEBOOK_TOOLS, *PARTS_WITH_LAB, *PARTS_WITHOUT_LAB, "fast")
 
 SIDE_BY_SIDE = max(2, min(4, os.cpu_count() or 1))
 """How many pytest sessions run at a time, and into how many shards the notebooks are divided."""
@@ -65,7 +65,7 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
     languages = [language] if language else LANGUAGES if everything else ["en"]
     selection = () if everything else ("-m", "not long")
     jobs = []
-    for part in dict.fromkeys(parts or PARTS[1:]):
+    for part in dict.fromkeys(parts or PARTS):
         if part == "fast":
             jobs.append(Job(part, ("-m", "fast", "--cov", "--cov-report=", *XDIST)))
         elif part in NOTEBOOK_TOOLS:
@@ -78,7 +78,7 @@ def plan(parts: Sequence[str], everything: bool, language: str | None, shard: st
 
 
 def _notebook_jobs(tool: str, language: str, shard: str | None) -> list[Job]:
-    """One job for the given shard; without one, a job for each shard and the check that no notebook was left out."""
+    """One job for the given shard, or for each shard; then the check that no notebook was left out."""
     tests = (*NBVAL, f"notebooks/{language}") if tool == "nbval" else ("tests/notebooks/test_papermill.py", "-v")
     shards = [shard] if shard else [f"{number}/{SIDE_BY_SIDE}" for number in range(1, SIDE_BY_SIDE + 1)]
     jobs = [
@@ -86,14 +86,18 @@ def _notebook_jobs(tool: str, language: str, shard: str | None) -> list[Job]:
         for one in shards
     ]
     check = ("tests/notebooks/test_completeness.py", "-v", f"--language={language}", f"--executed-by={tool}")
-    return jobs if shard else [*jobs, Job(f"{tool}-{language}", check, last=True)]
+    return [*jobs, Job(f"{tool}-{language}", (*check, f"--shard={shard or '1/1'}"), last=True)]
 
 
 class Runner:
-    """Runs jobs, prints their output behind their names, and keeps their JUnit files in ``results``."""
+    """Runs jobs, prints their output behind their names, and keeps their JUnit files in ``results``.
 
-    def __init__(self, results: Path, side_by_side: int = SIDE_BY_SIDE) -> None:
+    ``options`` go to each pytest. They may select some tests, so a job may then be empty, and coverage is off.
+    """
+
+    def __init__(self, results: Path, options: Sequence[str] = (), side_by_side: int = SIDE_BY_SIDE) -> None:
         self.results = results
+        self.options = options
         self.side_by_side = side_by_side
         self.cases: dict[str, list[Case]] = {}
         self.seconds: dict[str, float] = {}
@@ -116,8 +120,11 @@ class Runner:
         if self._interrupted:
             return
         junit_file, start = self.results / f"{job.name}.xml", time.monotonic()
+        arguments = [*job.arguments, *self.options]
+        if self.options and "--cov" in job.arguments:
+            arguments.append("--no-cov")
         process = subprocess.Popen(
-            [sys.executable, "-m", "pytest", "--tb=short", f"--junitxml={junit_file}", *job.arguments],
+            [sys.executable, "-m", "pytest", "--tb=short", f"--junitxml={junit_file}", *arguments],
             cwd=ROOT,
             env=_environment(job),
             stdin=subprocess.DEVNULL,
@@ -137,6 +144,8 @@ class Runner:
         is_explained = status in (0, 5) or any(case.outcome == "failed" for case in cases)  # 5: none was selected
         if not (junit_file.exists() and is_explained):
             cases.append(Case("", job.name, "failed", f"pytest ended with status {status}"))
+        elif not self.options and all(case.outcome == "skipped" for case in cases):
+            cases.append(Case("", job.name, "failed", "no test ran"))
         self.cases[job.name], self.seconds[job.name] = cases, time.monotonic() - start
 
     @property
@@ -200,13 +209,12 @@ def main(arguments: Sequence[str], everything: bool, language: str | None, shard
     jobs = plan(parts, everything, language, shard)
     if os.geteuid() != 0 and any(job.needs_lab for job in jobs):
         raise LabError("These tests create a lab, so run them as root: sudo ./workshop test. Without root: test fast")
+    for number in (signal.SIGTERM, signal.SIGHUP):  # as with Ctrl-C, each pytest ends and removes its labs
+        signal.signal(number, signal.default_int_handler)
     RESULTS.mkdir(exist_ok=True)
     results = Path(tempfile.mkdtemp(prefix=time.strftime("%Y%m%d-%H%M%S-"), dir=RESULTS))
     results.chmod(0o755)
-    runner = Runner(results, side_by_side=1 if os.environ.get(CHOSEN_LAB) else SIDE_BY_SIDE)
-    if options := arguments[len(parts) :]:
-        # They may select some tests, and these alone do not reach the coverage floor.
-        jobs = [replace(job, arguments=(*job.arguments, "--no-cov", *options)) for job in jobs]
+    runner = Runner(results, arguments[len(parts) :], 1 if os.environ.get(CHOSEN_LAB) else SIDE_BY_SIDE)
     try:
         runner.run(jobs)
     finally:

@@ -26,7 +26,7 @@ from labhelpers.lab.playbook.files import kernel
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.ownership import hand_over
 from labhelpers.lifecycle.up import ensure_up
-from tests.support.labs import claim
+from tests.support.labs import claimed
 from tests.support.this_machine import leaving_nothing, output_of, residues, workshop
 
 LAB = "test-isol"
@@ -49,9 +49,8 @@ def lab() -> Iterator[Lab]:
 
 @pytest.fixture
 def no_lab() -> Iterator[None]:
-    destroy(claim("test-other"))
-    yield
-    destroy("test-other")
+    with claimed("test-other"):
+        yield
 
 
 def test_a_container_without_our_mark_is_refused_before_anything_is_built(tmp_path: Path) -> None:

@@ -6,7 +6,6 @@ import errno
 import json
 import os
 import platform
-import random
 import shutil
 import signal
 import subprocess
@@ -25,7 +24,9 @@ from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lifecycle.down import destroy
 from labhelpers.lifecycle.provision import is_up
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.dice import dice
 from tests.support.documents import read_document
+from tests.support.labs import claimed
 from tests.support.this_machine import (
     WORKSHOP,
     images,
@@ -157,6 +158,7 @@ def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
 
 @pytest.mark.parametrize("kill", [signal.SIGKILL, signal.SIGINT])
 def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -> None:
+    moments = dice(kill)
     for _ in range(3):
         destroy(LAB)
         process = subprocess.Popen(
@@ -165,7 +167,7 @@ def test_an_up_that_was_cut_off_is_completed_by_the_next(kill: signal.Signals) -
             stderr=subprocess.DEVNULL,
             start_new_session=True,
         )
-        moment = random.uniform(0.3, 5)
+        moment = moments.uniform(0.3, 5)
         threading.Event().wait(moment)
         if kill == signal.SIGINT:
             os.killpg(process.pid, kill)  # as a terminal does: all that the command started gets it too
@@ -228,6 +230,15 @@ def test_keys_that_were_cut_off_while_they_were_made_are_made_again() -> None:
     assert {path.suffix for path in keys.rglob("*ed25519*")} == {"", ".pub"}
 
 
+@pytest.fixture
+def another_lab() -> Iterator[None]:
+    """Without another lab on the machine, a purge would also remove the nodes' image."""
+    with claimed("test-stays"):
+        LabPaths("test-stays").root.mkdir(parents=True)
+        yield
+
+
+@pytest.mark.usefixtures("another_lab")
 def test_an_up_that_waited_for_a_purge_has_the_lab_of_its_own() -> None:
     """The purge removes the lab's directory and its lock's file, and who waited for the lock begins after it."""
     ensure_up(LAB)

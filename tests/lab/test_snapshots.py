@@ -10,6 +10,7 @@ import stat
 import subprocess
 import threading
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -41,7 +42,7 @@ from labhelpers.lifecycle.snapshots.records import (
 from labhelpers.lifecycle.up import ensure_up
 from tests.lab import kills
 from tests.support.documents import read_document
-from tests.support.labs import claim
+from tests.support.labs import claimed
 from tests.support.this_machine import WORKSHOP, take_down_like_a_reboot, workshop
 
 LAB = "test-saves"
@@ -53,11 +54,10 @@ pytestmark = pytest.mark.live
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     """Seven bare nodes: what is tested here is the disks."""
-    ensure_up(claim(LAB))
-    lab = open_lab(LAB)
-    yield lab
-    lab.close()
-    destroy(LAB)
+    with claimed(LAB):
+        ensure_up(LAB)
+        with closing(open_lab(LAB)) as lab:
+            yield lab
 
 
 def mark(lab: Lab, text: str) -> None:

@@ -1,4 +1,7 @@
-"""After all shards of papermill or nbval: their JUnit files show that no notebook was left out."""
+"""After all shards of papermill or nbval: their JUnit files show that no notebook was left out.
+
+If only one shard was run, ``--shard`` limits the check to its notebooks.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,12 @@ import pytest
 
 from labhelpers.course.authoring.chapter_index import notebooks_directory
 from tests.support.junit import read_cases
+from tests.support.notebook_selection import shard_of
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     notebooks = sorted((notebooks_directory() / metafunc.config.getoption("language")).glob("*.ipynb"))
+    notebooks = list(shard_of(notebooks, *metafunc.config.getoption("shard")))
     metafunc.parametrize("notebook", notebooks, ids=lambda path: f"{path.parent.name}/{path.stem}")
 
 

@@ -79,7 +79,7 @@ def portrait_of(name: str) -> Portrait:
 
 @pytest.fixture(scope="module")
 def course(pytestconfig: pytest.Config) -> Iterator[Course]:
-    lab, language = CourseLab(session_lab("test-mill")), pytestconfig.getoption("language")
+    lab, language = CourseLab(session_lab("test-pm")), pytestconfig.getoption("language")
     shard, _ = pytestconfig.getoption("shard")
     course = Course(lab, language, clone_root() / "runs" / f"test-{language}-{shard}")
     yield course

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import os
+import re
 import socket
 import subprocess
 import sys
@@ -28,8 +28,8 @@ def run_jobs(directory: Path, code_by_job: dict[str, str], *options: str) -> Run
     for name, code in code_by_job.items():
         path = directory / f"test_{name}.py"
         path.write_text(code, encoding="utf-8")
-        jobs.append(Job(name, (str(path), f"--rootdir={directory}", f"--confcutdir={directory}", *options)))
-    runner = Runner(directory, side_by_side=1)
+        jobs.append(Job(name, (str(path), f"--rootdir={directory}", f"--confcutdir={directory}")))
+    runner = Runner(directory, options, side_by_side=1)
     runner.run(jobs)
     return runner
 
@@ -89,6 +89,12 @@ def test_a_job_may_have_nothing_of_a_selection_but_not_all_of_them(tmp_path: Pat
     assert not run_jobs(tmp_path, code_by_job, "-k", "nothing").passed
 
 
+@pytest.mark.parametrize("code", ["", "import pytest\ndef test_a(): pytest.skip()"], ids=["empty", "skipped"])
+def test_a_job_in_which_no_test_ran_has_failed(tmp_path: Path, code: str) -> None:
+    runner = run_jobs(tmp_path, {"idle": code, "busy": "def test_a(): pass"})
+    assert not runner.passed and "idle: no test ran" in runner.summary()
+
+
 def test_markers_and_folders_decide_the_tier(tmp_path: Path) -> None:
     for part in ("static", "unit", "processes", "simulation", "live"):
         (tmp_path / part).mkdir()
@@ -124,6 +130,7 @@ def test_each_chapter_is_in_exactly_one_shard(count: int) -> None:
 
 
 LAB_TESTS = """
+import socket
 import pytest
 from labhelpers.common.paths import LabPaths
 from tests.support import labs
@@ -140,20 +147,30 @@ def test_a_persons_lab_is_not_claimed():
     with pytest.raises(pytest.fail.Exception, match="would destroy it"):
         labs.claim("test-mine")
 
+def test_the_name_of_another_run_is_not_taken():
+    with socket.socket(socket.AF_UNIX) as lock:
+        lock.bind("\\0patroni-workshop-tests:test-theirs")
+        with pytest.raises(pytest.fail.Exception, match="another run"):
+            labs.claim("test-theirs")
+
+def test_a_person_takes_a_name_that_the_run_has_freed():
+    with labs.claimed("test-freed"):
+        pass
+    (LabPaths("test-freed").root / "nodes").mkdir(parents=True)
+
 def test_a_chosen_lab_is_used(monkeypatch):
     monkeypatch.setenv(labs.CHOSEN_LAB, "test-mine")
     assert labs.session_lab("test-live") == "test-mine"
 """
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="root creates a lab's directory")
 def test_a_run_removes_only_the_labs_that_it_created(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("WORKSHOP_STATE", str(tmp_path / "state"))
     for variable in (CHOSEN_LAB, KEEP_LABS):
         monkeypatch.delenv(variable, raising=False)
-    runner = run_jobs(tmp_path, {"labs": LAB_TESTS}, "-p", "tests.support.labs")
+    runner = run_jobs(tmp_path, {"labs": LAB_TESTS}, "-s", "-p", "tests.support.labs")
     output = capfd.readouterr().out
-    assert outcomes(runner, "labs") == ["passed"] * 4, output
-    assert output.count("destroyed ") == 1 and "destroyed test-mine-2." in output
+    assert outcomes(runner, "labs") == ["passed"] * 6, output
+    assert re.findall(r"destroyed ([\w-]+)", output) == ["test-freed", "test-mine-2"]

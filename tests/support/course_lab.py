@@ -14,7 +14,9 @@ from labhelpers.course.execution.execute import execute_notebook
 from labhelpers.course.execution.kernels import ensure_kernels
 from labhelpers.course.execution.results import ChapterRecord
 from labhelpers.lab.lab import open_lab
+from labhelpers.lab.nodes.topology import scratch_lab_name
 from labhelpers.lifecycle.up import ensure_up
+from tests.support.labs import claim
 
 INDEPENDENT_CHAPTERS = {*map(str, range(18, 25)), "90"}
 """These chapters are taken in any order, so each starts as in ``workshop run``."""
@@ -45,6 +47,8 @@ class CourseLab:
 
     def prepare(self, chapter: str) -> None:
         """Leave the lab as the previous chapters left it if the chapter can continue there, else go to its start."""
+        if chapter == "02":  # it creates and destroys a second lab
+            claim(scratch_lab_name(self.name))
         prerequisites = course_foundations()[chapter]
         if not self._done or chapter in INDEPENDENT_CHAPTERS or not follows(chapter, prerequisites, self._done):
             with closing(open_lab(self.name)) as lab:

@@ -12,7 +12,7 @@ from pathlib import Path
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.lifecycle.down import destroy
-from tests.support.labs import claim
+from tests.support.labs import claimed
 
 WORKSHOP = [sys.executable, "-m", "labhelpers.cli"]
 
@@ -30,11 +30,11 @@ def output_of(*argv: str) -> str:
 
 @contextmanager
 def leaving_nothing(lab: str) -> Iterator[None]:
-    """Remove the lab before and after the test, and check that nothing is left."""
-    destroy(claim(lab))
-    yield
-    destroy(lab)
-    assert residues(lab) == []
+    """Reserve the lab, remove it after the test, and check that nothing is left."""
+    with claimed(lab):
+        yield
+        destroy(lab)
+        assert residues(lab) == []
 
 
 def residues(lab: str) -> list[str]:

@@ -31,6 +31,7 @@ from labhelpers.course.execution import start_states
 from labhelpers.incidents import eventlog
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
+from labhelpers.lab.nodes.topology import scratch_lab_name
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.records import Snapshot, read_position, read_snapshots
@@ -49,6 +50,7 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(3 * 3600)]
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     """A new lab: what a chapter needs is prepared on the way, and kept for the next test."""
+    claim(scratch_lab_name(LAB))  # chapter 02 creates and destroys it
     ensure_up(claim(LAB))
     lab = open_lab(LAB)
     yield lab

@@ -43,6 +43,7 @@ def test_lines_that_stand_open_are_counted(output: nbformat.NotebookNode, lines:
     assert open_lines(nbformat.v4.new_code_cell("x", outputs=[output])) == lines
 
 
+@pytest.mark.slow  # it needs OpenSSH, which the fast tier does not install
 def test_secrets_are_found_and_public_keys_are_none(tmp_path: Path) -> None:
     keys, place = tmp_path / "keys", tmp_path / "runs"
     (keys / "host").mkdir(parents=True)
