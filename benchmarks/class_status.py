@@ -68,8 +68,10 @@ def _by_ansible(classroom: Classroom, directory: Path) -> None:
     playbook.write_text(PLAYBOOK, encoding="utf-8")
     subprocess.run(
         [ansible_playbook(), "-i", str(classroom.file), "--forks", str(FORKS), str(playbook)],
-        env={**os.environ, **SETTINGS}, stdout=subprocess.DEVNULL, check=True,
-    )  # fmt: skip
+        env={**os.environ, **SETTINGS},
+        stdout=subprocess.DEVNULL,
+        check=True,
+    )
 
 
 def _ssh(host: TraineeHost, directory: str) -> list[str]:

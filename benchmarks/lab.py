@@ -57,9 +57,14 @@ def seconds(call: Callable[[], object]) -> float:
 
 def quietly(argv: list[str], timeout: float = LONGEST_SECONDS, environment: Mapping[str, str] | None = None) -> None:
     subprocess.run(
-        argv, check=True, timeout=timeout, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL, env={**os.environ, **(environment or {})},
-    )  # fmt: skip
+        argv,
+        check=True,
+        timeout=timeout,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        env={**os.environ, **(environment or {})},
+    )
 
 
 def life(runs: int) -> tuple[list[Row], float]:
@@ -87,9 +92,10 @@ def commands(runs: int) -> list[Row]:
     paths, topology = LabPaths(LAB), load_topology(LAB)
     loop = f"for node in {' '.join(THREE)}; do ssh -F {paths.ssh_config} $node true; done"
     tuning = {
-        "ANSIBLE_PIPELINING": "1", "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=60s",
+        "ANSIBLE_PIPELINING": "1",
+        "ANSIBLE_SSH_ARGS": "-o ControlMaster=auto -o ControlPersist=60s",
         "ANSIBLE_GATHERING": "explicit",
-    }  # fmt: skip
+    }
     raw = [
         ansible_playbook().removesuffix("-playbook"), "-i", str(INVENTORY), "postgres", "-m", "raw",
         "-a", "true", "-f", "3", "-e", f"lab={LAB}", "-e", f"network={topology.network}",

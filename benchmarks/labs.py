@@ -57,9 +57,11 @@ def measure(count: int) -> Together:
         memory = [memory_of(name) for name in names]
         known_sizes = [size for size in memory if size is not None]
         return Together(
-            count, seconds, statistics.mean(known_sizes) if len(known_sizes) == count else None,
+            count,
+            seconds,
+            statistics.mean(known_sizes) if len(known_sizes) == count else None,
             statistics.mean(disk_of(name) for name in names),
-        )  # fmt: skip
+        )
     finally:
         for name in names:
             destroy(name)

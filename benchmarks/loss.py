@@ -113,15 +113,20 @@ def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory
     clients = [recording.ClientSpec(name=f"loss{number}", rate=RATE) for number in range(CLIENTS)]
     with recording.Session(lab, "loss", clients, directory=directory).start() as session:
         wait_until(
-            lambda: acknowledged(session) >= commits, what=f"{commits} acknowledged commits",
-            timeout=WRITING_TIMEOUT_SECONDS, every=0.5, seen=lambda: f"{acknowledged(session)}",
-        )  # fmt: skip
+            lambda: acknowledged(session) >= commits,
+            what=f"{commits} acknowledged commits",
+            timeout=WRITING_TIMEOUT_SECONDS,
+            every=0.5,
+            seen=lambda: f"{acknowledged(session)}",
+        )
         let_time_pass(dice.uniform(0, SETTINGS["loop_wait"]))
         with cut_power(lab, leader, cut_off=mode.cut_off) as incident:
             wait_until(
                 lambda: writes_elsewhere(session, leader, incident.since_monotonic),
-                what="commits on another leader", timeout=FAILOVER_TIMEOUT_SECONDS, every=0.5,
-            )  # fmt: skip
+                what="commits on another leader",
+                timeout=FAILOVER_TIMEOUT_SECONDS,
+                every=0.5,
+            )
             session.stop()
             outage = session.outage()
             accounts = session.account(nodes=[])
@@ -222,8 +227,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     incidents.heal(lab)
     ensure_app(lab)
     commits_per_failover = math.ceil(options.commits / options.failovers)
-    plan = [(CONTROL, options.controls), (ASYNCHRONOUS, options.failovers), (SYNCHRONOUS, options.failovers),
-            (SYNCHRONOUS_CONTROL, options.controls)]  # fmt: skip
+    plan = [
+        (CONTROL, options.controls),
+        (ASYNCHRONOUS, options.failovers),
+        (SYNCHRONOUS, options.failovers),
+        (SYNCHRONOUS_CONTROL, options.controls),
+    ]
     with tempfile.TemporaryDirectory(prefix="loss-") as directory:
         rows = [run_mode(lab, mode, count, commits_per_failover, options.seed, Path(directory)) for mode, count in plan]
     print("| replication | failovers | acknowledged | lost | unknown | outage, median | 95 % | took |")

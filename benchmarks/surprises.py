@@ -44,15 +44,27 @@ TIMINGS: Sequence[Mapping[str, int]] = (
     {"ttl": 20, "loop_wait": 6, "retry_timeout": 6},
 )
 SETTINGS: Mapping[str, Sequence[Any]] = {
-    "synchronous_mode": (None, True, "quorum"), "synchronous_mode_strict": (None, None, True),
-    "synchronous_node_count": (None, None, 2), "failsafe_mode": (None, True), "primary_start_timeout": (None, None, 0),
-}  # fmt: skip
+    "synchronous_mode": (None, True, "quorum"),
+    "synchronous_mode_strict": (None, None, True),
+    "synchronous_node_count": (None, None, 2),
+    "failsafe_mode": (None, True),
+    "primary_start_timeout": (None, None, 0),
+}
 """None: as Patroni has it by default."""
 TAGS: Sequence[Mapping[str, Any]] = ({}, {}, {}, {}, {"nofailover": True}, {"nosync": True}, {"failover_priority": 2})
 KINDS: Sequence[Kind] = (
-    "freeze", "freeze", "power-cut", "power-cut", "partition", "partition", "shutdown", "crash-postgres",
-    "hang-postgres", "crash-patroni", "stop-patroni",
-)  # fmt: skip
+    "freeze",
+    "freeze",
+    "power-cut",
+    "power-cut",
+    "partition",
+    "partition",
+    "shutdown",
+    "crash-postgres",
+    "hang-postgres",
+    "crash-patroni",
+    "stop-patroni",
+)
 SECONDS_BETWEEN = (0.5, 5, 15, 40)
 RECOVERY_SECONDS = 60
 

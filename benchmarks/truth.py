@@ -168,10 +168,17 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         lost = sum(len(account.lost) for account in session.account(nodes=[]))
     assert outage is not None
     return Line(
-        number, str(case), incident.prediction.mechanism, incident.prediction.short(), verdict.seen,
-        verdict.right and (incident.prediction.loses or not lost), verdict.inside,
-        outage.waited_seconds, lost, dual_acknowledgement(session.recording.attempts),
-    )  # fmt: skip
+        number,
+        str(case),
+        incident.prediction.mechanism,
+        incident.prediction.short(),
+        verdict.seen,
+        verdict.right and (incident.prediction.loses or not lost),
+        verdict.inside,
+        outage.waited_seconds,
+        lost,
+        dual_acknowledgement(session.recording.attempts),
+    )
 
 
 def certain_after_seconds(prediction: Prediction, timing: Timing) -> float:
@@ -206,17 +213,25 @@ def table(lines: Sequence[Line], total: int) -> str:
     right, inside = sum(line.right for line in lines), sum(bool(line.inside) for line in timed)
     heading = f"All {total} cuts" if len(lines) == total else f"**Partial**: {len(lines)} of {total} cuts"
     rows = [
-        f"{heading}. The prediction was right in {right}; inside its interval in {inside} of {len(timed)}.", "",
+        f"{heading}. The prediction was right in {right}; inside its interval in {inside} of {len(timed)}.",
+        "",
         "| cut | `failsafe_mode` | `synchronous_mode` | what happened | outage | lost | two at once | predicted | |",
         "|---|---|---|---|--:|--:|--:|---|---|",
-    ]  # fmt: skip
+    ]
     for line in lines:
         cut, failsafe, synchronous = line.trial.split(" × ")
         outage = "until healed" if line.outage_seconds is None else _seconds(line.outage_seconds)
         cells = (
-            cut.replace("|", "\\|"), failsafe.split()[-1], synchronous.split()[-1], line.seen, outage,
-            f"{line.lost:,}" if line.lost else "", _seconds(line.twice_seconds), line.predicted, _mark(line),
-        )  # fmt: skip
+            cut.replace("|", "\\|"),
+            failsafe.split()[-1],
+            synchronous.split()[-1],
+            line.seen,
+            outage,
+            f"{line.lost:,}" if line.lost else "",
+            _seconds(line.twice_seconds),
+            line.predicted,
+            _mark(line),
+        )
         rows.append(f"| {' | '.join(cells)} |")
     return "\n".join(rows)
 

@@ -28,7 +28,7 @@ from tests.support.jupyterlab import (
     settled,
     sideways,
     standing_still,
-)  # fmt: skip
+)
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
 

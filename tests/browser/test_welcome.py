@@ -22,7 +22,7 @@ from tests.support.jupyterlab import (
     serving,
     settled,
     sideways,
-)  # fmt: skip
+)
 
 pytestmark = [pytest.mark.browser, pytest.mark.live]
 

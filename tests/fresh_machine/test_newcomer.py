@@ -125,8 +125,11 @@ def test_start_opens_the_course_on_this_machine_alone(machine: FreshMachine) -> 
     typed(machine, "{ nohup ./workshop start --no-browser >~/start.log 2>&1 & echo $! >~/start.pid; }")
     address = wait_until(
         lambda: re.search(r"(http://localhost:\d+)/workshop(\?token=\w+)", typed(machine, "cat ~/start.log")),
-        what="the course's address", timeout=180, every=1, seen=lambda: typed(machine, "cat ~/start.log"),
-    )  # fmt: skip
+        what="the course's address",
+        timeout=180,
+        every=1,
+        seen=lambda: typed(machine, "cat ~/start.log"),
+    )
     fetch = "python3 -c 'import sys, urllib.request as u; print(u.urlopen(sys.argv[1], timeout=30).status)'"
     assert typed(machine, f"{fetch} '{address[1]}/api/contents{address[2]}'").strip() == "200"
     assert "403" in machine.run(f"{fetch} '{address[1]}/api/contents'").stdout

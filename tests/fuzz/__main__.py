@@ -59,9 +59,15 @@ def run(name: str, judge: Judge, strategy: st.SearchStrategy[Any], cases: int) -
     began = time.monotonic()
 
     @settings(
-        max_examples=cases, derandomize=True, database=None, deadline=None, phases=(Phase.generate, Phase.shrink),
-        suppress_health_check=list(HealthCheck), print_blob=False, report_multiple_bugs=False,
-    )  # fmt: skip
+        max_examples=cases,
+        derandomize=True,
+        database=None,
+        deadline=None,
+        phases=(Phase.generate, Phase.shrink),
+        suppress_health_check=list(HealthCheck),
+        print_blob=False,
+        report_multiple_bugs=False,
+    )
     @given(strategy)
     def try_all(case: Any) -> None:
         nonlocal count

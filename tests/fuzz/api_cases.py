@@ -52,8 +52,13 @@ kind = st.one_of(raw_words, st.sampled_from(sorted(CATALOGUE)))
 def calls(lab: Lab) -> dict[str, tuple[Call, tuple[st.SearchStrategy[Any], ...]]]:
     """Return each function and its arguments, by name."""
     return {
-        **_names(lab), **_nodes(lab), **_services(lab), **_incidents(lab), **_course(lab), **_reading(lab),
-    }  # fmt: skip
+        **_names(lab),
+        **_nodes(lab),
+        **_services(lab),
+        **_incidents(lab),
+        **_course(lab),
+        **_reading(lab),
+    }
 
 
 def _names(lab: Lab) -> dict[str, Any]:
@@ -93,15 +98,23 @@ def _nodes(lab: Lab) -> dict[str, Any]:
     return {
         "nodes[]": (lambda name: lab.nodes[name], (raw_words,)),
         "nodes.run": (lab.nodes.run, (some_nodes, raw_words)),
-        "nodes.try_run": (lambda names, text, user, bound: lab.nodes.try_run(names, text, user=user, timeout=bound),
-                          (some_nodes, raw_words, raw_words, numbers)),
-        "node.run": (lambda text, bound, given: pg.run(text, timeout=bound, input=given),
-                     (raw_words, numbers, raw_words)),
-        "node.try_run": (lambda text, key, value: pg.try_run(text, env={key: value}),
-                         (raw_words, raw_words, raw_words)),
+        "nodes.try_run": (
+            lambda names, text, user, bound: lab.nodes.try_run(names, text, user=user, timeout=bound),
+            (some_nodes, raw_words, raw_words, numbers),
+        ),
+        "node.run": (
+            lambda text, bound, given: pg.run(text, timeout=bound, input=given),
+            (raw_words, numbers, raw_words),
+        ),
+        "node.try_run": (
+            lambda text, key, value: pg.try_run(text, env={key: value}),
+            (raw_words, raw_words, raw_words),
+        ),
         "node.read": (pg.read, (raw_words,)),
-        "node.write": (lambda path, text, owner, mode: pg.write(path, text, owner=owner, mode=mode),
-                       (raw_words, raw_words, raw_words, raw_words)),
+        "node.write": (
+            lambda path, text, owner, mode: pg.write(path, text, owner=owner, mode=mode),
+            (raw_words, raw_words, raw_words, raw_words),
+        ),
         "containers.state": (lab.containers.state, (raw_words,)),
         "containers.pid": (lab.containers.pid, (no_node,)),
         "containers.cgroup": (lab.containers.cgroup, (no_node,)),
@@ -114,7 +127,7 @@ def _nodes(lab: Lab) -> dict[str, Any]:
         "containers.hold": (lab.containers.hold, (node,)),
         "containers.release": (lab.containers.release, (node,)),
         "containers.require_not_refused": (lab.containers.require_not_refused, (no_node,)),
-    }  # fmt: skip
+    }
 
 
 def _services(lab: Lab) -> dict[str, Any]:
@@ -124,13 +137,17 @@ def _services(lab: Lab) -> dict[str, Any]:
         "patroni.refusal": (lab.patroni.refusal, (node,)),
         "patroni.switchover": (lambda name: lab.patroni.switchover(name, timeout=0), (node,)),
         "patroni.reinitialize": (lab.patroni.reinitialize, (node,)),
-        "patroni.wait_for_leader": (lambda name, bound: lab.patroni.wait_for_leader(name, timeout=bound),
-                                    (node, st.sampled_from(PAST))),
+        "patroni.wait_for_leader": (
+            lambda name, bound: lab.patroni.wait_for_leader(name, timeout=bound),
+            (node, st.sampled_from(PAST)),
+        ),
         "patroni.patch_config": (lambda key, value: lab.patroni.patch_config({key: value}), (raw_words, raw_words)),
         "patroni.history": (lab.patroni.history, (node,)),
         "patroni.config": (lab.patroni.config, (node,)),
-        "patroni.wait_for_healthy": (lambda bound: lab.patroni.wait_for_healthy(timeout=bound),
-                                     (st.sampled_from(PAST),)),
+        "patroni.wait_for_healthy": (
+            lambda bound: lab.patroni.wait_for_healthy(timeout=bound),
+            (st.sampled_from(PAST),),
+        ),
         "etcd.members": (lab.etcd.members, (node,)),
         "etcd.leader_key": (lab.etcd.leader_key, (node,)),
         "etcd.status": (lab.etcd.status, (node,)),
@@ -142,29 +159,35 @@ def _services(lab: Lab) -> dict[str, Any]:
         "postgres.connect": (lambda name, database: lab.postgres.connect(name, dbname=database), (node, raw_words)),
         "postgres.conninfo": (lambda name, database: lab.postgres.conninfo([name], dbname=database), (node, raw_words)),
         "pgbackrest.stanza": (lab.pgbackrest.stanza, (raw_words,)),
-    }  # fmt: skip
+    }
 
 
 def _incidents(lab: Lab) -> dict[str, Any]:
     return {
-        "incidents.inject": (lambda what, name, bound: incidents.inject(lab, what, name, minutes=bound),
-                             (kind, node, numbers)),
+        "incidents.inject": (
+            lambda what, name, bound: incidents.inject(lab, what, name, minutes=bound),
+            (kind, node, numbers),
+        ),
         "experiment.predict": (lambda what, name: experiment.predict(lab, what, name), (kind, node)),
         "incidents.kind_of": (incidents.kind_of, (kind,)),
         "incidents.extend": (lambda name, bound: incidents.extend(lab, name, bound), (raw_words, numbers)),
         "incidents.heal(one)": (lambda name: incidents.heal(lab, name), (raw_words,)),
         "recording.Client": (lambda name, rate: recording.Client(lab, name, rate=rate), (node, numbers)),
         "recording.ClientSpec": (lambda name: recording.ClientSpec(pinned_to=name), (node,)),
-        "recording.Session": (lambda name, to: recording.Session(lab, name, [recording.ClientSpec(to)]).start(),
-                          (raw_words, no_node.filter(bool))),
-        "experiment.start": (lambda name, to: experiment.start(lab, name, pinned_to=to),
-                             (raw_words, no_node.filter(bool))),
+        "recording.Session": (
+            lambda name, to: recording.Session(lab, name, [recording.ClientSpec(to)]).start(),
+            (raw_words, no_node.filter(bool)),
+        ),
+        "experiment.start": (
+            lambda name, to: experiment.start(lab, name, pinned_to=to),
+            (raw_words, no_node.filter(bool)),
+        ),
         "experiment.adjust": (lambda ttl, pace: experiment.adjust(lab, ttl, pace), (no_seconds, numbers)),
         "experiment.compare": (lambda _: experiment.compare(), (raw_words,)),
         "panel.press": (panel.press, (kind, node)),
         "Panel.press": (panel.Panel(lab).press, (kind, node)),
         "Recording.load": (lambda name: Recording.load(Path("/nonexistent") / name.lstrip("/")), (raw_words,)),
-    }  # fmt: skip
+    }
 
 
 def _course(lab: Lab) -> dict[str, Any]:

@@ -42,13 +42,18 @@ def _options(name: str) -> st.SearchStrategy[str]:
         "host": ["--timeout {}", "--input"],
         "file": ["/etc/{} pg-1", "{} pg-1", "/tmp/x pg-1 --mode {}", "/tmp/x pg-1 --owner {}", "/tmp/x {}"],
         "sql": ["pg-1 --user {}", "pg-1 --database {}", "pg-1 --into {}", "{} --as-postgres"],
-        "watch": ["pg-1 --within {} -- true", "pg-1 --until {} --within 0 -- true", "{} -- true",
-                  "pg-1 --every {} --within 0 -- true", "pg-1 --within 0 -- {}"],
+        "watch": [
+            "pg-1 --within {} -- true",
+            "pg-1 --until {} --within 0 -- true",
+            "{} -- true",
+            "pg-1 --every {} --within 0 -- true",
+            "pg-1 --within 0 -- {}",
+        ],
         "case_study": ["{}", "11 --seed {}"],
         "shift": ["--chapters {}", "--minutes {}"],
         "challenge": ["--seed {} noon-reboot", "--seed 1 {}", "{} --hint"],
         "outcome": ["key {}", "key --unit {} 1", "key --known {}", "{} 1 +"],
-    }.get(name, ["{}"])  # fmt: skip
+    }.get(name, ["{}"])
     values = st.one_of(raw_words, _seconds)
     return st.builds(lambda shape, value: shape.format(value), st.sampled_from(shapes), values)
 

@@ -27,9 +27,13 @@ CASES = 300
 def test_hostile_input_ends_in_a_sentence_and_changes_nothing(part: str) -> None:
     process = subprocess.run(
         [sys.executable, "-m", "tests.fuzz", part, "--cases", str(CASES)],
-        cwd=Path(__file__).parents[2], env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1"},
-        capture_output=True, text=True, timeout=1200, check=False,
-    )  # fmt: skip
+        cwd=Path(__file__).parents[2],
+        env={**os.environ, "PYTHONDONTWRITEBYTECODE": "1"},
+        capture_output=True,
+        text=True,
+        timeout=1200,
+        check=False,
+    )
     output = process.stdout + process.stderr
     assert process.returncode == 0, output
     case_counts = {

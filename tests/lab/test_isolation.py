@@ -59,9 +59,14 @@ def test_a_container_without_our_mark_is_refused_before_anything_is_built(tmp_pa
     (tmp_path / "pg-1" / "config").write_text("lxc.uts.name = pg-1\n")
     topology = load_topology("test-other")
     settings = {
-        "LAB": topology.lab, "NETWORK": topology.network, "BRIDGE": topology.bridge, "STATE": str(STATE),
-        "LXC_PATH": str(tmp_path), "NODES": " ".join(topology.names), "PATH": os.environ["PATH"],
-    }  # fmt: skip
+        "LAB": topology.lab,
+        "NETWORK": topology.network,
+        "BRIDGE": topology.bridge,
+        "STATE": str(STATE),
+        "LXC_PATH": str(tmp_path),
+        "NODES": " ".join(topology.names),
+        "PATH": os.environ["PATH"],
+    }
     result = subprocess.run(
         [sys.executable, str(PLAYBOOK / "files" / "preflight.py")],
         env=settings,
@@ -205,10 +210,16 @@ reach
 def test_nftables_own_chain_that_drops_gets_the_labs_rule_and_loses_it_again(tmp_path: Path) -> None:
     topology = load_topology("test-other")
     settings = {
-        "LAB": topology.lab, "NETWORK": topology.network, "BRIDGE": topology.bridge, "STATE": str(tmp_path),
-        "PREFIX": "wfire", "NODES": "e1 e2", "ADDRESS_e1": f"{topology.network}.101",
-        "ADDRESS_e2": f"{topology.network}.102", "PATH": os.environ["PATH"],
-    }  # fmt: skip
+        "LAB": topology.lab,
+        "NETWORK": topology.network,
+        "BRIDGE": topology.bridge,
+        "STATE": str(tmp_path),
+        "PREFIX": "wfire",
+        "NODES": "e1 e2",
+        "ADDRESS_e1": f"{topology.network}.101",
+        "ADDRESS_e2": f"{topology.network}.102",
+        "PATH": os.environ["PATH"],
+    }
     script = str(PLAYBOOK / "files" / "network.sh")
     argv = ["unshare", "-n", "-m", "bash", "-c", BEHIND_A_FIREWALL, "bash", script]
     result = subprocess.run(argv, env=settings, capture_output=True, text=True, check=False)
@@ -325,8 +336,10 @@ def test_another_user_of_this_machine_can_call_nothing_that_a_node_has(lab: Lab)
     for path in (lab.paths.nodes / "pg-1/root/usr/bin/su", image / "root/usr/bin/su", lab.paths.snapshots / "layers"):
         result = subprocess.run(
             ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "ls", "-l", str(path)],
-            capture_output=True, text=True, check=False,
-        )  # fmt: skip
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         assert "Permission denied" in result.stderr, path
 
 

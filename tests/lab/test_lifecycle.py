@@ -185,9 +185,14 @@ def cut_off_before_the_bridges_mark(tmp_path: Path) -> None:
     (tmp_path / "ip").write_text(f'#!/bin/sh\n{shutil.which("ip")} "$@"\nkill -KILL $PPID\n')
     (tmp_path / "ip").chmod(0o755)
     settings = {
-        "LAB": LAB, "NETWORK": topology.network, "BRIDGE": topology.bridge, "PREFIX": topology.prefix, "NODES": "",
-        "STATE": str(STATE), "PATH": f"{tmp_path}:{os.environ['PATH']}",
-    }  # fmt: skip
+        "LAB": LAB,
+        "NETWORK": topology.network,
+        "BRIDGE": topology.bridge,
+        "PREFIX": topology.prefix,
+        "NODES": "",
+        "STATE": str(STATE),
+        "PATH": f"{tmp_path}:{os.environ['PATH']}",
+    }
     process = subprocess.run([PLAYBOOK / "files" / "network.sh", "up"], env=settings, check=False)
     assert process.returncode == -signal.SIGKILL
     assert any(line.startswith("interface") for line in residues(LAB))
@@ -269,8 +274,16 @@ def test_down_leaves_nothing_but_the_image() -> None:
     ensure_up(LAB)
     in_place = residues(LAB)
     assert {line.split()[0] for line in in_place} >= {
-        "container", "mount", "interface", "rule", "route", "process", "cgroup", "lock", "file"
-    }, "what the search for residues does not find in a running lab, it can't miss after it"  # fmt: skip
+        "container",
+        "mount",
+        "interface",
+        "rule",
+        "route",
+        "process",
+        "cgroup",
+        "lock",
+        "file",
+    }, "what the search for residues does not find in a running lab, it can't miss after it"
     images_before = images()
 
     assert workshop("down", "--lab", LAB).returncode == 0

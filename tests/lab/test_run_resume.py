@@ -36,9 +36,12 @@ def nothing_is_left() -> Iterator[None]:
 def run_until(text: str, *arguments: str) -> subprocess.Popen[str]:
     """A batch in a process of its own, which has come to the line with that text."""
     process = subprocess.Popen(
-        [*WORKSHOP, "run", *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+        [*WORKSHOP, "run", *arguments],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
         stdin=subprocess.DEVNULL,
-    )  # fmt: skip
+    )
     assert process.stdout is not None
     timer = threading.Timer(300, process.kill)
     timer.start()

@@ -205,9 +205,12 @@ def test_a_chapter_that_starts_anywhere_leaves_the_lab_as_it_is(lab: Lab, two: t
 def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "precious")
     process = subprocess.Popen(
-        [*WORKSHOP, "goto", "--lab", LAB, "a"], start_new_session=True, text=True,
-        stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-    )  # fmt: skip
+        [*WORKSHOP, "goto", "--lab", LAB, "a"],
+        start_new_session=True,
+        text=True,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+    )
     wait_until(lambda: names(lab, "automatic"), what="the automatic snapshot", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGINT)
     _, stderr = process.communicate(timeout=120)
@@ -259,9 +262,11 @@ def test_killed_gotos_and_snapshots_leave_the_old_state_or_the_new_one(lab: Lab)
 def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tuple[str, str]) -> None:
     mark(lab, "precious")
     process = subprocess.Popen(
-        [*WORKSHOP, "goto", "--lab", LAB, "a"], start_new_session=True,
-        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-    )  # fmt: skip
+        [*WORKSHOP, "goto", "--lab", LAB, "a"],
+        start_new_session=True,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
     wait_until(lambda: is_cut_off(lab.paths), what="the stop", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)

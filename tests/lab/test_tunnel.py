@@ -55,9 +55,13 @@ def tunnel_logs(directory: Path) -> str:
 def running(argv: list[str], log: Path = Path(os.devnull), **environment: str) -> Iterator[subprocess.Popen[bytes]]:
     with log.open("wb") as output:
         process = subprocess.Popen(
-            argv, env={**os.environ, **environment}, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
-            stderr=output, start_new_session=True,
-        )  # fmt: skip
+            argv,
+            env={**os.environ, **environment},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=output,
+            start_new_session=True,
+        )
     try:
         yield process
     finally:
@@ -114,8 +118,10 @@ def test_jupyterlab_answers_through_the_tunnel(jupyterlab: int, sshd: tuple[int,
     with running(tunnel, log=tmp_path / "ssh.log") as ssh:
         wait_until(
             lambda: ssh.poll() is not None or answers(local_port, TOKEN) == 200,
-            what="JupyterLab through the tunnel", timeout=30, seen=lambda: tunnel_logs(tmp_path),
-        )  # fmt: skip
+            what="JupyterLab through the tunnel",
+            timeout=30,
+            seen=lambda: tunnel_logs(tmp_path),
+        )
         assert ssh.poll() is None, tunnel_logs(tmp_path)
         wait_until(lambda: answers(local_port, "not-the-token") == 403, what="a refusal", timeout=30)
 

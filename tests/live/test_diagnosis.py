@@ -159,11 +159,17 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
     config = lab.patroni.config()
     short_lease = {"ttl": 20, "loop_wait": 5, "retry_timeout": 5}
     lab.patroni.patch_config(short_lease)
-    lab.nodes.run(nodes, f"cp -a {CONFIG} {CONFIG}.kept; printf 'tags:\\n  nofailover: true\\n' >>{CONFIG}; "
-                         "systemctl reload patroni@17-main")  # fmt: skip
+    lab.nodes.run(
+        nodes,
+        f"cp -a {CONFIG} {CONFIG}.kept; printf 'tags:\\n  nofailover: true\\n' >>{CONFIG}; "
+        "systemctl reload patroni@17-main",
+    )
     try:
-        wait_until(lambda: all(member.tags.get("nofailover") is True for member in lab.patroni.cluster().members),
-                   what="the tags in use", timeout=60)  # fmt: skip
+        wait_until(
+            lambda: all(member.tags.get("nofailover") is True for member in lab.patroni.cluster().members),
+            what="the tags in use",
+            timeout=60,
+        )
         [stopped_node] = incidents.inject(lab, "primary-power-cut").nodes
         problem = problem_of(lab, "no-leader-nofailover")
         survivors = [node for node in nodes if node != stopped_node]
@@ -172,8 +178,9 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
         assert lab.patroni.wait_for_leader(*survivors, timeout=60)
     finally:
         incidents.heal(lab, wait=False)
-        lab.nodes.run(nodes, f"if [ -e {CONFIG}.kept ]; then mv {CONFIG}.kept {CONFIG}; fi; "
-                             "systemctl reload patroni@17-main")  # fmt: skip
+        lab.nodes.run(
+            nodes, f"if [ -e {CONFIG}.kept ]; then mv {CONFIG}.kept {CONFIG}; fi; systemctl reload patroni@17-main"
+        )
         lab.patroni.wait_for_leader(timeout=60)
         lab.patroni.patch_config({name: config.get(name) for name in short_lease})
     assert incidents.heal(lab).ok

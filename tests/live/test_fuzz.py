@@ -47,9 +47,13 @@ def refused(call: Callable[[], Any]) -> None:
 def hostile(*strategies: st.SearchStrategy[Any]) -> Callable[[Any], Any]:
     """The same cases each time."""
     fixed_settings = settings(
-        max_examples=CASES, derandomize=True, database=None, deadline=None, phases=(Phase.generate,),
+        max_examples=CASES,
+        derandomize=True,
+        database=None,
+        deadline=None,
+        phases=(Phase.generate,),
         suppress_health_check=list(HealthCheck),
-    )  # fmt: skip
+    )
     return lambda test: fixed_settings(given(*strategies)(test))
 
 

@@ -427,8 +427,11 @@ def test_node_stopped_by_hand_is_healed(lab: Lab) -> None:
 def workshop(*arguments: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-m", "labhelpers.cli", *arguments],
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env={**os.environ, "WORKSHOP_LANGUAGE": "en"},
-    )  # fmt: skip
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        env={**os.environ, "WORKSHOP_LANGUAGE": "en"},
+    )
 
 
 def ended(process: subprocess.Popen[str]) -> tuple[int, str]:
@@ -583,9 +586,12 @@ def test_an_auto_undo_whose_clone_is_gone_undoes_and_heals(lab: Lab, tmp_path: P
     python = [str(Path(sys.base_prefix) / "bin" / "python3"), "-P", "-s", "-m", "labhelpers.incidents"]
     with (tmp_path / "said").open("w+") as output:
         auto_undo = subprocess.Popen(
-            [*python, "auto_undo", "--lab", lab.name], cwd="/", stdout=output, stderr=output,
+            [*python, "auto_undo", "--lab", lab.name],
+            cwd="/",
+            stdout=output,
+            stderr=output,
             env={**os.environ, "PYTHONPATH": f"{clone}:{clone / 'libraries'}"},
-        )  # fmt: skip
+        )
         eventually(lambda: incidents.auto_undo.pid(lab) == auto_undo.pid, "the clone's process", timeout=30)
         clone.rename(tmp_path / "moved")
         assert incidents.active(lab), f"{incident} was over too early to prove anything"

@@ -25,9 +25,11 @@ umask 077
 """
 IN_BASH = "export -f cat; export BASH_ENV=/etc/bash.bashrc SHELLOPTS; set -eux"
 FILES = {
-    "/root/.bashrc": NOISE + IN_BASH, "/etc/bash.bashrc": NOISE, "/etc/profile.d/zz-site.sh": NOISE,
+    "/root/.bashrc": NOISE + IN_BASH,
+    "/etc/bash.bashrc": NOISE,
+    "/etc/profile.d/zz-site.sh": NOISE,
     "/var/lib/postgresql/.profile": f"{NOISE}export PGDATA=/srv/data\n",
-}  # fmt: skip
+}
 
 
 @pytest.fixture(scope="module")

@@ -69,8 +69,10 @@ def wait_for_commits(session: recording.Session, count: int = 20, since: float =
     name = session.clients[0].name
     wait_until(
         lambda: len(acknowledged(session, name, since)) >= count,
-        what=f"{count} commits of {name}", timeout=timeout, every=0.5,
-    )  # fmt: skip
+        what=f"{count} commits of {name}",
+        timeout=timeout,
+        every=0.5,
+    )
 
 
 def test_steady_cluster_is_seen_as_it_is_and_loses_nothing(lab: Lab) -> None:
@@ -180,8 +182,10 @@ def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
         incidents.inject(lab, "patroni-crash", leader)
         samples = wait_until(
             lambda: [s for s in session.recording.samples if s.member == leader and s.source == "postgres"],
-            what="PostgreSQL to be asked directly", timeout=30, every=0.5,
-        )  # fmt: skip
+            what="PostgreSQL to be asked directly",
+            timeout=30,
+            every=0.5,
+        )
     assert (samples[-1].role, samples[-1].in_recovery) == ("leader", False)
     assert samples[-1].timeline is not None
 
@@ -198,8 +202,10 @@ def test_outage_of_a_leader_that_stops_counts_from_the_injection(lab: Lab, kind:
         wait_for_commits(session, since=injected_at)
         new = wait_until(
             lambda: [a for a in acknowledged(session, session.clients[0].name, injected_at) if a.node != leader],
-            what="a commit on the new leader", timeout=60, every=0.5,
-        )  # fmt: skip
+            what="a commit on the new leader",
+            timeout=60,
+            every=0.5,
+        )
         incidents.heal(lab, incident)
     outage = session.outage()
     assert outage is not None
@@ -233,8 +239,10 @@ def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
             begin = time.monotonic()
             wait_until(
                 lambda: [a for a in session.recording.attempts if a.at > begin and a.outcome == "refused"],
-                what="a refused attempt", timeout=30, every=0.5,
-            )  # fmt: skip
+                what="a refused attempt",
+                timeout=30,
+                every=0.5,
+            )
             samples = [s for s in session.recording.samples if s.member == leader and s.at > begin]
             assert any(sample.answered for sample in samples), "the sampler still sees"
         wait_for_commits(session, since=time.monotonic())

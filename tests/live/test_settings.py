@@ -45,9 +45,12 @@ def test_a_days_work_is_done_whatever_is_set(lab: Lab, tmp_path: Path, locale: s
         f'{workshop} check --lab {lab.name} 03; {sys.executable} -P -c "$0" {lab.name}'
     )
     result = subprocess.run(
-        [*as_ones_own(home), "bash", "-c", script, QUERY], env=setting.environment(home),
-        capture_output=True, timeout=120, check=False,
-    )  # fmt: skip
+        [*as_ones_own(home), "bash", "-c", script, QUERY],
+        env=setting.environment(home),
+        capture_output=True,
+        timeout=120,
+        check=False,
+    )
     assert result.returncode == 0, (result.stdout + result.stderr).decode("utf-8", "replace")
     lines = result.stdout.decode("utf-8", "replace").splitlines()
     assert "pg-1" in lines and lines[-1].endswith("[('committed', 'off')])")

@@ -178,10 +178,13 @@ def test_pip_keeps_the_sites_way_and_nothing_else_that_was_set(
     )
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "XDG_"))}
     success = subprocess.run(
-        [sys.executable, "-m", "labhelpers.lifecycle.site_pip", "config", "list"], cwd=ROOT, text=True, check=True,
+        [sys.executable, "-m", "labhelpers.lifecycle.site_pip", "config", "list"],
+        cwd=ROOT,
+        text=True,
+        check=True,
         env={**environ, "HOME": str(tmp_path), "PIP_TRUSTED_HOST": "a.example b.example", **variables},
         capture_output=True,
-    ).stdout  # fmt: skip
+    ).stdout
     settings = dict(re.findall(r"^:env:\.(.+)='(.*)'$", success, re.MULTILINE))
     assert (settings["index-url"], settings["cert"]) == ("https://site.example/simple", "/etc/site.pem")
     assert settings["trusted-host"] == "a.example b.example"
@@ -251,8 +254,12 @@ def site_install(package: str, home: Path, **variables: str) -> subprocess.Compl
     ]
     return subprocess.run(
         [*install, package],
-        cwd=ROOT, env={**environ, "HOME": str(home), **variables}, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        cwd=ROOT,
+        env={**environ, "HOME": str(home), **variables},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
 
 
 def test_packages_come_from_the_sites_index_and_nobody_reads_its_password(index: Index, tmp_path: Path) -> None:

@@ -30,8 +30,10 @@ ROOT = Path(__file__).parents[2]
 
 HOSTILE = {
     **together(SETTINGS).environ,
-    "PYTHONPATH": "/tmp/theirs", "PYTHONHOME": "/tmp/theirs", "LD_PRELOAD": "/tmp/theirs.so",
-}  # fmt: skip
+    "PYTHONPATH": "/tmp/theirs",
+    "PYTHONHOME": "/tmp/theirs",
+    "LD_PRELOAD": "/tmp/theirs.so",
+}
 """With those that no process of a person's own would live with."""
 
 
@@ -84,9 +86,12 @@ def test_a_command_of_root_depends_neither_on_the_umask_nor_on_a_directory_that_
         "print(as_root(['sh', '-c', 'pwd; umask']).stdout)\n"
     )
     result = subprocess.run(
-        [sys.executable, "-P", "-c", script, str(tmp_path / "gone")], capture_output=True, text=True, timeout=60,
+        [sys.executable, "-P", "-c", script, str(tmp_path / "gone")],
+        capture_output=True,
+        text=True,
+        timeout=60,
         check=False,
-    )  # fmt: skip
+    )
     assert result.stdout.split() == ["/", "0022"], result.stderr
 
 
@@ -154,9 +159,13 @@ def test_root_imports_nothing_from_the_directory_where_a_person_stands(tmp_path:
         "try:\n    call(LabPaths('test-x'), 'no-such-verb', {})\nexcept DiskError: print('answered')\n"
     )
     result = subprocess.run(
-        [sys.executable, "-P", "-c", script], env={**os.environ, "WORKSHOP_STATE": str(tmp_path / "state")},
-        capture_output=True, text=True, timeout=60, check=False,
-    )  # fmt: skip
+        [sys.executable, "-P", "-c", script],
+        env={**os.environ, "WORKSHOP_STATE": str(tmp_path / "state")},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
     assert result.stdout == "answered\n", result.stderr
     assert not (tmp_path / "imported").exists()
 
@@ -168,9 +177,14 @@ def test_nor_does_the_playbooks_own_python(tmp_path: Path) -> None:
     snapshots_directory.mkdir(parents=True)
     (tmp_path / "locks").mkdir()
     result = subprocess.run(
-        [PLAYBOOK / "files" / "nodes.sh", "forget"], cwd=tmp_path / "here", capture_output=True, text=True, timeout=60,
-        env={**os.environ, "LAB": "test-x", "STATE": str(tmp_path), "PYTHON": sys.executable}, check=False,
-    )  # fmt: skip
+        [PLAYBOOK / "files" / "nodes.sh", "forget"],
+        cwd=tmp_path / "here",
+        capture_output=True,
+        text=True,
+        timeout=60,
+        env={**os.environ, "LAB": "test-x", "STATE": str(tmp_path), "PYTHON": sys.executable},
+        check=False,
+    )
     assert result.returncode == 0, result.stderr
     assert not snapshots_directory.exists() and not (tmp_path / "imported").exists()
 
@@ -183,9 +197,13 @@ def test_the_workshops_python_takes_no_module_of_a_persons_path(tmp_path: Path) 
     (tmp_path / "workshop").write_text(first)
     (tmp_path / ".venv").symlink_to(sys.prefix)
     result = subprocess.run(
-        ["sh", str(tmp_path / "workshop")], env={**os.environ, "PYTHONPATH": str(tmp_path)}, capture_output=True,
-        text=True, timeout=60, check=False,
-    )  # fmt: skip
+        ["sh", str(tmp_path / "workshop")],
+        env={**os.environ, "PYTHONPATH": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
     assert "click.core.Group" in result.stdout, result.stderr
 
 
@@ -194,9 +212,12 @@ def test_ansible_lets_ssh_read_no_file_of_a_person_or_of_the_machine() -> None:
     arguments = re.search(r"ansible_ssh_common_args: (.*)", INVENTORY.read_text())
     assert arguments
     result = subprocess.run(
-        ["ssh", "-v", "-G", *re.sub(r"{{.*?}}", "x", arguments[1]).split(), "pg-1"], capture_output=True, text=True,
-        timeout=60, check=True,
-    )  # fmt: skip
+        ["ssh", "-v", "-G", *re.sub(r"{{.*?}}", "x", arguments[1]).split(), "pg-1"],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=True,
+    )
     assert "Reading configuration data" not in result.stderr
 
 
@@ -211,9 +232,12 @@ def test_a_directory_of_the_same_name_would_be_imported_without_our_care(tmp_pat
 
 def ssh_would_use(config: Path, node: str) -> dict[str, str]:
     result = subprocess.run(
-        ["ssh", "-G", "-F", str(config), node], capture_output=True, text=True,
-        timeout=60, check=True,
-    )  # fmt: skip
+        ["ssh", "-G", "-F", str(config), node],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=True,
+    )
     return dict(line.partition(" ")[::2] for line in result.stdout.splitlines())
 
 
@@ -268,8 +292,12 @@ def test_an_alias_of_ssh_does_not_spoil_the_terminals_start(tmp_path: Path) -> N
     (tmp_path / ".bashrc").write_text("alias ssh='TERM=xterm ssh -X' scp='scp -C' workshop=false\n")
     result = subprocess.run(
         ["bash", "--rcfile", str(bashrc), "-i", "-c", "type -t ssh scp workshop; echo $WORKSHOP_LAB"],
-        env={**os.environ, "HOME": str(tmp_path)}, capture_output=True, text=True, timeout=60, check=False,
-    )  # fmt: skip
+        env={**os.environ, "HOME": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
     assert result.stdout.split() == ["function", "function", "file", "test-x"], result.stderr
 
 
@@ -285,9 +313,13 @@ LOCALES: dict[str, dict[str, str]] = {
 def test_a_command_speaks_in_any_locale(locale: str, command: str) -> None:
     environ = {**os.environ, "WORKSHOP_LANGUAGE": "fr", **LOCALES[locale]}
     result = subprocess.run(
-        [sys.executable, "-m", "labhelpers.cli", command], cwd=ROOT, env=environ, capture_output=True, timeout=120,
+        [sys.executable, "-m", "labhelpers.cli", command],
+        cwd=ROOT,
+        env=environ,
+        capture_output=True,
+        timeout=120,
         check=False,
-    )  # fmt: skip
+    )
     assert b"Traceback" not in result.stderr and b"UnicodeEncodeError" not in result.stdout + result.stderr
     assert result.stdout + result.stderr
 
@@ -329,13 +361,17 @@ def test_a_batch_runs_without_a_persons_ipython_profile(tmp_path: Path, monkeypa
     record = execute_notebook(tmp_path / "one.ipynb", tmp_path / "done.ipynb", lab="test-x", language="en")
     assert record.outcome == "passed", record
     assert [output.output_type for output in nbformat.read(tmp_path / "done.ipynb", 4).cells[0].outputs] == [
-        "stream", "execute_result",
-    ]  # fmt: skip
+        "stream",
+        "execute_result",
+    ]
 
 
 HAS_TO_SAY = {
-    "subprocess.run": "env", "subprocess.Popen": "env", "httpx.Client": "trust_env", "httpx.AsyncClient": "trust_env",
-}  # fmt: skip
+    "subprocess.run": "env",
+    "subprocess.Popen": "env",
+    "httpx.Client": "trust_env",
+    "httpx.AsyncClient": "trust_env",
+}
 """Arguments that each such call needs, directly or by ``**as_child(…)``, so as not to inherit the user's settings."""
 
 CLEAN_ALREADY = ("lifecycle/snapshots/disks", "lab/playbook")

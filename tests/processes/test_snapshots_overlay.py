@@ -148,9 +148,14 @@ def remove(name: str) -> None:
 
 
 DOES: dict[str, Callable[..., object]] = {
-    "rename": os.rename, "link": os.link, "point": os.symlink, "make": os.mkdir, "clear": shutil.rmtree,
-    "write": write, "remove": remove,
-}  # fmt: skip
+    "rename": os.rename,
+    "link": os.link,
+    "point": os.symlink,
+    "make": os.mkdir,
+    "clear": shutil.rmtree,
+    "write": write,
+    "remove": remove,
+}
 
 
 def do(step: str, directory: Path, user: int) -> int | None:

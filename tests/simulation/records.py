@@ -71,9 +71,13 @@ class Record:
 
 
 _MECHANISMS = {
-    "steady": {"none"}, "resumed": {"restart", "standby"}, "another": {"failover", "orphan-waits"},
-    "both": {"two-leaders"}, "read-only": {"read-only"}, "nobody": {"until-healed", "read-only"},
-}  # fmt: skip
+    "steady": {"none"},
+    "resumed": {"restart", "standby"},
+    "another": {"failover", "orphan-waits"},
+    "both": {"two-leaders"},
+    "read-only": {"read-only"},
+    "nobody": {"until-healed", "read-only"},
+}
 """To a client that waits, read-only after a moment is nobody."""
 
 
@@ -82,11 +86,16 @@ def read(name: str, folder: Path = HERE) -> list[Record]:
     with (folder / f"{name}.csv").open(encoding="utf-8", newline="") as file:
         return [
             Record(
-                row["settings"], row["what"], row["kind"], _number(row["seconds"]),
-                _number(row.get("outage_seconds", "")), int(row.get("lost", 0)), row.get("etcd_leader"),
+                row["settings"],
+                row["what"],
+                row["kind"],
+                _number(row["seconds"]),
+                _number(row.get("outage_seconds", "")),
+                int(row.get("lost", 0)),
+                row.get("etcd_leader"),
             )
             for row in csv.DictReader(file)
-        ]  # fmt: skip
+        ]
 
 
 def _number(text: str) -> float | None:
@@ -109,8 +118,11 @@ SETTINGS: Mapping[str, Mapping[str, Any]] = {
     "nofailover on both replicas": {},
 }
 _REPLICATION: Mapping[str, Mapping[str, Any]] = {
-    "off": {}, "on": SETTINGS["synchronous"], "strict": SETTINGS["synchronous, strict"], "quorum": SETTINGS["quorum"],
-}  # fmt: skip
+    "off": {},
+    "on": SETTINGS["synchronous"],
+    "strict": SETTINGS["synchronous, strict"],
+    "quorum": SETTINGS["quorum"],
+}
 
 
 def predicted(record: Record, runs: int = RUNS) -> Prediction:
@@ -145,22 +157,31 @@ def _one(kind: Any) -> Any:
 
 
 _INCIDENTS: Mapping[str, Any] = {
-    "primary-frozen": _frozen(LEADER), "primary-power-cut": _one("power-cut"), "primary-shutdown": _one("shutdown"),
-    "postgres-crash": _one("crash-postgres"), "patroni-crash": _one("crash-patroni"),
-    "patroni-frozen": _one("stop-patroni"), "dcs-lost": _frozen(*ETCD_MEMBERS),
+    "primary-frozen": _frozen(LEADER),
+    "primary-power-cut": _one("power-cut"),
+    "primary-shutdown": _one("shutdown"),
+    "postgres-crash": _one("crash-postgres"),
+    "patroni-crash": _one("crash-patroni"),
+    "patroni-frozen": _one("stop-patroni"),
+    "dcs-lost": _frozen(*ETCD_MEMBERS),
     "dcs-majority-lost": _frozen("e2", "e3"),
-    "etcd-leader-lost": _frozen("e1"), "standby-frozen": _frozen(STANDBY), "replica-frozen": _frozen(OTHER),
+    "etcd-leader-lost": _frozen("e1"),
+    "standby-frozen": _frozen(STANDBY),
+    "replica-frozen": _frozen(OTHER),
     "primary-cut-from-etcd": lambda at: Fault("partition", groups=((LEADER,), ETCD_MEMBERS), at=at),
-}  # fmt: skip
+}
 
 
 def _partition(text: str) -> Fault:
     """``leader,e1 | rest`` or ``leader → etcd``"""
     sides = [side.strip().split(",") for side in re.split(r"[|→]", text)]
     names = {
-        "leader": (LEADER,), "replica": (STANDBY,), "replicas": (STANDBY, OTHER), "etcd": ETCD_MEMBERS,
+        "leader": (LEADER,),
+        "replica": (STANDBY,),
+        "replicas": (STANDBY, OTHER),
+        "etcd": ETCD_MEMBERS,
         "clients": (CLIENT,),
-    }  # fmt: skip
+    }
     groups = [tuple(node for name in side for node in names.get(name, (name,)) if node != "rest") for side in sides]
     rest = tuple(name for name in (*MEMBERS, *ETCD_MEMBERS) if not any(name in group for group in groups))
     return Fault("partition", groups=tuple(group or rest for group in groups), one_way="→" in text)

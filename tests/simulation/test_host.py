@@ -69,10 +69,13 @@ def test_a_configuration_that_names_files_scripts_and_devices_touches_none(tmp_p
     own = {
         "watchdog": {"mode": "automatic", "device": str(tmp_path / "watchdog")},
         "postgresql": {
-            "data_dir": str(tmp_path), "callbacks": dict.fromkeys(("on_start", "on_role_change"), str(script)),
-            "pre_promote": str(script), "before_stop": str(script), "pgpass": str(tmp_path / "pgpass"),
+            "data_dir": str(tmp_path),
+            "callbacks": dict.fromkeys(("on_start", "on_role_change"), str(script)),
+            "pre_promote": str(script),
+            "before_stop": str(script),
+            "pgpass": str(tmp_path / "pgpass"),
         },
-    }  # fmt: skip
+    }
     settings = {"postgresql": {"pre_promote": str(script), "callbacks": {"on_role_change": str(script)}}}
     simulate(SimulatedCluster({"pg-1": own, "pg-2": own}, ("e1",), settings), FROZEN, InitialState("pg-1"))
     assert list(tmp_path.iterdir()) == [script]

@@ -95,11 +95,14 @@ def test_the_prediction_is_in_the_journal(engine: Engine) -> None:
 @pytest.mark.parametrize(
     "flaw",
     [
-        {"tags": {"nofailover": True}}, {"tags": {"failover_priority": "0"}}, {"lag_bytes": 2_000_000},
-        {"timeline": 2, "state": "running"}, {"state": "creating replica"},
+        {"tags": {"nofailover": True}},
+        {"tags": {"failover_priority": "0"}},
+        {"lag_bytes": 2_000_000},
+        {"timeline": 2, "state": "running"},
+        {"state": "creating replica"},
     ],
     ids=str,
-)  # fmt: skip
+)
 def test_a_replica_with_a_flaw_is_not_promoted(flaw: dict[str, Any], engine: Engine, driver: ScriptedDriver) -> None:
     leader, second, third = HEALTHY.members
     driver.cluster.seen = replace(HEALTHY, members=(leader, replace(second, **flaw), third))

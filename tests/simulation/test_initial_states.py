@@ -23,8 +23,12 @@ MEMBERS: dict[str, dict[str, Any]] = {"pg-1": {}, "pg-2": {}, "pg-3": {}}
 LEADER, ONE, OTHER = MEMBERS
 ETCD_MEMBERS = ("e1", "e2", "e3")
 QUICK = {
-    "ttl": 20, "loop_wait": 6, "retry_timeout": 6, "check_timeline": True, "postgresql": {"use_pg_rewind": True},
-}  # fmt: skip
+    "ttl": 20,
+    "loop_wait": 6,
+    "retry_timeout": 6,
+    "check_timeline": True,
+    "postgresql": {"use_pg_rewind": True},
+}
 CLUSTER = SimulatedCluster(MEMBERS, ETCD_MEMBERS, QUICK)
 FROZEN = Fault("freeze", (LEADER,))
 

@@ -44,7 +44,7 @@ def test_what_a_stand_in_overrides_is_there(stand_in: type) -> None:
         (patroni_stubs._Slots, "postgresql.slots.SlotsHandler"),
         (patroni_stubs._Logger, "log.PatroniLogger"),
     ],
-)  # fmt: skip
+)
 def test_what_a_stand_in_ignores_is_there(stand_in: type[patroni_stubs._Quiet], place: str) -> None:
     module, _, name = place.rpartition(".")
     real = of_patroni(module, name)

@@ -143,7 +143,11 @@ def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_pa
     for argv, settings in ((download, {}), (install, {**offline_variables, "HOME": str(tmp_path)})):
         result = subprocess.run(
             [sys.executable, *argv, "--require-hashes", "-r", str(entries)],
-            cwd=ROOT, env={**os.environ, **settings}, capture_output=True, text=True, check=False,
-        )  # fmt: skip
+            cwd=ROOT,
+            env={**os.environ, **settings},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         assert result.returncode == 0, result.stderr
     assert {"etcd", "ydiff.py"} <= {path.name for path in (tmp_path / "site").iterdir()}

@@ -46,8 +46,12 @@ def test_conda_finds_the_packages_of_environment_yml() -> None:
         pytest.skip("neither conda, mamba nor micromamba is on this machine")
     result = subprocess.run(
         [conda, "env", "create", "--dry-run", "--name", "workshop-dry-run", "--file", "environment.yml"],
-        cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
-    )  # fmt: skip
+        cwd=ROOT,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert result.returncode == 0, result.stdout + result.stderr
 
 
@@ -64,8 +68,10 @@ def test_packages_of_the_users_list_are_dependencies_and_used() -> None:
 def test_wheel_carries_the_packages_data(tmp_path: Path) -> None:
     subprocess.run(
         [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(tmp_path)],
-        cwd=ROOT, check=True, capture_output=True,
-    )  # fmt: skip
+        cwd=ROOT,
+        check=True,
+        capture_output=True,
+    )
     [wheel] = tmp_path.glob("*.whl")
     names = set(zipfile.ZipFile(wheel).namelist())
     playbook = {

@@ -104,10 +104,13 @@ def ensure_app(lab: Lab) -> None:
     leader = lab.patroni.wait_for_leader(timeout=60)
     network = f"{lab.topology.network}.0/24"
     entries = [
-        "local all all peer", "local replication all peer", "host all all 127.0.0.1/32 scram-sha-256",
-        "host replication all 127.0.0.1/32 scram-sha-256", f"host replication replicator {network} scram-sha-256",
+        "local all all peer",
+        "local replication all peer",
+        "host all all 127.0.0.1/32 scram-sha-256",
+        "host replication all 127.0.0.1/32 scram-sha-256",
+        f"host replication replicator {network} scram-sha-256",
         f"host all app {network} scram-sha-256",
-    ]  # fmt: skip
+    ]
     if lab.patroni.config().get("postgresql", {}).get("pg_hba", [])[: len(entries)] != entries:  # more may follow
         lab.patroni.patch_config({"postgresql": {"pg_hba": entries}})
     role_query = lab.nodes[leader].run("psql -Atc \"select 1 from pg_roles where rolname = 'app'\"", user="postgres")

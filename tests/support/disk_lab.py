@@ -65,9 +65,15 @@ def run(lab: Path, verb: str, **document: Any) -> tuple[int, str, str]:
 def go(lab: Path, generation: str = NEW, **otherwise: Any) -> tuple[int, str, str]:
     """Build a generation above ``bbbbbbbb``, and switch to it if that worked. The old disks become ``aaaaaaaa``."""
     order = {
-        "name": "b", "id_base": os.getuid(), "image_root": "/image/root", "merge": False, "secrets": {},
-        "nodes": dict.fromkeys(NODES, "192.0.2.9"), "layers": ["bbbbbbbb"], "new_layers": {"aaaaaaaa": OLD},
-    }  # fmt: skip
+        "name": "b",
+        "id_base": os.getuid(),
+        "image_root": "/image/root",
+        "merge": False,
+        "secrets": {},
+        "nodes": dict.fromkeys(NODES, "192.0.2.9"),
+        "layers": ["bbbbbbbb"],
+        "new_layers": {"aaaaaaaa": OLD},
+    }
     generations.begin(lab, generation)
     result = run(lab, "build", generation=generation, **order | otherwise)
     if result[0] == 0:

@@ -20,14 +20,20 @@ NOW = datetime.datetime(2026, 3, 3, 14, 30, tzinfo=datetime.timezone(datetime.ti
 NAMES = ("Ada", "Grace", "Linus", "Zoé", "Olu", "Mei", "Søren", "Inès", "Tariq", "Noor")
 SURNAMES = ("Lovelace", "Hopper", "Martin", "Okafor", "Dupont-Lefèvre", "Chen", "Sørensen", "Novák", "Haddad", "García")
 QUESTIONS = (
-    ("05", "pause", 0.9, 0.0), ("06", "two_lost", 0.35, 0.0), ("06", "goes_on", 0.4, 11.0), ("07", "who", 0.55, 0.0),
-    ("07", "how_long", 0.3, 14.0), ("08", "alter_system", 0.2, 0.0),
-)  # fmt: skip
+    ("05", "pause", 0.9, 0.0),
+    ("06", "two_lost", 0.35, 0.0),
+    ("06", "goes_on", 0.4, 11.0),
+    ("07", "who", 0.55, 0.0),
+    ("07", "how_long", 0.3, 14.0),
+    ("08", "alter_system", 0.2, 0.0),
+)
 EXPERIMENTS = (
-    ("05", "05-switchover", "switchover", 0.2, 0.9), ("06", "06-one", "etcd-node-lost", 0.0, 0.0),
-    ("06", "06-two", "dcs-majority-lost", 45.0, 90.0), ("07", "07-freeze", "primary-frozen", 22.0, 41.0),
+    ("05", "05-switchover", "switchover", 0.2, 0.9),
+    ("06", "06-one", "etcd-node-lost", 0.0, 0.0),
+    ("06", "06-two", "dcs-majority-lost", 45.0, 90.0),
+    ("07", "07-freeze", "primary-frozen", 22.0, 41.0),
     ("07", "07-switchover", "switchover", 0.2, 0.9),
-)  # fmt: skip
+)
 
 
 def seat(number: int, language: Language = "en", trainee: str | None = None) -> TraineeHost:
@@ -39,8 +45,16 @@ def lab_document(**other: Any) -> dict[str, Any]:
     """Return the output of ``workshop status --json`` for a healthy lab, with the fields of ``other`` replaced."""
     names = ("e1", "e2", "e3", "pg-1", "pg-2", "pg-3", "backup")
     nodes = [{"name": name, "role": "", "address": "", "state": "running"} for name in names]
-    return {"lab": "main", "subnet": "10.0.3.0/24", "nodes": nodes, "cluster": None, "incidents": [], "troubles": [],
-            "unfinished": None, **other}  # fmt: skip
+    return {
+        "lab": "main",
+        "subnet": "10.0.3.0/24",
+        "nodes": nodes,
+        "cluster": None,
+        "incidents": [],
+        "troubles": [],
+        "unfinished": None,
+        **other,
+    }
 
 
 def progress_document(*lines: Line) -> dict[str, Any]:

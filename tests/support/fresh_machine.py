@@ -73,9 +73,7 @@ class FreshMachine:
         _run(["cp", "-a", "--reflink=auto", str(base), str(self.root)])
         self._settle_in()
         self._bring_up_network()
-        config = CONFIG.format(
-            name=self.name, root=self.root, bridge=BRIDGE, network=NETWORK, address=self.address
-        )  # fmt: skip
+        config = CONFIG.format(name=self.name, root=self.root, bridge=BRIDGE, network=NETWORK, address=self.address)
         (self.directory / "config").write_text(config)
         _run(["lxc-start", "-P", str(WHERE), "-n", self.name])
         wait_until(lambda: self._state() in ("running", "degraded"), what="systemd in the fresh machine", timeout=60)
@@ -106,9 +104,14 @@ class FreshMachine:
         line = f"set -a; . /etc/environment; set +a; cd {shlex.quote(cwd)} && {command}"
         argv = ["lxc-attach", "-P", str(WHERE), "-n", self.name, "--clear-env", "--", "su", "-", USER, "-c", line]
         return subprocess.run(
-            argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL, text=True,
-            timeout=timeout, check=False,
-        )  # fmt: skip
+            argv,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            stdin=subprocess.DEVNULL,
+            text=True,
+            timeout=timeout,
+            check=False,
+        )
 
     def _state(self) -> str:
         argv = ["lxc-attach", "-P", str(WHERE), "-n", self.name, "--", "systemctl", "is-system-running"]

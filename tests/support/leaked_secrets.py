@@ -39,8 +39,12 @@ def leaks_in_git(secrets: Mapping[str, str], repository: Path) -> list[str]:
     patterns = "".join(f"{value}\n" for value in secrets.values())
     process = subprocess.run(
         ["git", "-C", str(repository), "grep", "--fixed-strings", "--files-with-matches", "-f", "-"],
-        input=patterns, capture_output=True, text=True, timeout=60, check=False,
-    )  # fmt: skip
+        input=patterns,
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
     if process.returncode not in (0, 1):  # 1: nothing was found
         raise AssertionError(process.stderr)
     return process.stdout.splitlines()

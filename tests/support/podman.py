@@ -23,9 +23,12 @@ ROOM = "mount -t cgroup2 none /sys/fs/cgroup && ip link set lo up && echo ready 
 """Keeps the namespaces. crun refuses cgroup v1 beside v2, which a machine may have."""
 
 ENGINE = (
-    "podman", f"--root={WHERE}/podman", f"--runroot={WHERE}/podman-run", f"--tmpdir={WHERE}/podman-run/tmp",
+    "podman",
+    f"--root={WHERE}/podman",
+    f"--runroot={WHERE}/podman-run",
+    f"--tmpdir={WHERE}/podman-run/tmp",
     "--cgroup-manager=cgroupfs",
-)  # fmt: skip
+)
 CERTIFICATES = Path(os.environ.get("SSL_CERT_FILE", "/etc/ssl/certs/ca-certificates.crt"))
 DOCUMENTATION = ("doc", "info", "lintian", "locale", "man")
 
@@ -68,9 +71,13 @@ class Podman:
         """Return a command's output in Podman's namespaces, or in this machine's network if ``with_network``."""
         enter = ["nsenter", "--mount", *([] if with_network else ["--net"]), f"--target={self._room.pid}"]
         process = subprocess.run(
-            [*enter, "--", *command], capture_output=True, text=True, timeout=timeout, check=False,
+            [*enter, "--", *command],
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            check=False,
             stdin=subprocess.DEVNULL,
-        )  # fmt: skip
+        )
         assert process.returncode == 0, f"{shlex.join(command)}\n{process.stdout[-3000:]}\n{process.stderr[-3000:]}"
         return process.stdout
 

@@ -29,9 +29,17 @@ def header(at: float = ZERO) -> Header:
 
 
 def frozen_primary(
-    *, fault: float = 20.0, gone: float = 48.5, taken: float = 50.7, promoted: float = 51.8, first: float = 52.1,
-    thaw: float = 75.0, end: float = 110.0, rate: float = 20.0, seed: int = 7,
-) -> list[Record]:  # fmt: skip
+    *,
+    fault: float = 20.0,
+    gone: float = 48.5,
+    taken: float = 50.7,
+    promoted: float = 51.8,
+    first: float = 52.1,
+    thaw: float = 75.0,
+    end: float = 110.0,
+    rate: float = 20.0,
+    seed: int = 7,
+) -> list[Record]:
     """pg-1 is the leader and is frozen, pg-2 takes over, and pg-1 comes back as a replica. Seconds after
     the start.
     """
@@ -87,9 +95,18 @@ def _leader(at: float, member: str, timeline: int) -> MemberSample:
 
 def _replica(at: float, member: str, timeline: int, lag: int | None) -> MemberSample:
     return MemberSample(
-        at, member, "running", True, "patroni", "replica", "streaming", timeline, True,
-        replayed=10**9 - (lag or 0), lag_bytes=lag,
-    )  # fmt: skip
+        at,
+        member,
+        "running",
+        True,
+        "patroni",
+        "replica",
+        "streaming",
+        timeline,
+        True,
+        replayed=10**9 - (lag or 0),
+        lag_bytes=lag,
+    )
 
 
 def _attempts(draw: random.Random, fault: float, first: float, end: float, rate: float) -> Iterator[Attempt]:

@@ -107,8 +107,9 @@ def test_what_was_acknowledged_is_there_after_a_snapshot_and_the_return(lab: Lab
     assert lab.patroni.wait_for_leader() == leader
     wait_until(
         lambda: all(set(acknowledged) <= rows_on(lab, node) for node in lab.topology.postgres),
-        what="all acknowledged rows on every node", timeout=30,
-    )  # fmt: skip
+        what="all acknowledged rows on every node",
+        timeout=30,
+    )
     print(f"{len(acknowledged)} rows acknowledged, all there on every node")
 
 
@@ -170,8 +171,12 @@ def test_plain_papermill_takes_the_parameters_of_a_notebook(lab: Lab, tmp_path: 
     papermill = [str(Path(sys.executable).with_name("papermill")), "--no-progress-bar"]
     result = subprocess.run(
         [*papermill, str(notebook), str(tmp_path / "executed.ipynb"), "-p", "ttl", "20", "-p", "target", "e2"],
-        env={**os.environ, "WORKSHOP_LAB": LAB}, capture_output=True, text=True, timeout=RUN_SECONDS, check=False,
-    )  # fmt: skip
+        env={**os.environ, "WORKSHOP_LAB": LAB},
+        capture_output=True,
+        text=True,
+        timeout=RUN_SECONDS,
+        check=False,
+    )
     assert result.returncode == 0, result.stderr[-3000:]
     output_text = "".join(
         output.get("text", "")

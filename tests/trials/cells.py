@@ -207,8 +207,10 @@ def report(results: Sequence[Tried], number: int, seconds: float) -> str:
         f"{len(ran)} cells: {ended['result']} gave a result, {ended['sentence']} one sentence, {ended['interrupted']} "
         f"were interrupted after {PATIENCES_SECONDS[0]:g} to {PATIENCES_SECONDS[-1]:g} s, {ended['traceback']} ended "
         f"in a traceback. Labs broken: {sum(bool(result.broken) for result in results)}.",
-        "", "| # | start | cells | seconds | |", "|--:|---|---|--:|---|",
-    ]  # fmt: skip
+        "",
+        "| # | start | cells | seconds | |",
+        "|--:|---|---|--:|---|",
+    ]
     for place, result in enumerate(results, 1):
         cells = " ".join(f"{ran.chapter}.{ran.place}{_mark(ran)}" for ran in result.ran)
         bad = "; ".join(
@@ -256,9 +258,12 @@ def main() -> int:
 
     @seed(arguments.seed)
     @settings(
-        max_examples=arguments.sequences * DRAWS_PER_SEQUENCE, phases=(Phase.generate,), database=None, deadline=None,
+        max_examples=arguments.sequences * DRAWS_PER_SEQUENCE,
+        phases=(Phase.generate,),
+        database=None,
+        deadline=None,
         suppress_health_check=list(HealthCheck),
-    )  # fmt: skip
+    )
     @given(sequences(cells))
     def try_all(sequence: tuple[str, list[Step]]) -> None:
         chapter, steps = sequence

@@ -111,8 +111,10 @@ def _copy(lab: Lab) -> incidents.Incident:
     lab.patroni.reinitialize(*incident.nodes)
     wait_until(
         lambda: any(member.state == "creating replica" for member in lab.patroni.cluster().members),
-        what="the copy to begin", timeout=60, every=0.5,
-    )  # fmt: skip
+        what="the copy to begin",
+        timeout=60,
+        every=0.5,
+    )
     return incident
 
 
@@ -160,8 +162,10 @@ def put_in_force(lab: Lab, config: Mapping[str, Any], tags: Mapping[str, Mapping
     tagged = {node for node, own in tags.items() if own}
     wait_until(  # or the leader would choose a standby that is about to get the tag nosync
         lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == tagged,
-        what="the tags to be in the DCS", timeout=60, every=0.5,
-    )  # fmt: skip
+        what="the tags to be in the DCS",
+        timeout=60,
+        every=0.5,
+    )
     set_lease(lab, QUICK.ttl)
     if changes := _dynamic_config(config):
         lab.patroni.patch_config(changes)
@@ -213,9 +217,11 @@ def table(results: list[Result]) -> str:
     timed = [result for result in results if result.inside is not None]
     right, inside = sum(result.right for result in results), sum(bool(result.inside) for result in timed)
     lines = [
-        f"Outcome right in {right} of {len(results)}; inside the interval {inside} of {len(timed)}.", "",
-        "| # | settings × incident | predicted | seen | outcome | interval |", "|--:|---|---|---|---|---|",
-    ]  # fmt: skip
+        f"Outcome right in {right} of {len(results)}; inside the interval {inside} of {len(timed)}.",
+        "",
+        "| # | settings × incident | predicted | seen | outcome | interval |",
+        "|--:|---|---|---|---|---|",
+    ]
     marks = {True: "✓", False: "✗", None: ""}
     lines += [
         f"| {row.number} | {row.trial} | {row.predicted} | {row.seen} | {marks[row.right]} | {marks[row.inside]} |"

@@ -195,9 +195,12 @@ def _start_victim(lab: Lab, kind: str) -> tuple[int, subprocess.Popen[bytes]]:
     ours, theirs = pty.openpty()
     process = subprocess.Popen(
         [sys.executable, "-m", "tests.trials.victim", lab.name, kind],
-        stdin=theirs, stdout=theirs, stderr=subprocess.DEVNULL, start_new_session=True,
+        stdin=theirs,
+        stdout=theirs,
+        stderr=subprocess.DEVNULL,
+        start_new_session=True,
         preexec_fn=_take_terminal,
-    )  # fmt: skip
+    )
     os.close(theirs)
     fdspawn(ours, timeout=60 * timeout_factor()).expect(b"injecting")
     return ours, process
@@ -233,8 +236,11 @@ def _strike(lab: Lab, blow: Blow, terminal: int, process: subprocess.Popen[bytes
         heal = subprocess.run(
             [sys.executable, "-m", "labhelpers.cli", "heal", "--lab", lab.name],
             env={**os.environ, "WORKSHOP_LANGUAGE": "en"},
-            capture_output=True, text=True, timeout=150 * timeout_factor(), check=False,
-        )  # fmt: skip
+            capture_output=True,
+            text=True,
+            timeout=150 * timeout_factor(),
+            check=False,
+        )
         if blow == "heal at once":
             process.kill()  # it may have been about to inject while the healing looked
         came_too_early = blow == "heal at once" and "began during the healing" in heal.stdout

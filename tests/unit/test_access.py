@@ -222,10 +222,13 @@ CERTIFICATE = "ETCD_CERT_FILE=/c\0ETCD_KEY_FILE=/k\0"
     [
         ("ETCD_ADVERTISE_CLIENT_URLS=http://10.0.3.101:2379\0HOME=/", "http://10.0.3.9:2379", ""),
         (CERTIFICATE + "ETCD_ADVERTISE_CLIENT_URLS=https://e1:2381,http://e1:1", "https://10.0.3.9:2381", ""),
-        (CERTIFICATE + "ETCD_ADVERTISE_CLIENT_URLS=https://e1\0ETCD_TRUSTED_CA_FILE=/ca", "https://10.0.3.9:2379",
-         "(/c)\n(/k)"),
+        (
+            CERTIFICATE + "ETCD_ADVERTISE_CLIENT_URLS=https://e1\0ETCD_TRUSTED_CA_FILE=/ca",
+            "https://10.0.3.9:2379",
+            "(/c)\n(/k)",
+        ),
     ],
-)  # fmt: skip
+)
 def test_environment_of_etcd_says_where_and_how(environment: str, url: str, certificate: str) -> None:
     endpoint = etcd_gateway(environment, "10.0.3.9", files)
     assert endpoint is not None and (endpoint.url, endpoint.identity.certificate) == (url, certificate)

@@ -21,8 +21,10 @@ def told(directory: Path) -> list[str]:
 def test_key_that_goes_and_is_taken_is_told(tmp_path: Path) -> None:
     log = KeyLog(tmp_path)
     for event in (
-        KeyEvent(1.0, "held", "pg-1", exact=False), KeyEvent(2.0, "absent"), KeyEvent(3.0, "held", "pg-2"),
-    ):  # fmt: skip
+        KeyEvent(1.0, "held", "pg-1", exact=False),
+        KeyEvent(2.0, "absent"),
+        KeyEvent(3.0, "held", "pg-2"),
+    ):
         log.add(event)
     assert told(tmp_path) == ["leader key gone", "pg-2 takes the leader key"]
 
@@ -30,8 +32,10 @@ def test_key_that_goes_and_is_taken_is_told(tmp_path: Path) -> None:
 def test_key_that_nobody_could_read_for_a_while_is_no_event(tmp_path: Path) -> None:
     log = KeyLog(tmp_path)
     for event in (
-        KeyEvent(1.0, "held", "pg-1", exact=False), KeyEvent(2.0, "unknown"), KeyEvent(3.0, "held", "pg-1"),
-    ):  # fmt: skip
+        KeyEvent(1.0, "held", "pg-1", exact=False),
+        KeyEvent(2.0, "unknown"),
+        KeyEvent(3.0, "held", "pg-1"),
+    ):
         log.add(event)
     assert told(tmp_path) == []
 

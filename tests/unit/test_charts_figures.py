@@ -255,9 +255,16 @@ def hour() -> Iterator[Record]:
                 yield MemberSample(now, member, "running", True, "patroni", "leader", "running", 3 + tick // 2400)
             else:
                 yield MemberSample(
-                    now, member, "running", True, "patroni", "replica", "streaming", 3 + tick // 2400,
+                    now,
+                    member,
+                    "running",
+                    True,
+                    "patroni",
+                    "replica",
+                    "streaming",
+                    3 + tick // 2400,
                     lag_bytes=(tick * 7919) % 5000,
-                )  # fmt: skip
+                )
         for part in range(5):
             moment = now + part / 20
             yield Attempt(moment, moment + 0.004 + (tick % 7) / 1000, "app", tick, 1, "acknowledged", "pg-1", 3)

@@ -183,9 +183,16 @@ def test_the_set_up_has_a_bar_as_long_as_its_steps() -> None:
 
 
 GOOD = preflight.MachineFacts(
-    system="debian", release="13", disk_mb=20_000, memory_mb=8_000, sudo=True, clock_seconds=1, commit="", lab=False,
+    system="debian",
+    release="13",
+    disk_mb=20_000,
+    memory_mb=8_000,
+    sudo=True,
+    clock_seconds=1,
+    commit="",
+    lab=False,
     image=False,
-)  # fmt: skip
+)
 
 
 def test_a_good_machine_has_no_problem() -> None:
@@ -202,9 +209,16 @@ def test_a_machine_that_says_something_else_is_a_problem_of_its_own() -> None:
 
 def test_each_thing_that_a_machine_lacks_is_named() -> None:
     bad = preflight.MachineFacts(
-        system="ubuntu", release="24.04", disk_mb=900, memory_mb=500, sudo=False,
-        clock_seconds=-int(datetime.timedelta(hours=1).total_seconds()), commit="", lab=False, image=False,
-    )  # fmt: skip
+        system="ubuntu",
+        release="24.04",
+        disk_mb=900,
+        memory_mb=500,
+        sudo=False,
+        clock_seconds=-int(datetime.timedelta(hours=1).total_seconds()),
+        commit="",
+        lab=False,
+        image=False,
+    )
     problems = list(preflight.problems(bad))
     assert len(problems) == 5
     assert "ubuntu 24.04" in problems[0] and "900 MB" in problems[1] and "1 h" in problems[4]
@@ -212,7 +226,14 @@ def test_each_thing_that_a_machine_lacks_is_named() -> None:
 
 def test_a_machine_whose_lab_runs_needs_room_for_a_snapshot_only() -> None:
     running = preflight.MachineFacts(
-        system="debian", release="12", disk_mb=1_000, memory_mb=500, sudo=True, clock_seconds=0, commit="a1", lab=True,
+        system="debian",
+        release="12",
+        disk_mb=1_000,
+        memory_mb=500,
+        sudo=True,
+        clock_seconds=0,
+        commit="a1",
+        lab=True,
         image=True,
-    )  # fmt: skip
+    )
     assert list(preflight.problems(running)) == []

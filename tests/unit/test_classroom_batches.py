@@ -39,20 +39,34 @@ def classroom(tmp_path: Path) -> Classroom:
 def report(seconds: float, reason: str | None = None) -> dict[str, Any]:
     """A run of chapter 07 that measured an outage of so many seconds; with a reason, it failed."""
     chapter = {
-        "number": "07", "name": "07_loss_of_the_primary", "title": "Loss of the primary", "language": "en",
-        "outcome": "failed" if reason else "passed", "seconds": 60.0, "started_at": "2026-03-03T14:00:00+01:00",
-        "reason": reason, "findings": [{"kind": "outage", "name": "07-freeze", "title": "Frozen", "seconds": seconds}],
-    }  # fmt: skip
-    return {"lab": "main", "language": "en", "started_at": "2026-03-03T14:00:00+01:00", "seconds": 60.0, "planned": 1,
-            "chapters": [chapter]}  # fmt: skip
+        "number": "07",
+        "name": "07_loss_of_the_primary",
+        "title": "Loss of the primary",
+        "language": "en",
+        "outcome": "failed" if reason else "passed",
+        "seconds": 60.0,
+        "started_at": "2026-03-03T14:00:00+01:00",
+        "reason": reason,
+        "findings": [{"kind": "outage", "name": "07-freeze", "title": "Frozen", "seconds": seconds}],
+    }
+    return {
+        "lab": "main",
+        "language": "en",
+        "started_at": "2026-03-03T14:00:00+01:00",
+        "seconds": 60.0,
+        "planned": 1,
+        "chapters": [chapter],
+    }
 
 
 def test_the_report_has_each_machine_and_all_together(classroom: Classroom) -> None:
     batch = new_batch(classroom, [], ["07"], 2, "en")
     directory = batch.local_directory(classroom)
     for place, its in {
-        "ada/run-1": report(31.0), "ada/run-2": report(33.0, "Waited 45 s"), "bob/run-1": report(43.0, "Waited 46 s"),
-    }.items():  # fmt: skip
+        "ada/run-1": report(31.0),
+        "ada/run-2": report(33.0, "Waited 45 s"),
+        "bob/run-1": report(43.0, "Waited 46 s"),
+    }.items():
         (directory / place).mkdir(parents=True)
         (directory / place / "report.json").write_text(json.dumps(its), encoding="utf-8")
     summary = class_summary(classroom, batch)

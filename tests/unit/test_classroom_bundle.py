@@ -107,9 +107,12 @@ def test_the_nodes_get_user_ids_that_nobody_has(tmp_path: Path, given_away: str,
     lines = [
         subprocess.run(
             ["bash", "-c", script.replace("/etc/sub", f"{tmp_path}/sub")],
-            env={**os.environ, "STATE": str(tmp_path)}, check=True, capture_output=True, text=True,
+            env={**os.environ, "STATE": str(tmp_path)},
+            check=True,
+            capture_output=True,
+            text=True,
         ).stdout.strip()
         for script in (look, f"{own_range}\nown_id_range")
-    ]  # fmt: skip
+    ]
     assert lines == ["yes" if free == 1048576 else "", str(free)]
     assert f"root:{free}:65536\n" in (tmp_path / "subuid").read_text(encoding="ascii")

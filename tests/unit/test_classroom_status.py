@@ -76,8 +76,15 @@ def test_a_line_of_known_hosts_that_cannot_be_read_hides_no_other(
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
     key = f"ecdsa-sha2-nistp256 {ECDSAKey.generate().get_base64()}"
-    lines = ("# mine", "", f"@cert-authority *.example.org {key}", f"@revoked old {key}", f"cut {key[:-9]}",
-             "short ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAA==", f"ada,10.9.0.1 {key}")  # fmt: skip
+    lines = (
+        "# mine",
+        "",
+        f"@cert-authority *.example.org {key}",
+        f"@revoked old {key}",
+        f"cut {key[:-9]}",
+        "short ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAAA==",
+        f"ada,10.9.0.1 {key}",
+    )
     (tmp_path / ".ssh" / "known_hosts").write_text("\n".join(lines), encoding="utf-8")
     assert list(_known_hosts()) == ["ada", "10.9.0.1"]
 

@@ -126,9 +126,14 @@ def test_down_asks_on_a_terminal_and_a_no_changes_nothing(paths: LabPaths) -> No
     command = f"{shlex.quote(sys.executable)} -P -m labhelpers.cli down --lab test"
     environ = {**os.environ, "WORKSHOP_STATE": str(paths.root.parents[1]), "PYTHONPATH": str(Path(__file__).parents[2])}
     process = subprocess.run(
-        ["script", "-qec", command, "/dev/null"], input="n\n", env=environ, capture_output=True, text=True, timeout=60,
+        ["script", "-qec", command, "/dev/null"],
+        input="n\n",
+        env=environ,
+        capture_output=True,
+        text=True,
+        timeout=60,
         check=False,
-    )  # fmt: skip
+    )
     assert "Destroy it? [y/N]" in process.stdout
     assert "Nothing was changed." in process.stdout
     assert process.returncode == 1

@@ -44,16 +44,20 @@ def trial(name: str, fault: str, waited: dict[str, float]) -> RoutingExperiment:
     )
     experiment = RoutingExperiment(None, session, {})  # type: ignore[arg-type]
     experiment.answers = {
-        "libpq": idle("unknown", 5.0), "haproxy": idle("unknown", 5.1),
-        "haproxy-closes": idle("unknown"), "pgbouncer": idle("acknowledged"),
-    }  # fmt: skip
+        "libpq": idle("unknown", 5.0),
+        "haproxy": idle("unknown", 5.1),
+        "haproxy-closes": idle("unknown"),
+        "pgbouncer": idle("acknowledged"),
+    }
     return experiment
 
 
 def test_silence_and_an_error_are_told_apart() -> None:
     assert [state_of(outcome) for outcome in (idle("acknowledged"), idle("refused"), idle("unknown"))] == [
-        "writes", "error", "error",
-    ]  # fmt: skip
+        "writes",
+        "error",
+        "error",
+    ]
     assert state_of(idle("unknown", client_routing.HANGS_SECONDS)) == "hangs"
 
 

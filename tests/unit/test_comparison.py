@@ -63,8 +63,14 @@ def test_one_row_a_recording_and_no_column_that_says_nothing() -> None:
     scene = scenes.frozen_primary()
     table = compare(cast(Session, Scripted(scene)), cast(Session, Scripted(scene)))
     assert list(table.columns) == [
-        "incident", "recording", "no commit for", "waiting for the leader key", "then promotion", "leader", "timeline",
-    ]  # fmt: skip
+        "incident",
+        "recording",
+        "no commit for",
+        "waiting for the leader key",
+        "then promotion",
+        "leader",
+        "timeline",
+    ]
     row = table.iloc[0]
     assert row["incident"] == "Freeze the primary"
     assert row["waiting for the leader key"] == "28.5 s"

@@ -151,13 +151,16 @@ print("Pourquoi ?")
         encoding="utf-8",
     )
     generate(read_course(tmp_path), tmp_path)
-    english, french = ([cell.source for cell in read(tmp_path / language / "03_etcd.ipynb").cells[:-1]]
-                       for language in ("en", "fr"))  # fmt: skip
+    english, french = (
+        [cell.source for cell in read(tmp_path / language / "03_etcd.ipynb").cells[:-1]] for language in ("en", "fr")
+    )
     assert english == ["Why ? `a : b`", "%%predict term\nquestion: Why ?", 'print("Pourquoi ?")']
     narrow = "\u202f"
     assert french == [
-        f"Pourquoi{narrow}? `a : b`", f"%%predict term\nquestion: Pourquoi{narrow}?", 'print("Pourquoi ?")'
-    ]  # fmt: skip
+        f"Pourquoi{narrow}? `a : b`",
+        f"%%predict term\nquestion: Pourquoi{narrow}?",
+        'print("Pourquoi ?")',
+    ]
 
 
 def test_notebooks_are_readable_json_with_accents(course: Path) -> None:

@@ -14,15 +14,19 @@ from labhelpers.trainer.batch.statistics import nearest_rank, summarise
 
 
 def chapter(
-    outcome: Outcome = "passed", seconds: float | None = None, reason: str | None = None, step: str = "%watch pg-1",
+    outcome: Outcome = "passed",
+    seconds: float | None = None,
+    reason: str | None = None,
+    step: str = "%watch pg-1",
     number: str = "07",
-) -> ChapterRecord:  # fmt: skip
+) -> ChapterRecord:
     findings = (
         () if seconds is None else ({"kind": "outage", "name": "07-freeze", "title": "Freeze", "seconds": seconds},)
     )
     cells = (CellRecord("a", 1, step, outcome, 1.0, reason),)
-    return ChapterRecord(number, f"{number}_x", "x", "en", outcome, 1.0, "2026-01-01T00:00:00+00:00", cells, reason,
-                         findings=findings)  # fmt: skip
+    return ChapterRecord(
+        number, f"{number}_x", "x", "en", outcome, 1.0, "2026-01-01T00:00:00+00:00", cells, reason, findings=findings
+    )
 
 
 def run(*chapters: ChapterRecord) -> RunRecord:

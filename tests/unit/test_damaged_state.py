@@ -125,10 +125,18 @@ class Kept:
 
 
 SNAPSHOT = Snapshot(
-    id="0a1b2c3d", name="mine", kind="named", created_at="2026-01-02T03:04:05+00:00", network="10.0.3",
-    image="f32813df0490", packages="abc", nodes=("e1", "pg-1"), layers=("11111111",), expected=NOTHING_EXPECTED,
+    id="0a1b2c3d",
+    name="mine",
+    kind="named",
+    created_at="2026-01-02T03:04:05+00:00",
+    network="10.0.3",
+    image="f32813df0490",
+    packages="abc",
+    nodes=("e1", "pg-1"),
+    layers=("11111111",),
+    expected=NOTHING_EXPECTED,
     secrets={"app": "s"},
-)  # fmt: skip
+)
 ENTRY = replace(
     new_incident("primary-frozen", [("pg-1",)], Freeze(("pg-1",)), minutes=5, owner=Owner.of()),
     id="primary-frozen-1a2b3c",  # the tests' names must be the same in every process
@@ -281,9 +289,10 @@ def test_every_kind_that_the_package_reads_is_damaged_here() -> None:
     kinds = {
         call.args[1].id
         for _, call in calls()
-        if re.search("(?<!th)read$", ast.unparse(call.func)) and len(call.args) == 2
+        if re.search("(?<!th)read$", ast.unparse(call.func))
+        and len(call.args) == 2
         and isinstance(call.args[1], ast.Name)
-    }  # fmt: skip
+    }
     covered_types = {type(state_file.value) for state_file in FILES} | ELSEWHERE
     assert kinds - {"dict", "kind"} == {kind.__name__ for kind in covered_types}
 

@@ -44,14 +44,14 @@ def why(printed: str, *, member: Member = REPLICA, own: Mapping[str, Any] | None
 @pytest.mark.parametrize(
     "words",
     [
-        'FATAL:  could not start WAL streaming: ERROR:  requested starting point 0/6000000 is ahead of the WAL flush '
+        "FATAL:  could not start WAL streaming: ERROR:  requested starting point 0/6000000 is ahead of the WAL flush "
         "position of this server 0/5000000",
         "LOG:  new timeline 3 forked off current database system timeline 2 before current recovery point 0/5000060",
         "FATAL:  requested timeline 3 is not a child of this server's history",
         "FATAL:  could not start WAL streaming: ERROR:  requested starting point 0/6000000 on timeline 2 is not in "
         "this server's history",
     ],
-)  # fmt: skip
+)
 def test_postgresqls_own_words_say_that_it_diverged(words: str) -> None:
     problem = why(report(log=(words,)))
     assert problem.diverged and problem.kind == "diverged" and words in problem.line
@@ -85,8 +85,10 @@ def test_a_stopped_members_control_file_tells_its_position(at: str, diverged: bo
 
 def test_a_setting_that_keeps_it_from_starting_is_named_and_is_no_divergence() -> None:
     words = "2026-12-01 11:59:57.628 UTC [1956] FATAL:  could not map anonymous shared memory: Cannot allocate memory"
-    problem = why(report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),
-                member=replace(REPLICA, state="start failed"))  # fmt: skip
+    problem = why(
+        report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),
+        member=replace(REPLICA, state="start failed"),
+    )
     assert (problem.kind, problem.diverged, problem.lasts) == ("start-failed", False, True)
     assert "Cannot allocate memory" in problem.line and "Cannot allocate memory" in str(problem)
     assert "patronictl edit-config 17-main" in problem.remedy
@@ -219,9 +221,14 @@ def nobody(
 ) -> dict[str, Problem]:
     now = {**dict.fromkeys(NAMES, "running"), **(states or {})}
     problems = why_nobody_leads(
-        Cluster("17-main", tuple(members.values()), paused), members, now,
-        reports or {}, Settings.from_config(config or {}), json.dumps(sync), TOPOLOGY,
-    )  # fmt: skip
+        Cluster("17-main", tuple(members.values()), paused),
+        members,
+        now,
+        reports or {},
+        Settings.from_config(config or {}),
+        json.dumps(sync),
+        TOPOLOGY,
+    )
     return {problem.kind: problem for problem in problems}
 
 

@@ -30,13 +30,15 @@ from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 
 
 def led_by(leader: str) -> Cluster:
-    return Cluster("17-main",
+    return Cluster(
+        "17-main",
         tuple(
-            Member(m.name, "leader" if m.name == leader else "replica",
-                       "running" if m.name == leader else "streaming", 4)
+            Member(
+                m.name, "leader" if m.name == leader else "replica", "running" if m.name == leader else "streaming", 4
+            )
             for m in HEALTHY.members
-        )
-    )  # fmt: skip
+        ),
+    )
 
 
 @pytest.mark.parametrize("kind", sorted(CATALOGUE))

@@ -202,8 +202,15 @@ def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
     driver.network.cut("forgotten", [("pg-1", "e1")])
     driver.client_network.left = True
     assert sorted(kinds(driver)) == [
-        "namespace", "replay-paused", "rules", "service-down", "slow-link", "small-disk", "suspended", "wal-writer",
-    ]  # fmt: skip
+        "namespace",
+        "replay-paused",
+        "rules",
+        "service-down",
+        "slow-link",
+        "small-disk",
+        "suspended",
+        "wal-writer",
+    ]
 
 
 def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: ScriptedDriver) -> None:

@@ -174,8 +174,9 @@ def test_each_of_two_frozen_replicas_can_be_undone(engine: Engine) -> None:
     second = engine.inject("replica-frozen", ["pg-3"])
     running = [card for card in state_of(engine).cards if card.runs]
     assert [(card.key, card.incident_id, card.button) for card in running] == [
-        ("replica-frozen", first.id, "Thaw pg-2"), (second.id, second.id, "Thaw pg-3"),
-    ]  # fmt: skip
+        ("replica-frozen", first.id, "Thaw pg-2"),
+        (second.id, second.id, "Thaw pg-3"),
+    ]
 
 
 def test_card_links_to_the_source_of_its_prediction(engine: Engine) -> None:

@@ -31,9 +31,12 @@ DOCUMENTS = {
 } | {"progress": dict}
 
 PROMISED = {
-    doctor.MachineFact: "subject found remedy", status.NodeStatus: "name role address state",
-    Problem: "kind node text log line", list_labs.LabOnMachine: "name state size_bytes",
-    Correction: "name given used", Surprise: "kind text faults",
+    doctor.MachineFact: "subject found remedy",
+    status.NodeStatus: "name role address state",
+    Problem: "kind node text log line",
+    list_labs.LabOnMachine: "name state size_bytes",
+    Correction: "name given used",
+    Surprise: "kind text faults",
     progress_summary.Tally: "chapters calibration outages challenges shifts answers stuck",
     progress_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
     progress_summary.Calibration: "answers right durations durations_right off_seconds",
@@ -42,7 +45,7 @@ PROMISED = {
     progress_log.OutageEntry: "fault seconds lost",
     progress_log.ChallengeEntry: "solved seconds hints outage_seconds lost",
     progress_log.ShiftEntry: "seed exam points most outage_seconds",
-}  # fmt: skip
+}
 
 
 def test_no_field_is_taken_from_a_model_that_is_printed() -> None:
@@ -74,10 +77,14 @@ def test_each_document_is_described_at_its_command() -> None:
 @pytest.mark.parametrize(
     "words",
     [
-        ["status"], ["progress"], ["check"], ["check", "99"], ["doctor"],
+        ["status"],
+        ["progress"],
+        ["check"],
+        ["check", "99"],
+        ["doctor"],
         *([["snapshots"], ["labs"]] if os.geteuid() == 0 else []),  # root measures their size
     ],
-)  # fmt: skip
+)
 def test_an_answer_has_the_documented_fields(lab: str, words: list[str], capfd: pytest.CaptureFixture[str]) -> None:
     command, *arguments = words
     lab_options = [] if command == "labs" else ["--lab", lab]
@@ -100,10 +107,13 @@ def test_a_finding_has_the_hints_that_were_asked_for(lab: str, capfd: pytest.Cap
     "words",
     [
         *([command, "--bogus"] for command in WITH_JSON),
-        ["up", "--lab", "No Name"], ["goto", "--lab", "test-none", "05"], ["heal", "--lab", "test-none"],
-        ["check", "--lab", "test-none", "71"], ["progress", "--lab", "test-none"],
+        ["up", "--lab", "No Name"],
+        ["goto", "--lab", "test-none", "05"],
+        ["heal", "--lab", "test-none"],
+        ["check", "--lab", "test-none", "71"],
+        ["progress", "--lab", "test-none"],
     ],
-)  # fmt: skip
+)
 def test_an_error_is_a_document_with_the_same_sentence_and_status(
     state: Path, words: list[str], capfd: pytest.CaptureFixture[str]
 ) -> None:

@@ -30,15 +30,18 @@ def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60
         ("port-taken", "OSError: [Errno 98] Address already in use"),
         ("no-address", "OSError: [Errno 99] Cannot assign requested address"),
         ("file-closed", "PermissionError: [Errno 13] Permission denied: '/etc/patroni/17-main.yml'"),
-        ("name-taken",
-         "2026-12-23 21:21:01,663 CRITICAL: Can't start; there is already a node named 'pg-1' running"),
-        ("no-dcs",
-         "patroni.exceptions.PatroniFatalException: Can not find suitable configuration of distributed configuration "
-         "store"),
-        ("other-system",
-         "2026-12-23 21:21:01,663 CRITICAL: system ID mismatch, node pg-1 belongs to a different cluster: 1 != 2"),
+        ("name-taken", "2026-12-23 21:21:01,663 CRITICAL: Can't start; there is already a node named 'pg-1' running"),
+        (
+            "no-dcs",
+            "patroni.exceptions.PatroniFatalException: Can not find suitable configuration of distributed configuration "
+            "store",
+        ),
+        (
+            "other-system",
+            "2026-12-23 21:21:01,663 CRITICAL: system ID mismatch, node pg-1 belongs to a different cluster: 1 != 2",
+        ),
     ],
-)  # fmt: skip
+)
 def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, line: str) -> None:
     problem = why(line, "yaml.parser.ParserError: while parsing a flow node")
     assert problem is not None and problem.kind == kind and problem.lasts

@@ -17,9 +17,12 @@ def test_asynchronous_may_lose_and_synchronous_may_not() -> None:
 
 @pytest.mark.parametrize(
     ("wrong", "said"),
-    [(row(SYNCHRONOUS, 100, 1), "lost 1"), (row(CONTROL, 100, 0), "would not be seen"),
-     (row(ASYNCHRONOUS, 99, 0), "only 99")],
-)  # fmt: skip
+    [
+        (row(SYNCHRONOUS, 100, 1), "lost 1"),
+        (row(CONTROL, 100, 0), "would not be seen"),
+        (row(ASYNCHRONOUS, 99, 0), "only 99"),
+    ],
+)
 def test_a_loss_a_blind_control_and_too_few_commits_are_told(wrong: Row, said: str) -> None:
     [problem] = verdict([wrong], 100)
     assert said in problem

@@ -271,9 +271,7 @@ def test_firewall_that_cuts_the_nodes_off_is_named_with_the_rules_to_add(tmp_pat
     assert finding.remedy and "nft insert rule inet filter forward iifname w1-br accept" in finding.remedy
 
 
-@pytest.mark.parametrize(
-    "listing", ["", rules("patroni-workshop:main"), rules(policy="accept"), rules(hook="input")]
-)  # fmt: skip
+@pytest.mark.parametrize("listing", ["", rules("patroni-workshop:main"), rules(policy="accept"), rules(hook="input")])
 def test_firewall_that_lets_the_nodes_through_is_well(listing: str, tmp_path: Path) -> None:
     assert firewall("main", listing, tmp_path).remedy is None
     assert "filter" not in firewall("main", listing, tmp_path).found

@@ -50,9 +50,13 @@ def node(tmp_path: Path) -> Path:
 def start(node: Path) -> int:
     mount_log, tools = node / "said", node.parents[2] / "tools"
     environment = {
-        **os.environ, "PATH": f"{tools}:{os.environ['PATH']}", "SAID": str(mount_log), "LXC_NAME": node.name,
-        "LXC_ROOTFS_PATH": str(node / "root"), "LXC_HOOK_TYPE": "pre-start",
-    }  # fmt: skip
+        **os.environ,
+        "PATH": f"{tools}:{os.environ['PATH']}",
+        "SAID": str(mount_log),
+        "LXC_NAME": node.name,
+        "LXC_ROOTFS_PATH": str(node / "root"),
+        "LXC_HOOK_TYPE": "pre-start",
+    }
     return subprocess.run(["bash", str(HOOK)], env=environment, check=False, timeout=60).returncode
 
 

@@ -43,10 +43,14 @@ def remote(script: str, *, login: bool = False, typed: str | None = None, **env:
 def run(command: RemoteCommand, home: Path, shell: str = "bash") -> tuple[str, str]:
     """Return stdout and stderr. Stdin stays open meanwhile, as on an SSH connection."""
     process = subprocess.Popen(
-        [shutil.which(shell) or shell, "-c", command.line], cwd=home, text=True,
+        [shutil.which(shell) or shell, "-c", command.line],
+        cwd=home,
+        text=True,
         env={"HOME": str(home), "PATH": "/usr/bin:/bin", "SSH_CLIENT": "192.0.2.1 50000 22"},
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-    )  # fmt: skip
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
     assert process.stdin and process.stdout and process.stderr
     process.stdin.write(command.sent)
     process.stdin.flush()
@@ -76,9 +80,14 @@ def test_the_environment_is_the_same_whatever_was_set(home: Path) -> None:
     output, _ = run(remote("env | grep -v ^_="), home)
     environment: Mapping[str, str] = dict(line.split("=", 1) for line in output.splitlines())
     assert environment == {
-        "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "PWD": "/", "SHLVL": "1",
-        "HOME": str(Path("~root").expanduser()), "USER": "root", "LOGNAME": "root", "LC_ALL": "C.UTF-8",
-    }  # fmt: skip
+        "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+        "PWD": "/",
+        "SHLVL": "1",
+        "HOME": str(Path("~root").expanduser()),
+        "USER": "root",
+        "LOGNAME": "root",
+        "LC_ALL": "C.UTF-8",
+    }
 
 
 def test_an_error_names_the_line_as_a_person_counts_it(tmp_path: Path) -> None:

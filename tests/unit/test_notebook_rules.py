@@ -50,8 +50,10 @@ def test_secrets_are_found_and_public_keys_are_none(tmp_path: Path) -> None:
     place.mkdir()
     subprocess.run(
         ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(keys / "host" / "pg-1")],
-        check=True, timeout=30, stdin=subprocess.DEVNULL,
-    )  # fmt: skip
+        check=True,
+        timeout=30,
+        stdin=subprocess.DEVNULL,
+    )
     (keys / "app.secret").write_text("x" * 24, encoding="ascii")
     secrets = secrets_of(keys)
     assert {name.split(",")[0] for name in secrets} == {"app.secret", "host/pg-1"}

@@ -96,8 +96,11 @@ def test_a_long_line_on_this_machine_arrives_and_leaves_little() -> None:
     lines: list[str] = []
     result = run_on_host(
         f"head -c {LONG} /dev/zero | tr '\\0' x; echo; echo end >&2",
-        name="here", lab="test-none", timeout=60, on_line=lambda name, line, stream: lines.append(line),
-    )  # fmt: skip
+        name="here",
+        lab="test-none",
+        timeout=60,
+        on_line=lambda name, line, stream: lines.append(line),
+    )
     assert result.ok
     assert sorted(len(line) for line in lines) == [len("end"), LONGEST_LINE]
     assert len(result.stdout) <= 2 * KEPT_END

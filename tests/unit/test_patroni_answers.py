@@ -11,13 +11,23 @@ from labhelpers.lab.clients.patroni_answers import BadAnswerError, read_cluster,
 from labhelpers.lab.cluster_state import health
 
 MEMBER: dict[str, Any] = {
-    "name": "pg-1", "role": "replica", "state": "streaming", "host": "10.0.3.201", "timeline": 3, "lag": 0,
-    "tags": {"nofailover": True}, "pending_restart": True,
-}  # fmt: skip
+    "name": "pg-1",
+    "role": "replica",
+    "state": "streaming",
+    "host": "10.0.3.201",
+    "timeline": 3,
+    "lag": 0,
+    "tags": {"nofailover": True},
+    "pending_restart": True,
+}
 STATUS: dict[str, Any] = {
-    "state": "running", "role": "replica", "timeline": 3, "xlog": {"replayed_location": 5, "paused": False},
-    "replication": [{"usename": "replicator"}], "postmaster_start_time": "2026-12-01 06:53:14+00:00",
-}  # fmt: skip
+    "state": "running",
+    "role": "replica",
+    "timeline": 3,
+    "xlog": {"replayed_location": 5, "paused": False},
+    "replication": [{"usename": "replicator"}],
+    "postmaster_start_time": "2026-12-01 06:53:14+00:00",
+}
 HOSTILE: tuple[Any, ...] = (None, "7", 7, 7.5, True, [], [[]], {}, {"a": []}, "é\ud800")
 
 

@@ -47,8 +47,10 @@ class PartitionedCluster(Patroni):
             return None
         role, scope = self.roles[node], self.scopes.get(node, self.scope)
         return {
-            "role": role.lower(), "state": "stopping" if role.isupper() else "running", "patroni": {"scope": scope},
-        }  # fmt: skip
+            "role": role.lower(),
+            "state": "stopping" if role.isupper() else "running",
+            "patroni": {"scope": scope},
+        }
 
 
 @pytest.mark.parametrize(

@@ -251,11 +251,18 @@ def answer(name: str, right: bool, off: float | None = None) -> AnswerEntry:
 
 
 def test_the_first_answer_counts_and_a_check_that_passed_once() -> None:
-    summary = tally([
-        answer("who", False), answer("who", True), answer("lost", True), answer("how_long", False, 12.0),
-        CheckEntry("05.leader", True, chapter="05"), CheckEntry("05.leader", False, chapter="05"),
-        CheckEntry("05.no-such-check", True, chapter="05"), HintEntry("05.leader", 2, chapter="05"),
-    ])  # fmt: skip
+    summary = tally(
+        [
+            answer("who", False),
+            answer("who", True),
+            answer("lost", True),
+            answer("how_long", False, 12.0),
+            CheckEntry("05.leader", True, chapter="05"),
+            CheckEntry("05.leader", False, chapter="05"),
+            CheckEntry("05.no-such-check", True, chapter="05"),
+            HintEntry("05.leader", 2, chapter="05"),
+        ]
+    )
     by_number = {row.chapter: row for row in summary.chapters}
     assert (by_number["07"].right, by_number["07"].wrong) == (1, 2)
     assert by_number["05"].passed == 1 < by_number["05"].checks and by_number["05"].hints == 1

@@ -57,9 +57,10 @@ def test_short_pause_long_after_a_fault_is_within_the_prediction_that_writes_go_
     recording = scene(
         Mark(Z + 5, "m", "primary-cut-from-etcd", ("pg-1",)),
         KeyEvent(Z + 20, "absent"),
-        *steady(0, 22, "pg-1", 3), *steady(22.6, 40, "pg-1", 3, first=500),
+        *steady(0, 22, "pg-1", 3),
+        *steady(22.6, 40, "pg-1", 3, first=500),
         KeyEvent(Z + 30, "held", "pg-1", 2),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording, prediction=predict("none"))
     assert outage is not None
     assert outage.interrupted and outage.measured_seconds == pytest.approx(0.65, abs=0.06)
@@ -69,8 +70,9 @@ def test_short_pause_long_after_a_fault_is_within_the_prediction_that_writes_go_
 def test_crash_restarted_in_place_is_one_layer_and_no_failover() -> None:
     recording = scene(
         Mark(Z + 5, "m", "postgres-crash", ("pg-1",)),
-        *steady(0, 5, "pg-1", 3), *steady(9, 20, "pg-1", 3, first=500),
-    )  # fmt: skip
+        *steady(0, 5, "pg-1", 3),
+        *steady(9, 20, "pg-1", 3, first=500),
+    )
     outage = measure_outage(recording, prediction=predict("restart"))
     assert outage is not None
     assert not outage.failed_over
@@ -98,10 +100,11 @@ def test_writes_that_go_on_for_a_while_are_a_layer_of_their_own() -> None:
     recording = scene(
         Mark(Z + 5, "m", "primary-cut-from-etcd", ("pg-1",)),
         *steady(0, 19, "pg-1", 3),
-        KeyEvent(Z + 27, "absent", None, 5), KeyEvent(Z + 27.5, "held", "pg-2", 6),
+        KeyEvent(Z + 27, "absent", None, 5),
+        KeyEvent(Z + 27.5, "held", "pg-2", 6),
         NodeEvent(Z + 28, "pg-2", "promoted", 4, "history file"),
         *steady(28.5, 40, "pg-2", 4, first=900),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording)
     assert outage is not None
     assert [layer.name for layer in outage.layers] == [
@@ -122,9 +125,10 @@ def test_failover_after_the_repair_does_not_refute_that_nobody_takes_over(
     recording = scene(
         Mark(Z + 5, "m", "partition", ("pg-1",), until=Z + repaired if repaired else None),
         *steady(0, 16, "pg-1", 3),
-        KeyEvent(Z + 25, "absent", None, 5), KeyEvent(Z + 27, "held", "pg-2", 6),
+        KeyEvent(Z + 25, "absent", None, 5),
+        KeyEvent(Z + 27, "held", "pg-2", 6),
         *steady(28, 40, "pg-2", 4, first=900),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording, prediction=predict("read-only", leaders=("pg-1",)))
     assert outage is not None and outage.outcome_predicted is as_predicted
 
@@ -148,8 +152,9 @@ def test_incident_that_lxc_saw_before_it_was_written_as_done_is_not_its_own_end(
     recording = scene(
         NodeChange(Z + 5.0, "pg-1", "frozen"),
         Mark(Z + 5.02, "m", "primary-frozen", ("pg-1",), ordered_at=Z + 4.9),
-        *steady(0, 5, "pg-1", 3), *steady(9, 20, "pg-2", 4, first=500),
-    )  # fmt: skip
+        *steady(0, 5, "pg-1", 3),
+        *steady(9, 20, "pg-2", 4, first=500),
+    )
     outage = measure_outage(recording)
     assert outage is not None
     assert (outage.fault_at, outage.fault_source) == (Z + 5.0, "lxc")
@@ -175,12 +180,14 @@ def test_incident_written_down_before_it_is_done_counts_from_the_deed() -> None:
 def test_clean_shutdown_counts_from_the_injection_not_from_the_containers_end() -> None:
     """The key is released at once; the container stops seconds later, when clients write again."""
     recording = scene(
-        Mark(Z + 5.4, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5), NodeChange(Z, "pg-1", "running"),
+        Mark(Z + 5.4, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5),
+        NodeChange(Z, "pg-1", "running"),
         *steady(0, 5.5, "pg-1", 3),
-        KeyEvent(Z + 6.5, "absent", None, 5), KeyEvent(Z + 6.6, "held", "pg-2", 6),
+        KeyEvent(Z + 6.5, "absent", None, 5),
+        KeyEvent(Z + 6.6, "held", "pg-2", 6),
         *steady(8, 20, "pg-2", 4, first=900),
         NodeChange(Z + 9.5, "pg-1", "stopped"),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording)
     assert outage is not None
     assert (outage.fault_at, outage.fault_source) == (Z + 5.4, "mark")
@@ -191,10 +198,12 @@ def test_clean_shutdown_counts_from_the_injection_not_from_the_containers_end() 
 
 def test_key_released_before_the_injection_was_reported_done_belongs_to_it() -> None:
     recording = scene(
-        Mark(Z + 9, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5), *steady(0, 5.5, "pg-1", 3),
-        KeyEvent(Z + 6.5, "absent", None, 5), KeyEvent(Z + 6.6, "held", "pg-2", 6),
+        Mark(Z + 9, "m", "primary-shutdown", ("pg-1",), ordered_at=Z + 5),
+        *steady(0, 5.5, "pg-1", 3),
+        KeyEvent(Z + 6.5, "absent", None, 5),
+        KeyEvent(Z + 6.6, "held", "pg-2", 6),
         *steady(8, 20, "pg-2", 4, first=900),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording)
     assert outage is not None
     assert (outage.old_leader, outage.new_leader, outage.key_gone_at) == ("pg-1", "pg-2", Z + 6.5)
@@ -204,11 +213,14 @@ def test_key_released_before_the_injection_was_reported_done_belongs_to_it() -> 
 def test_power_failure_counts_from_the_link_not_from_the_containers_end() -> None:
     """The link goes down before the node. The client's last commit is more exact than the end of the injection."""
     recording = scene(
-        Mark(Z + 6, "m", "primary-power-cut", ("pg-1",), ordered_at=Z + 4.9), NodeChange(Z, "pg-1", "running"),
-        *steady(0, 5, "pg-1", 3), NodeChange(Z + 5.9, "pg-1", "stopped"),
-        KeyEvent(Z + 30, "absent", None, 5), KeyEvent(Z + 30.6, "held", "pg-2", 6),
+        Mark(Z + 6, "m", "primary-power-cut", ("pg-1",), ordered_at=Z + 4.9),
+        NodeChange(Z, "pg-1", "running"),
+        *steady(0, 5, "pg-1", 3),
+        NodeChange(Z + 5.9, "pg-1", "stopped"),
+        KeyEvent(Z + 30, "absent", None, 5),
+        KeyEvent(Z + 30.6, "held", "pg-2", 6),
         *steady(32, 40, "pg-2", 4, first=900),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording, prediction=predict("failover"))
     assert outage is not None
     assert outage.fault_source == "client"
@@ -219,8 +231,10 @@ def test_power_failure_counts_from_the_link_not_from_the_containers_end() -> Non
 def test_pause_long_after_the_incidents_end_is_not_its_doing() -> None:
     recording = scene(
         Mark(Z + 5, "m", "postgres-crash", ("pg-1",), until=Z + 8),
-        *steady(0, 5, "pg-1", 3), *steady(7, 60, "pg-1", 3, first=500), *steady(90, 100, "pg-1", 3, first=3000),
-    )  # fmt: skip
+        *steady(0, 5, "pg-1", 3),
+        *steady(7, 60, "pg-1", 3, first=500),
+        *steady(90, 100, "pg-1", 3, first=3000),
+    )
     outage = measure_outage(recording)
     assert outage is not None
     assert outage.client_seconds == pytest.approx(2.0, abs=0.1)
@@ -228,10 +242,12 @@ def test_pause_long_after_the_incidents_end_is_not_its_doing() -> None:
 
 def test_switchover_is_counted_from_the_last_commit_not_from_the_order() -> None:
     recording = scene(
-        Mark(Z + 5, "m", "switchover", ("pg-1",)), *steady(0, 7, "pg-1", 3),
-        KeyEvent(Z + 7.5, "absent", None, 5), KeyEvent(Z + 7.6, "held", "pg-2", 6),
+        Mark(Z + 5, "m", "switchover", ("pg-1",)),
+        *steady(0, 7, "pg-1", 3),
+        KeyEvent(Z + 7.5, "absent", None, 5),
+        KeyEvent(Z + 7.6, "held", "pg-2", 6),
         *steady(9, 12, "pg-2", 4, first=900),
-    )  # fmt: skip
+    )
     outage = measure_outage(recording)
     assert outage is not None
     assert outage.client_seconds == pytest.approx(2.05, abs=0.02)
@@ -246,8 +262,9 @@ def test_nothing_happened_is_no_outage() -> None:
 def test_outage_that_began_before_the_recording_is_not_measured(pause: int) -> None:
     recording = scene(
         Mark(Z - 20, "m", "primary-frozen", ("pg-1",)),
-        *steady(12, 20, "pg-2", 4), *steady(20 + pause, 30, "pg-2", 4, first=900),
-    )  # fmt: skip
+        *steady(12, 20, "pg-2", 4),
+        *steady(20 + pause, 30, "pg-2", 4, first=900),
+    )
     for prediction in (predict("none"), predict("failover"), predict("two-leaders")):
         outage = measure_outage(recording, prediction=prediction)
         assert outage is not None and not outage.undisturbed
@@ -264,9 +281,12 @@ def test_recording_without_a_client_measures_no_outage() -> None:
 
 def test_second_incident_ends_the_first_ones_span() -> None:
     recording = scene(
-        Mark(Z + 5, "m1", "postgres-crash", ("pg-1",)), Mark(Z + 20, "m2", "postgres-crash", ("pg-1",)),
-        *steady(0, 5, "pg-1", 3), *steady(7, 20, "pg-1", 3, first=500), *steady(26, 40, "pg-1", 3, first=2000),
-    )  # fmt: skip
+        Mark(Z + 5, "m1", "postgres-crash", ("pg-1",)),
+        Mark(Z + 20, "m2", "postgres-crash", ("pg-1",)),
+        *steady(0, 5, "pg-1", 3),
+        *steady(7, 20, "pg-1", 3, first=500),
+        *steady(26, 40, "pg-1", 3, first=2000),
+    )
     first = measure_outage(recording, recording.marks[0])
     second = measure_outage(recording)
     assert first is not None
@@ -277,10 +297,14 @@ def test_second_incident_ends_the_first_ones_span() -> None:
 
 def test_ordinary_client_is_measured_before_a_pinned_one() -> None:
     records: list[Record] = [
-        scenes.header(), ClientInfo(Z, "pinned", "pg-1", 50.0), ClientInfo(Z, "app", None, 20.0),
+        scenes.header(),
+        ClientInfo(Z, "pinned", "pg-1", 50.0),
+        ClientInfo(Z, "app", None, 20.0),
         Mark(Z + 5, "m", "primary-frozen", ("pg-1",)),
-        *steady(0, 5, "pg-1", 3, client="pinned"), *steady(0, 5, "pg-1", 3), *steady(8, 12, "pg-2", 4, first=300),
-    ]  # fmt: skip
+        *steady(0, 5, "pg-1", 3, client="pinned"),
+        *steady(0, 5, "pg-1", 3),
+        *steady(8, 12, "pg-2", 4, first=300),
+    ]
     outage = measure_outage(Recording(records))
     assert outage is not None
     assert outage.client == "app"

@@ -16,9 +16,13 @@ from labhelpers.recording.sampler import QuorumJudge, Sampler, lag_behind, read_
 
 LEADER = {"state": "running", "role": "primary", "timeline": 3, "xlog": {"location": 5000}}
 REPLICA = {
-    "state": "running", "role": "replica", "timeline": 3, "pause": True, "pending_restart": True,
+    "state": "running",
+    "role": "replica",
+    "timeline": 3,
+    "pause": True,
+    "pending_restart": True,
     "xlog": {"received_location": 5000, "replayed_location": 4000, "paused": True},
-}  # fmt: skip
+}
 
 
 def sample(body: dict[str, object]) -> MemberSample:

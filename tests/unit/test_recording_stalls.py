@@ -77,10 +77,13 @@ def measured(recording: Recording) -> Outage:
 def test_of_a_suspended_recording_only_the_bounds_of_the_wait_are_known() -> None:
     """Kernel and client were suspended while another node took over; the client then needed 3.5 s to reach it."""
     recording = recorded(
-        *commits("pg-1", 0, 9), *commits("pg-2", 102.5, 110), *failover(99.02, 99.03),
-        *ran(CLIENT, (0, 9), (99, 110)), *ran(SAMPLER, (0, 9), (99, 110)),
+        *commits("pg-1", 0, 9),
+        *commits("pg-2", 102.5, 110),
+        *failover(99.02, 99.03),
+        *ran(CLIENT, (0, 9), (99, 110)),
+        *ran(SAMPLER, (0, 9), (99, 110)),
         NodeEvent(Z + 41, "pg-2", "promoted", 4, "history file"),
-    )  # fmt: skip
+    )
     outage = measured(recording)
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
     assert (outage.client_seconds, outage.waited_seconds, outage.measured_seconds) == (None, None, None)
@@ -97,9 +100,13 @@ def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
     """The frozen leader had acknowledged the last commit; the client read that 90 s later."""
     unread = Attempt(Z + 8.95, Z + 99.01, CLIENT, 999, 1, "acknowledged", "pg-1", 3)
     recording = recorded(
-        *commits("pg-1", 0, 8.95), unread, *commits("pg-2", 102.5, 110), *failover(99.02, 99.03),
-        *ran(CLIENT, (0, 9), (99, 110)), *ran(SAMPLER, (0, 9), (99, 110)),
-    )  # fmt: skip
+        *commits("pg-1", 0, 8.95),
+        unread,
+        *commits("pg-2", 102.5, 110),
+        *failover(99.02, 99.03),
+        *ran(CLIENT, (0, 9), (99, 110)),
+        *ran(SAMPLER, (0, 9), (99, 110)),
+    )
     outage = measured(recording)
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
     assert outage.client_seconds is None
@@ -109,9 +116,12 @@ def test_answer_that_was_read_after_the_stall_may_have_come_before_it() -> None:
 
 def test_client_that_still_waits_after_its_stall_says_who_leads() -> None:
     recording = recorded(
-        *commits("pg-1", 0, 9), *failover(99.02, 99.03), *refusals(100, 103),
-        *ran(CLIENT, (0, 9), (99, 102)), *ran(SAMPLER, (0, 9), (99, 102)),
-    )  # fmt: skip
+        *commits("pg-1", 0, 9),
+        *failover(99.02, 99.03),
+        *refusals(100, 103),
+        *ran(CLIENT, (0, 9), (99, 102)),
+        *ran(SAMPLER, (0, 9), (99, 102)),
+    )
     sentence = measured(recording).sentence()
     assert sentence.startswith(
         "pg-2 took over from pg-1. The client has been waiting for at least 3.1 s, at most 93.1 s."
@@ -137,9 +147,13 @@ def test_client_that_a_busy_machine_delays_for_a_second_makes_no_outage() -> Non
 @pytest.mark.parametrize(("stood", "waited"), [(10.0, None), (1.0, 30.0)])
 def test_stall_in_an_outage_makes_bounds_unless_it_is_short(stood: float, waited: float | None) -> None:
     recording = recorded(
-        *commits("pg-1", 0, 10), *refusals(11, 40), *commits("pg-2", 40, 50), *failover(38, 39),
-        *ran(CLIENT, (0, 20), (20 + stood, 50)), *ran(SAMPLER, (0, 50)),
-    )  # fmt: skip
+        *commits("pg-1", 0, 10),
+        *refusals(11, 40),
+        *commits("pg-2", 40, 50),
+        *failover(38, 39),
+        *ran(CLIENT, (0, 20), (20 + stood, 50)),
+        *ran(SAMPLER, (0, 50)),
+    )
     outage = measured(recording)
     assert outage.bounds == pytest.approx((30 - stood, 30), abs=0.1)
     assert outage.client_seconds == (waited and pytest.approx(waited, abs=0.1))
@@ -149,10 +163,15 @@ def test_stall_in_an_outage_makes_bounds_unless_it_is_short(stood: float, waited
 def test_sampler_that_stood_still_does_not_change_what_the_client_measured() -> None:
     """The client's outage is exact. The time of the key change is unknown: the sampler saw it after its stall."""
     recording = recorded(
-        *commits("pg-1", 0, 10), *refusals(11, 40), *commits("pg-2", 40, 70), *failover(60.1, 60.1),
-        NodeChange(Z + 60.01, "pg-1", "frozen"), NodeEvent(Z + 39, "pg-2", "promoted", 4, "history file"),
-        *ran(CLIENT, (0, 70)), *ran(SAMPLER, (0, 5), (60, 70)),
-    )  # fmt: skip
+        *commits("pg-1", 0, 10),
+        *refusals(11, 40),
+        *commits("pg-2", 40, 70),
+        *failover(60.1, 60.1),
+        NodeChange(Z + 60.01, "pg-1", "frozen"),
+        NodeEvent(Z + 39, "pg-2", "promoted", 4, "history file"),
+        *ran(CLIENT, (0, 70)),
+        *ran(SAMPLER, (0, 5), (60, 70)),
+    )
     outage = measured(recording)
     assert outage.client_seconds == pytest.approx(30, abs=0.1)
     assert outage.fault_at == Z + 10
@@ -161,10 +180,17 @@ def test_sampler_that_stood_still_does_not_change_what_the_client_measured() -> 
 
 def test_freeze_by_hand_that_the_sampler_missed_begins_with_the_clients_last_commit() -> None:
     recording = recorded(
-        *commits("pg-1", 0, 10), *refusals(11, 40), *commits("pg-2", 40, 70), *failover(60.1, 60.1),
-        NodeChange(Z, "pg-1", "running"), NodeChange(Z + 60.01, "pg-1", "frozen"),
-        *ran(CLIENT, (0, 70)), *ran(SAMPLER, (0, 5), (60, 70)), fault=60.01, origin="by-hand",
-    )  # fmt: skip
+        *commits("pg-1", 0, 10),
+        *refusals(11, 40),
+        *commits("pg-2", 40, 70),
+        *failover(60.1, 60.1),
+        NodeChange(Z, "pg-1", "running"),
+        NodeChange(Z + 60.01, "pg-1", "frozen"),
+        *ran(CLIENT, (0, 70)),
+        *ran(SAMPLER, (0, 5), (60, 70)),
+        fault=60.01,
+        origin="by-hand",
+    )
     outage = measured(recording)
     assert outage.client_seconds == pytest.approx(30, abs=0.1)
     assert outage.fault_at == pytest.approx(Z + 10, abs=0.1)
@@ -203,10 +229,16 @@ def seen(begin: float, end: float) -> list[Record]:
 
 def drawn() -> ChartData:
     recording = recorded(
-        *commits("pg-1", 0, 9), *commits("pg-2", 102.5, 110), *failover(99.02, 99.03), *seen(0, 9), *seen(99, 110),
-        *ran(CLIENT, (0, 9), (99, 110)), *ran(SAMPLER, (0, 9), (99, 110)),
-        NodeChange(Z, "pg-1", "running"), NodeChange(Z + 99.01, "pg-1", "frozen"),
-    )  # fmt: skip
+        *commits("pg-1", 0, 9),
+        *commits("pg-2", 102.5, 110),
+        *failover(99.02, 99.03),
+        *seen(0, 9),
+        *seen(99, 110),
+        *ran(CLIENT, (0, 9), (99, 110)),
+        *ran(SAMPLER, (0, 9), (99, 110)),
+        NodeChange(Z, "pg-1", "running"),
+        NodeChange(Z + 99.01, "pg-1", "frozen"),
+    )
     return chart_data_of(recording.records)
 
 

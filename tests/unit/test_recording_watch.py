@@ -124,8 +124,10 @@ def test_change_heard_from_three_nodes_is_told_once() -> None:
             await until(lambda: len(events) >= 3)
             await asyncio.sleep(0.1)
             assert [(event.state, event.holder) for event in events] == [
-                ("held", "pg-1"), ("absent", None), ("held", "pg-2")
-            ]  # fmt: skip
+                ("held", "pg-1"),
+                ("absent", None),
+                ("held", "pg-2"),
+            ]
             assert [event.exact for event in events] == [False, True, True]
 
     asyncio.run(scene())

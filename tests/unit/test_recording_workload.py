@@ -93,8 +93,10 @@ def client(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], Path]]:
     with log.open("ab") as file:
         process = subprocess.Popen(
             [sys.executable, "-m", "labhelpers.recording.workload"],
-            stdin=subprocess.PIPE, stdout=file, cwd=Path(__file__).parents[2],
-        )  # fmt: skip
+            stdin=subprocess.PIPE,
+            stdout=file,
+            cwd=Path(__file__).parents[2],
+        )
     assert process.stdin is not None
     process.stdin.write(ClientSettings("app-1", NOBODY, {}).to_line().encode())
     process.stdin.flush()

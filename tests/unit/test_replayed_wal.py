@@ -104,9 +104,17 @@ def status(timeline: int, **xlog: int) -> dict[str, Any]:
         ({}, status(3, location=200), status(3, location=300), False),
         (status(3, replayed_location=301), status(3, location=200), status(3, replayed_location=300), False),
     ],
-    ids=["equal", "follows", "ahead", "behind", "still on its old timeline", "silent leader", "silent replica",
-         "stepped down"],
-)  # fmt: skip
+    ids=[
+        "equal",
+        "follows",
+        "ahead",
+        "behind",
+        "still on its old timeline",
+        "silent leader",
+        "silent replica",
+        "stepped down",
+    ],
+)
 def test_positions_that_agree_raise_no_doubt(
     replica: dict[str, Any], before: dict[str, Any], after: dict[str, Any], doubt: bool
 ) -> None:

@@ -73,9 +73,18 @@ def test_an_orphans_commits_are_the_faults_and_those_that_the_leader_had_are_the
 
 @pytest.mark.parametrize(
     ("change", "points"),
-    [({}, 10), ({"noticed_at": 171}, 9), ({"answer": "proxy"}, 7), ({"repaired_at": None}, 4), ({"hints": 2}, 8),
-     ({"by_repair": Harm(16, 0)}, 8), ({"by_repair": Harm(0, None)}, 8), ({"noticed_at": None}, 0), ({"hints": 11}, 0)],
-)  # fmt: skip
+    [
+        ({}, 10),
+        ({"noticed_at": 171}, 9),
+        ({"answer": "proxy"}, 7),
+        ({"repaired_at": None}, 4),
+        ({"hints": 2}, 8),
+        ({"by_repair": Harm(16, 0)}, 8),
+        ({"by_repair": Harm(0, None)}, 8),
+        ({"noticed_at": None}, 0),
+        ({"hints": 11}, 0),
+    ],
+)
 def test_part_of_the_work_earns_part_of_the_points(change: dict[str, Any], points: int) -> None:
     assert replace(WELL_DONE, **change).earned() == points
 

@@ -161,10 +161,13 @@ class Member(BaseHTTPRequestHandler):
 
     answers: ClassVar[dict[str, object]] = {
         "/config": {"ttl": 40, "synchronous_mode": True},
-        "/cluster": {"members": [
-            {"name": "ada", "role": "replica", "tags": {"nosync": True}}, {"name": "bob", "role": "leader"},
-        ]},
-    }  # fmt: skip
+        "/cluster": {
+            "members": [
+                {"name": "ada", "role": "replica", "tags": {"nosync": True}},
+                {"name": "bob", "role": "leader"},
+            ]
+        },
+    }
     asked: ClassVar[list[tuple[str, str, str | None]]] = []
 
     def do_GET(self) -> None:

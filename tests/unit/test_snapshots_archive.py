@@ -193,10 +193,16 @@ def test_header_that_would_fill_the_memory_is_not_read(tmp_path: Path) -> None:
 
 
 ODD: list[dict[str, object]] = [
-    {"layers": ["../../etc"]}, {"expected": []}, {"id_base": 0}, {"id_base": "x"},
-    {"secrets": {"../../x": "s"}}, {"secrets": None}, {"created_at": 5},
-    {"expected": {"etcd": True, "replicas": 1, "first": "none-1"}}, {"name": 7},
-]  # fmt: skip
+    {"layers": ["../../etc"]},
+    {"expected": []},
+    {"id_base": 0},
+    {"id_base": "x"},
+    {"secrets": {"../../x": "s"}},
+    {"secrets": None},
+    {"created_at": 5},
+    {"expected": {"etcd": True, "replicas": 1, "first": "none-1"}},
+    {"name": 7},
+]
 
 
 @pytest.mark.parametrize("record", ["", "{}", "[]", *(json.dumps({**asdict(SNAPSHOT), **odd}) for odd in ODD)])

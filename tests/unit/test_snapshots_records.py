@@ -27,10 +27,18 @@ from labhelpers.lifecycle.snapshots.records import (
 )
 
 SNAPSHOT = Snapshot(
-    id="0a1b2c3d", name="mine", kind="named", created_at="2026-01-02T03:04:05+00:00", network="10.0.3",
-    image="f32813df0490", packages="abc", nodes=("e1", "pg-1"), layers=("11111111", "22222222"),
-    expected=Expected(True, 2), secrets={"app": "s"},
-)  # fmt: skip
+    id="0a1b2c3d",
+    name="mine",
+    kind="named",
+    created_at="2026-01-02T03:04:05+00:00",
+    network="10.0.3",
+    image="f32813df0490",
+    packages="abc",
+    nodes=("e1", "pg-1"),
+    layers=("11111111", "22222222"),
+    expected=Expected(True, 2),
+    secrets={"app": "s"},
+)
 
 
 def test_record_is_read_as_it_was_written(tmp_path: Path) -> None:

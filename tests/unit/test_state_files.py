@@ -61,7 +61,7 @@ DAMAGE: dict[str, bytes] = {
     "a field too few": WHOLE.replace(b'"name":"x",', b""),
     "deep": b'{"name":' + b"[" * 100_000,
     "deep where nobody looks": WHOLE[:-1] + b',"more":' + b"[" * 100_000 + b"]" * 100_000 + b"}",
-}  # fmt: skip
+}
 
 
 @pytest.fixture
@@ -196,8 +196,10 @@ def test_the_new_file_is_private_from_its_first_byte(path: Path) -> None:
     writing += "write(Path(sys.argv[1]), {}, mode=0o600)"
     process = subprocess.run(
         [strace, "-f", "-e", "trace=openat,fchmod,fsync,rename", sys.executable, "-c", writing, str(path)],
-        capture_output=True, text=True, check=True,
-    )  # fmt: skip
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     calls = [
         line for line in process.stderr.splitlines() if "thing.json" in line or "fsync" in line or "fchmod" in line
     ]
@@ -235,6 +237,8 @@ def test_objects_are_read_without_msgspec(path: Path) -> None:
 def test_the_module_itself_is_quick_to_import() -> None:
     process = subprocess.run(
         [sys.executable, "-c", "import sys, labhelpers.common.state_files; print('msgspec' in sys.modules)"],
-        capture_output=True, text=True, check=True,
-    )  # fmt: skip
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert process.stdout == "False\n"

@@ -18,9 +18,14 @@ from labhelpers.lifecycle.list_labs import lab_names
 def test_main_lab_has_the_hand_outs_names_and_addresses() -> None:
     topology = load_topology("main")
     assert {node.name: node.address for node in topology.nodes} == {
-        "e1": "10.0.3.101", "e2": "10.0.3.102", "e3": "10.0.3.103",
-        "pg-1": "10.0.3.201", "pg-2": "10.0.3.202", "pg-3": "10.0.3.203", "backup": "10.0.3.204",
-    }  # fmt: skip
+        "e1": "10.0.3.101",
+        "e2": "10.0.3.102",
+        "e3": "10.0.3.103",
+        "pg-1": "10.0.3.201",
+        "pg-2": "10.0.3.202",
+        "pg-3": "10.0.3.203",
+        "backup": "10.0.3.204",
+    }
     assert topology.etcd == ("e1", "e2", "e3")
     assert topology.postgres == ("pg-1", "pg-2", "pg-3")
     assert topology.backup == ("backup",)

@@ -31,9 +31,15 @@ FAILOVER = Outage(
     promoted_source="history file", prediction=None, observed_until=50,
 )  # fmt: skip
 RESTART = replace(
-    FAILOVER, key_gone_at=None, key_taken_at=None, promoted_at=None, promoted_source=None, first_commit_at=14,
-    new_leader="pg-1", new_timeline=3,
-)  # fmt: skip
+    FAILOVER,
+    key_gone_at=None,
+    key_taken_at=None,
+    promoted_at=None,
+    promoted_source=None,
+    first_commit_at=14,
+    new_leader="pg-1",
+    new_timeline=3,
+)
 UNDISTURBED = replace(RESTART, last_commit_at=None, first_commit_at=None)
 ONGOING = replace(RESTART, first_commit_at=None)
 STALL = (Stall(15, 35),)
@@ -222,10 +228,16 @@ def test_outage_is_the_longest_gap_after_the_fault(times: tuple[float, ...], gap
 
 def test_failover_is_assembled_from_the_client_the_watch_and_the_history_file() -> None:
     outage = outage_of(
-        CLIENT, replace(FAULT, until=45), *commits(9, 10), *commits(*range(41, 51), timeline=4),
-        KeyEvent(35, "absent"), KeyEvent(36, "absent"), KeyEvent(37, "held", "pg-2"),
-        NodeEvent(37.5, "pg-2", "leads", 4, "patroni api"), NodeEvent(38, "pg-2", "promoted", 4, "history file"),
-    )  # fmt: skip
+        CLIENT,
+        replace(FAULT, until=45),
+        *commits(9, 10),
+        *commits(*range(41, 51), timeline=4),
+        KeyEvent(35, "absent"),
+        KeyEvent(36, "absent"),
+        KeyEvent(37, "held", "pg-2"),
+        NodeEvent(37.5, "pg-2", "leads", 4, "patroni api"),
+        NodeEvent(38, "pg-2", "promoted", 4, "history file"),
+    )
     assert outage == replace(FAILOVER, fault_until=45)
 
 

@@ -115,12 +115,17 @@ def recorded(until: float, *, in_recovery: bool, new_leader: str | None = None) 
     """A partition after 10 s. The client wrote up to ``until``; afterwards there is another leader, or none."""
     zero = scenes.ZERO
     records: list[Record] = [scenes.header(), ClientInfo(zero, "app", None, 10.0), KeyEvent(zero, "held", "pg-1", 1)]
-    records += [Attempt(zero + n / 10, zero + n / 10 + 0.01, "app", n, 1, "acknowledged", "pg-1", 3)
-                for n in range(1, int(until * 10))]  # fmt: skip
+    records += [
+        Attempt(zero + n / 10, zero + n / 10 + 0.01, "app", n, 1, "acknowledged", "pg-1", 3)
+        for n in range(1, int(until * 10))
+    ]
     records += [Mark(zero + 10, "m1", "partition", ("pg-1", "e1")), MemberSample(zero, "pg-1", in_recovery=False)]
     if new_leader:
-        records += [KeyEvent(zero + 30, "absent"), KeyEvent(zero + 32, "held", new_leader),
-                    Attempt(zero + 33, zero + 33.1, "app", 900, 1, "acknowledged", new_leader, 4)]  # fmt: skip
+        records += [
+            KeyEvent(zero + 30, "absent"),
+            KeyEvent(zero + 32, "held", new_leader),
+            Attempt(zero + 33, zero + 33.1, "app", 900, 1, "acknowledged", new_leader, 4),
+        ]
     return Recording([*records, MemberSample(zero + 40, "pg-1", in_recovery=in_recovery)])
 
 

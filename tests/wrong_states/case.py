@@ -146,9 +146,7 @@ def restarted(role: str = "any") -> Callable[[Lab], object]:
 
 def container(verb: str, back: str, node: str) -> Step:
     """LXC's own verbs: ``freeze``/``unfreeze``, ``stop``/``start``."""
-    return Step(
-        lambda lab: getattr(lab.containers, verb)(node), lambda lab: getattr(lab.containers, back)(node)
-    )  # fmt: skip
+    return Step(lambda lab: getattr(lab.containers, verb)(node), lambda lab: getattr(lab.containers, back)(node))
 
 
 def chosen(cases: Sequence[Case], only: Sequence[str], *, fast: bool) -> list[Case]:

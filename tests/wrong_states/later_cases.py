@@ -19,7 +19,7 @@ from tests.wrong_states.case import (
     stored,
     written,
     wrong,
-)  # fmt: skip
+)
 
 CONFIG = "/etc/patroni/17-main.yml"
 PGBACKREST = "/etc/pgbackrest.conf"

@@ -17,7 +17,7 @@ from tests.wrong_states.case import (
     right,
     written,
     wrong,
-)  # fmt: skip
+)
 
 DCS = "/etc/patroni/dcs.yml"
 CONFIG = "/etc/patroni/17-main.yml"

@@ -17,9 +17,15 @@ pytestmark = pytest.mark.live
 SHORT = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
 SYNCHRONOUS, QUORUM = {"synchronous_mode": True}, {"synchronous_mode": "quorum"}
 RIGHT: list[tuple[str, dict[str, Any]]] = [
-    ("07", SHORT), ("08", {"loop_wait": 2}), ("11", SHORT | SYNCHRONOUS), ("11", {**SHORT, **QUORUM}),
-    ("13", SYNCHRONOUS | {"synchronous_node_count": 2}), ("14", {"failsafe_mode": True}), ("15", QUORUM), ("17", {}),
-]  # fmt: skip
+    ("07", SHORT),
+    ("08", {"loop_wait": 2}),
+    ("11", SHORT | SYNCHRONOUS),
+    ("11", {**SHORT, **QUORUM}),
+    ("13", SYNCHRONOUS | {"synchronous_node_count": 2}),
+    ("14", {"failsafe_mode": True}),
+    ("15", QUORUM),
+    ("17", {}),
+]
 TOO_SLOW = [("07", {}, 0), ("08", {}, 0), ("13", SYNCHRONOUS, 0), ("14", {}, 0), ("15", SYNCHRONOUS, 1), ("17", {}, 0)]
 """Each with the number of the trial that shows it."""
 CLOSING = "sed -i '/bind .:5000/a\\    default-server on-marked-down shutdown-sessions' /etc/haproxy/haproxy.cfg"
