@@ -33,8 +33,8 @@ def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60
         ("name-taken", "2026-12-23 21:21:01,663 CRITICAL: Can't start; there is already a node named 'pg-1' running"),
         (
             "no-dcs",
-            "patroni.exceptions.PatroniFatalException: Can not find suitable configuration of distributed configuration "
-            "store",
+            "patroni.exceptions.PatroniFatalException: Can not find suitable configuration of distributed "
+            "configuration store",
         ),
         (
             "other-system",
