@@ -174,3 +174,28 @@ def test_a_run_removes_only_the_labs_that_it_created(
     output = capfd.readouterr().out
     assert outcomes(runner, "labs") == ["passed"] * 6, output
     assert re.findall(r"destroyed ([\w-]+)", output) == ["test-freed", "test-mine-2"]
+
+
+INTERRUPTED_TEST = """
+import pytest
+from tests.support import labs
+
+labs.destroy = lambda name: print("lab destroyed")
+
+@pytest.fixture(scope="session")
+def server():
+    yield labs.claim("test-ctrl-c")
+    print("server stopped")
+
+def test_interrupted(server):
+    raise KeyboardInterrupt
+"""
+
+
+def test_after_ctrl_c_a_lab_is_removed_when_its_users_have_stopped(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("WORKSHOP_STATE", str(tmp_path / "state"))
+    monkeypatch.delenv(KEEP_LABS, raising=False)
+    run_jobs(tmp_path, {"interrupted": INTERRUPTED_TEST}, "-s", "-p", "tests.support.labs")
+    assert re.findall("server stopped|lab destroyed", capfd.readouterr().out) == ["server stopped", "lab destroyed"]

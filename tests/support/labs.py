@@ -87,6 +87,7 @@ def _remove(name: str) -> None:
     _claims.pop(name).close()
 
 
+@pytest.hookimpl(trylast=True)  # after Ctrl-C, pytest tears the fixtures down in this hook too
 def pytest_sessionfinish() -> None:
     for name in list(_claims):
         if os.environ.get(KEEP_LABS):
