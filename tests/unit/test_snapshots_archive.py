@@ -142,6 +142,13 @@ def test_file_that_names_anything_else_is_not_unpacked(tmp_path: Path, what: str
         judge(pack(tmp_path / "x", BAD_NAMES[what]()), SNAPSHOT, ROOM)
 
 
+def test_invalid_header_does_not_hide_the_members_after_it(tmp_path: Path) -> None:
+    content = gzip.decompress(pack(tmp_path / "x", entry(f"{LAYER}/x"), entry("outside")).read_bytes())
+    (tmp_path / "x").write_bytes(gzip.compress(content.replace(f"{LAYER}/x".encode(), f"{LAYER}/y".encode())))
+    with pytest.raises(BadArchiveError, match="bad checksum"):
+        judge(tmp_path / "x", SNAPSHOT, ROOM)
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="owners, devices and attributes are given by root")
 @pytest.mark.parametrize("what", BAD_FILES)
 def test_what_no_node_could_have_written_is_refused(tmp_path: Path, what: str) -> None:

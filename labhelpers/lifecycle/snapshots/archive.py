@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
@@ -279,10 +279,21 @@ class _Stream(gzip.GzipFile):
         return super().read(size)
 
 
+class _Member(tarfile.TarInfo):
+    """A member whose invalid header is an error. tarfile takes it for the archive's end, but GNU tar reads on."""
+
+    @classmethod
+    def fromtarfile(cls, archive: tarfile.TarFile) -> Self:
+        try:
+            return super().fromtarfile(archive)
+        except tarfile.InvalidHeaderError as error:  # type: ignore[attr-defined]
+            raise tarfile.ReadError(str(error)) from error
+
+
 @contextmanager
 def _readable(file: Path) -> Iterator[tarfile.TarFile]:
     try:
-        with _Stream(file) as stream, tarfile.open(fileobj=stream, mode="r:") as archive:
+        with _Stream(file) as stream, tarfile.open(fileobj=stream, mode="r:", tarinfo=_Member) as archive:
             yield archive
     except (tarfile.TarError, OSError, EOFError, ValueError, TypeError, KeyError, AttributeError) as error:
         raise BadArchiveError(file, tr("it is not a snapshot ({error})", error=error)) from error
