@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import pwd
 import shutil
 import subprocess
 from collections.abc import Mapping
@@ -83,7 +85,7 @@ def test_the_environment_is_the_same_whatever_was_set(home: Path) -> None:
         "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
         "PWD": "/",
         "SHLVL": "1",
-        "HOME": str(Path("~root").expanduser()),
+        "HOME": pwd.getpwuid(os.getuid()).pw_dir,  # on a node, that is root
         "USER": "root",
         "LOGNAME": "root",
         "LC_ALL": "C.UTF-8",
