@@ -41,4 +41,4 @@ RUN --mount=type=secret,id=certificates \
 
 ENV LANG=C.UTF-8 WORKSHOP_LISTEN=0.0.0.0 WORKSHOP_NOTEBOOKS=/notebooks JUPYTER_RUNTIME_DIR=/run/jupyter
 EXPOSE 8888
-ENTRYPOINT ["tini", "--", "/opt/patroni-workshop/.venv/bin/python3", "-P", "-m", "labhelpers.cli.in_container"]
+ENTRYPOINT ["tini", "--", "/opt/patroni-workshop/.venv/bin/python3", "-P", "-m", "labhelpers.cli.container_entrypoint"]

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents.precompute import in_health
+from labhelpers.incidents.precompute_predictions import in_health
 from labhelpers.incidents.prediction import BackgroundPredictor, SimQuery, cached_prediction
 from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.lab.nodes.topology import load_topology

@@ -36,8 +36,8 @@ from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from labhelpers.recording import experiment
+from labhelpers.recording.batch_parameters import ordinary_client, set_lease
 from labhelpers.recording.invariants import dual_acknowledgement
-from labhelpers.recording.lease_settings import ordinary_client, set_lease
 from tests.simulation import records
 from tests.support.cluster_lab import trial_lab
 from tests.support.options import lab_to_break

@@ -139,7 +139,7 @@ def _request_to_resume(resume_argument: str) -> tuple[RunRequest, Path]:
 
 def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
-    from labhelpers.cli.lab import ensure_up
+    from labhelpers.cli.lab_lifecycle import ensure_up
     from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
     from labhelpers.lab.nodes.host import require_root_without_terminal
     from labhelpers.trainer.batch import runner

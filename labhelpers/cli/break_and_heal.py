@@ -8,7 +8,7 @@ from click.shell_completion import CompletionItem
 from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
 from labhelpers.cli.printing import print_table
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.i18n import tr
 
@@ -69,7 +69,7 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
 def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...]) -> None:
     from labhelpers import incidents
     from labhelpers.incidents.engine import checked_minutes
-    from labhelpers.incidents.targets import groups_of
+    from labhelpers.incidents.target_selection import groups_of
     from labhelpers.lab.lab import open_lab
     from labhelpers.lab.nodes.topology import load_topology
 
@@ -110,7 +110,7 @@ def _print_progress(sentence: str) -> None:
 
 def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
-    from labhelpers.incidents.targets import TARGETS
+    from labhelpers.incidents.target_selection import TARGETS
 
     targets = {key: str(target.words) for key, target in TARGETS.items()} | {"groups": tr("two groups")}
     print_table(
@@ -143,8 +143,8 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     ensure_up_after_reboot(opened_lab, _print_progress)
     report = incidents.heal(opened_lab, wait=not no_wait, progress=_print_progress)
     if as_json:
-        json_output.print_document(
-            json_output.HealJson(
+        json_schemas.print_document(
+            json_schemas.HealJson(
                 lab=lab,
                 undone=report.undone,
                 repaired=report.repaired,

@@ -9,7 +9,7 @@ import click
 
 from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
 
@@ -70,7 +70,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
         if selected not in numbers:
             raise UnknownChapterError(str(chapter), numbers or with_checks)
         if as_json:
-            json_output.print_document(json_output.CheckJson(lab=lab, chapters=[{"chapter": selected, "checks": []}]))
+            json_schemas.print_document(json_schemas.CheckJson(lab=lab, chapters=[{"chapter": selected, "checks": []}]))
         else:
             click.echo(nothing_to_check(selected))
         return 0
@@ -80,7 +80,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
         progress_log.begin()
     warn_if_unfinished(lab)
     require_no_challenge(opened_lab)
-    chapter_documents: list[json_output.CheckedChapterJson] = []
+    chapter_documents: list[json_schemas.CheckedChapterJson] = []
     all_passed = True
     try:
         for number in [selected] if selected else with_checks:
@@ -97,7 +97,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     finally:
         opened_lab.close()
     if as_json:
-        json_output.print_document(json_output.CheckJson(lab=lab, chapters=chapter_documents))
+        json_schemas.print_document(json_schemas.CheckJson(lab=lab, chapters=chapter_documents))
     return 0 if all_passed else 1
 
 
@@ -117,8 +117,8 @@ def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
 
 def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed: bool, lab: str) -> None:
     from labhelpers.course.checks import cannot_tell, leaves_no_trace
-    from labhelpers.jupyter.magics.checkview import result_text
-    from labhelpers.jupyter.widgets.output import plain_bar
+    from labhelpers.jupyter.magics.check_results import result_text
+    from labhelpers.jupyter.widgets.output_display import plain_bar
 
     passed_count = sum(result.passed for result in results)
     heading = tr("Chapter {number}", number=chapter)
@@ -134,7 +134,7 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
         click.echo(tr("More: {more}", more=next_hint))
 
 
-def _document(result: CheckResult, level: int) -> json_output.CheckedStepJson:
+def _document(result: CheckResult, level: int) -> json_schemas.CheckedStepJson:
     return {
         "name": result.check.name,
         "title": str(result.check.title),

@@ -14,7 +14,7 @@ from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import chapters_argument, language_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common.i18n import Language, duration, language, tr
-from labhelpers.trainer.classroom.selection import class_command
+from labhelpers.trainer.classroom.current_inventory import class_command
 
 if TYPE_CHECKING:
     from labhelpers.trainer.batch.statistics import Summary

@@ -12,7 +12,7 @@ from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
-from labhelpers.trainer.classroom.selection import inventory_option
+from labhelpers.trainer.classroom.current_inventory import inventory_option
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.inventory import Classroom

@@ -88,7 +88,7 @@ def class_() -> None:
 @hosts_argument(required=False)
 def check(classroom: Classroom, seats: list[str]) -> int:
     from labhelpers.trainer.classroom.ansible import play
-    from labhelpers.trainer.classroom.bundle import course_commit
+    from labhelpers.trainer.classroom.course_bundle import course_commit
     from labhelpers.trainer.classroom.preflight import course_text, facts, unfit
 
     answers = play(classroom, "check.yml", only=seats)
@@ -128,7 +128,7 @@ def check(classroom: Classroom, seats: list[str]) -> int:
 @hosts_argument(required=False)
 def setup(classroom: Classroom, seats: list[str]) -> int:
     from labhelpers.trainer.classroom.ansible import play
-    from labhelpers.trainer.classroom.bundle import prepare
+    from labhelpers.trainer.classroom.course_bundle import prepare
     from labhelpers.trainer.classroom.preflight import unfit
 
     check_results = play(classroom, "check.yml", only=seats)
@@ -154,7 +154,7 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
 @hosts_argument(required=False)
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
 def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
-    from labhelpers.trainer.classroom.page import write_page
+    from labhelpers.trainer.classroom.overview_page import write_page
     from labhelpers.trainer.classroom.status import Lookout
 
     page = classroom.directory / "class.html"
@@ -220,7 +220,7 @@ def _print_status(statuses: list[HostStatus]) -> int:
 @class_option
 def cards(classroom: Classroom) -> None:
     from labhelpers.common.state_files import write_text
-    from labhelpers.trainer.classroom.page import cards_page
+    from labhelpers.trainer.classroom.overview_page import cards_page
 
     page = classroom.directory / "cards.html"
     write_text(page, cards_page(classroom))
@@ -328,7 +328,7 @@ def shift(
 @hosts_argument()
 @click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
 def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
-    from labhelpers.cli.lab import confirm
+    from labhelpers.cli.lab_lifecycle import confirm
 
     names = ", ".join(host.name for host in classroom.chosen(seats))
     if not yes and sys.stdin.isatty():

@@ -12,7 +12,7 @@ import click
 from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import HostError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
@@ -77,7 +77,7 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
     seconds = time.monotonic() - started_at
     elapsed = duration(seconds)
     if as_json:
-        json_output.print_document(json_output.UpJson(lab=lab, changed=changed, seconds=round(seconds, 1)))
+        json_schemas.print_document(json_schemas.UpJson(lab=lab, changed=changed, seconds=round(seconds, 1)))
     elif changed:
         click.echo(tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=elapsed))
     else:
@@ -199,7 +199,7 @@ def labs(as_json: bool) -> None:
 
     entries = on_this_machine.labs()
     if as_json:
-        json_output.print_document(json_output.LabsJson(labs=entries))
+        json_schemas.print_document(json_schemas.LabsJson(labs=entries))
         return
     if not entries:
         up_hint = f"{program()} up"
@@ -229,7 +229,7 @@ def labs(as_json: bool) -> None:
 )
 def packages(lab: str, names: tuple[str, ...]) -> None:
     from labhelpers.lab.lab import open_lab
-    from labhelpers.lifecycle.packages import DIRECTORY, RELEASES, provide
+    from labhelpers.lifecycle.upgrade_packages import DIRECTORY, RELEASES, provide
 
     opened_lab = open_lab(lab)
     for name in names or RELEASES:
@@ -261,7 +261,7 @@ def status(lab: str, as_json: bool) -> None:
     current_status = lab_status(topology)
     unfinished = unfinished_text(lab)
     if as_json:
-        json_output.print_document(current_status.to_json(unfinished))
+        json_schemas.print_document(current_status.to_json(unfinished))
         return
     if current_status.is_absent:
         build_hint = command_hint("up", lab)

@@ -23,13 +23,13 @@ import click
 
 from labhelpers.cli.help_format import NO_REWRAP, summary
 from labhelpers.cli.options import ALIASES
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.errors import LabError, did_you_mean, printable
+from labhelpers.common.french_typography import NO_BREAK_SPACE, french
 from labhelpers.common.i18n import LOCALE, language, tr
 from labhelpers.common.logs import configure_logging
 from labhelpers.common.paths import STATE
-from labhelpers.common.typography import NO_BREAK_SPACE, french
 
 INTERRUPTED = 130
 PASSTHROUGH_COMMANDS = ("ssh", "test")
@@ -39,11 +39,11 @@ DISK_IS_FULL = (errno.ENOSPC, errno.EDQUOT)
 GROUPS = {
     tr("Start"): {"start": "start:start", "doctor": "doctor:doctor"},
     tr("Lab"): {
-        "up": "lab:up",
-        "stop": "lab:stop",
-        "down": "lab:down",
-        "status": "lab:status",
-        "labs": "lab:labs",
+        "up": "lab_lifecycle:up",
+        "stop": "lab_lifecycle:stop",
+        "down": "lab_lifecycle:down",
+        "status": "lab_lifecycle:status",
+        "labs": "lab_lifecycle:labs",
         "ssh": "ssh:ssh",
         "ssh-config": "ssh:ssh_config",
     },
@@ -52,20 +52,20 @@ GROUPS = {
         "challenge": "challenge:challenge",
         "case-study": "challenge:case_study",
         "shift": "shift:shift",
-        "packages": "lab:packages",
+        "packages": "lab_lifecycle:packages",
         "progress": "progress:progress",
     },
     tr("Snapshots"): {"goto": "snapshots:goto", "snapshot": "snapshots:snapshot", "snapshots": "snapshots:snapshots"},
-    tr("Incidents"): {"break": "incident:break_", "heal": "incident:heal"},
+    tr("Incidents"): {"break": "break_and_heal:break_", "heal": "break_and_heal:heal"},
     tr("Your own cluster"): {"simulate": "simulate:simulate"},
     tr("Trainers"): {
-        "warmup": "lab:warmup",
-        "run": "run:run",
+        "warmup": "lab_lifecycle:warmup",
+        "run": "batch_run:run",
         "class": "classroom:class_",
         "book": "book:book",
         "slides": "slides:slides",
     },
-    tr("Maintenance"): {"notebooks": "notebooks:notebooks", "test": "testing:test"},
+    tr("Maintenance"): {"notebooks": "notebooks:notebooks", "test": "run_tests:test"},
 }
 """The commands by group, in the order of the help, each as ``module:function`` in this package."""
 COMMANDS = {name: location for group in GROUPS.values() for name, location in group.items()}
@@ -280,6 +280,6 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
 def _print_error(sentence: str, *, as_json: bool) -> None:
     sentence = printable(sentence)  # a file's name may be anything
     if as_json:
-        json_output.print_document(json_output.ErrorJson(error=sentence))
+        json_schemas.print_document(json_schemas.ErrorJson(error=sentence))
     else:
         click.echo(f"workshop: {sentence}", err=True)

@@ -14,7 +14,7 @@ from labhelpers.common.i18n import tr
 @click.option("--check", is_flag=True, help=tr("Write nothing; fail with the names of the notebooks that differ."))
 def notebooks(check: bool) -> None:
     from labhelpers.course.authoring.chapter_index import clone_root, notebooks_directory, read_course
-    from labhelpers.course.authoring.generate import differences, generate
+    from labhelpers.course.authoring.generate_notebooks import differences, generate
 
     directory = notebooks_directory()
     course = read_course(directory)

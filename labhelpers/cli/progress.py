@@ -10,7 +10,7 @@ import click
 from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.i18n import duration, number, tr
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ def progress(lab: str, as_json: bool) -> None:
     lines = progress_log.read(paths)
     summary = tally(lines)
     if as_json:
-        json_output.print_document({"lab": lab, **msgspec.to_builtins(summary)})
+        json_schemas.print_document({"lab": lab, **msgspec.to_builtins(summary)})
     elif not lines:
         click.echo(tr("Nothing yet. Open a chapter in JupyterLab, answer its questions and run its checks."))
     else:
@@ -97,7 +97,7 @@ def _chapter_row(chapter: ChapterTally) -> tuple[str, ...]:
 
 
 def _outage_row(outage: OutageEntry) -> tuple[str, ...]:
-    from labhelpers.recording.findings import known_title
+    from labhelpers.recording.outage_summary import known_title
 
     outage_text = tr("not over") if outage.seconds is None else duration(outage.seconds)
     lost_commits = "?" if outage.lost is None else number(outage.lost)

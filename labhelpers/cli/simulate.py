@@ -129,7 +129,7 @@ def simulate(
     from labhelpers.recording.charts.simulation_page import require_place, write_page
     from labhelpers.simulation.report.clamped_settings import effective_settings
     from labhelpers.simulation.report.cluster_spec import Wishes, describe, describe_other
-    from labhelpers.simulation.report.pool import SimulationJob, require_all, results
+    from labhelpers.simulation.report.process_pool import SimulationJob, require_all, results
     from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
 
     if against and (tell or page):

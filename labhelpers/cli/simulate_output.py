@@ -9,13 +9,13 @@ from importlib.metadata import version
 from rich.console import Console
 from rich.text import Text
 
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.effects import ScenarioResult, differ, surprises
+from labhelpers.simulation.report.compare_results import ScenarioResult, differ, surprises
 from labhelpers.simulation.summary import OutcomeSummary
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
@@ -235,7 +235,7 @@ def print_document(
     pairs = list(differing(result_stream)) if len(settings) > 1 else None
     results = list(result_stream) if pairs is None else [before for before, _ in pairs]
     cluster = spec.cluster
-    document: json_output.SimulateJson = {
+    document: json_schemas.SimulateJson = {
         "patroni": version("patroni"),
         "members": list(cluster.members),
         "etcd": list(cluster.etcd),
@@ -253,11 +253,11 @@ def print_document(
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
             for line in results[0].told
         ]
-    json_output.print_document(document)
+    json_schemas.print_document(document)
     return results
 
 
-def _scenario_documents(results: Iterable[ScenarioResult]) -> list[json_output.ScenarioJson]:
+def _scenario_documents(results: Iterable[ScenarioResult]) -> list[json_schemas.ScenarioJson]:
     """Return the JSON form of each scenario's result."""
     return [
         {
@@ -269,7 +269,7 @@ def _scenario_documents(results: Iterable[ScenarioResult]) -> list[json_output.S
     ]
 
 
-def _outcome_document(effect: OutcomeSummary) -> json_output.OutcomeSummaryJson:
+def _outcome_document(effect: OutcomeSummary) -> json_schemas.OutcomeSummaryJson:
     return {
         "kind": effect.kind,
         "share": effect.share,

@@ -11,7 +11,7 @@ import click
 from labhelpers.cli.help_format import command_help
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, default_lab
 from labhelpers.common.i18n import duration, megabytes, tr
 
@@ -56,8 +56,8 @@ def goto(lab: str, target: str, as_json: bool) -> None:
     with steps() as report:
         result = start_states.goto(open_lab(lab), target, progress=report)
     if as_json:
-        json_output.print_document(
-            json_output.GotoJson(
+        json_schemas.print_document(
+            json_schemas.GotoJson(
                 lab=lab,
                 save=result.snapshot.name if result.snapshot else None,
                 kept=result.automatic.name if result.automatic else None,
@@ -127,10 +127,10 @@ def snapshots(
 ) -> None:
     from labhelpers.common.errors import LabNotFoundError
     from labhelpers.common.paths import LabPaths
-    from labhelpers.lifecycle.snapshots import archive, operations
+    from labhelpers.lifecycle.snapshots import export_import, operations
     from labhelpers.lifecycle.snapshots.records import read_snapshots
 
-    paths, document = LabPaths(lab), json_output.SnapshotsJson(saves=[])
+    paths, document = LabPaths(lab), json_schemas.SnapshotsJson(saves=[])
     if deleted:
         operations.find_in(paths, deleted)
         with steps() as report:
@@ -140,7 +140,7 @@ def snapshots(
     if exported:
         with steps() as report:
             exported_snapshot = operations.find_in(paths, exported[0])
-            file = archive.export(exported_snapshot, paths, Path(exported[1]), progress=report)
+            file = export_import.export(exported_snapshot, paths, Path(exported[1]), progress=report)
         size = megabytes(file.stat().st_size)
         click.echo(
             tr("{file}: the snapshot {chosen!r} ({size}).", file=file, chosen=exported_snapshot.name, size=size),
@@ -151,7 +151,7 @@ def snapshots(
         from labhelpers.lab.lab import open_lab
 
         with steps() as report:
-            imported_snapshot = archive.take(open_lab(lab), imported, progress=report)
+            imported_snapshot = export_import.take(open_lab(lab), imported, progress=report)
         goto_hint = command_hint(f"goto {imported_snapshot.name}", lab)
         click.echo(
             tr("The snapshot {taken!r} is imported. Go to it: {go}", taken=imported_snapshot.name, go=goto_hint),
@@ -166,12 +166,12 @@ def snapshots(
     sizes = operations.sizes(paths)
     document["saves"] = [_row(record, records, sizes) for record in records]
     if as_json:
-        json_output.print_document(document)
+        json_schemas.print_document(document)
     else:
         _print(document["saves"])
 
 
-def _print(rows: list[json_output.SnapshotJson]) -> None:
+def _print(rows: list[json_schemas.SnapshotJson]) -> None:
     if not rows:
         snapshot_hint = command_hint(tr("snapshot NAME"))
         click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=snapshot_hint))
@@ -191,7 +191,7 @@ def _print(rows: list[json_output.SnapshotJson]) -> None:
     print_table(headings, lines, right=(3, 4))
 
 
-def _row(record: Snapshot, all_records: list[Snapshot], sizes: dict[str, int]) -> json_output.SnapshotJson:
+def _row(record: Snapshot, all_records: list[Snapshot], sizes: dict[str, int]) -> json_schemas.SnapshotJson:
     """Return a snapshot's JSON form. Deleting the snapshot frees its ``own_bytes``, unless the lab uses them."""
     shared_layers = {layer for other in all_records if other.id != record.id for layer in other.layers}
     return {

@@ -61,8 +61,8 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
 def ssh_config(lab: str) -> None:
     from labhelpers.common.paths import LabPaths
     from labhelpers.lab.nodes.topology import load_topology
-    from labhelpers.lifecycle import ownership
+    from labhelpers.lifecycle import file_ownership
 
     if not LabPaths(lab).exists:
         raise LabNotFoundError(lab)
-    click.echo(ownership.ssh_config(load_topology(lab)), nl=False)
+    click.echo(file_ownership.ssh_config(load_topology(lab)), nl=False)

@@ -41,7 +41,7 @@ SERVER = "server.pid"
 )
 @click.option("--no-browser", is_flag=True, help=tr("Print the address and don't open a browser."))
 def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> None:
-    from labhelpers.cli.lab import ensure_up
+    from labhelpers.cli.lab_lifecycle import ensure_up
     from labhelpers.common.errors import LabError
     from labhelpers.common.paths import LabPaths
     from labhelpers.course.authoring.chapter_index import chapter_files
@@ -124,7 +124,7 @@ def _restart_auto_undo(lab: str) -> None:
 def _prepare_notebooks() -> Path:
     """Return the folder that JupyterLab shows: the clone's, or the user's own after copying the notebooks there."""
     from labhelpers.course.authoring.chapter_index import OWN, notebooks_directory, own_folder
-    from labhelpers.course.authoring.install import deliver
+    from labhelpers.course.authoring.install_notebooks import deliver
 
     course = notebooks_directory()
     if OWN not in os.environ:

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from unicodedata import category
 
 from labhelpers.common.command_hints import command_hint
-from labhelpers.common.command_output import CommandResult, shortened
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import CommandResult, shortened
 
 STDERR_LINES = 5
 LONGEST_QUOTE = 1_000

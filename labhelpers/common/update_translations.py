@@ -1,4 +1,4 @@
-"""Updates the catalogue of translated messages from the code: ``python -m labhelpers.common.catalog_tool``.
+"""Updates the catalogue of translated messages from the code: ``python -m labhelpers.common.update_translations``.
 
 A new message is added to ``labhelpers.po`` without its French, or with that of a similar one, marked *fuzzy*. Messages
 that are no longer in the code are removed. The ``.mo`` files, which are read at run time, are compiled again.

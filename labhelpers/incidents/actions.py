@@ -20,9 +20,9 @@ from typing import ClassVar, TypeAlias, cast, get_args
 
 import msgspec
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import CommandFailedError
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.lab.nodes.ssh import Nodes

@@ -36,7 +36,7 @@ from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
-from labhelpers.lab.clients.access import ANYBODY
+from labhelpers.lab.clients.endpoint_discovery import ANYBODY
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.host import as_root
 

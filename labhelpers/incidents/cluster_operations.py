@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.clients.access import yaml_document
+from labhelpers.lab.clients.endpoint_discovery import yaml_document
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, diagnose, rejoin, why_etcd_fails
 from labhelpers.lab.nodes.ssh import Nodes

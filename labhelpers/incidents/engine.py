@@ -16,6 +16,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.process_identity import Owner
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of
+from labhelpers.incidents.deferred_signals import signals_blocked
 from labhelpers.incidents.errors import (
     AutoUndoNotRunningError,
     HealIncompleteError,
@@ -26,8 +27,7 @@ from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.lab_state import LabState
-from labhelpers.incidents.signals import signals_blocked
-from labhelpers.incidents.targets import choose, groups_of
+from labhelpers.incidents.target_selection import choose, groups_of
 
 DEFAULT_MINUTES = 5.0
 LONGEST_MINUTES = 120.0

@@ -37,7 +37,7 @@ from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.wait_healthy import wait_for_health
-from labhelpers.lab.clients.access import yaml_document
+from labhelpers.lab.clients.endpoint_discovery import yaml_document
 from labhelpers.lab.diagnosis import listed
 
 HEALTHY_TIMEOUT_SECONDS = 120.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from labhelpers.incidents.client_network import ClientNetwork
-from labhelpers.incidents.live_cluster import LiveCluster
-from labhelpers.incidents.network import HostNetwork
+from labhelpers.incidents.client_namespace import ClientNetwork
+from labhelpers.incidents.cluster_operations import LiveCluster
+from labhelpers.incidents.network_faults import HostNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes

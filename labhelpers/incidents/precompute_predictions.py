@@ -1,7 +1,7 @@
 """Precomputes the predictions that the course needs most: each incident on a healthy cluster.
 
-``python -m labhelpers.incidents.precompute`` simulates them with the chapters' settings, which takes some minutes, and
-writes the table from which they are answered at once. A test fails when the table is outdated.
+``python -m labhelpers.incidents.precompute_predictions`` simulates them with the chapters' settings, which takes some
+minutes, and writes the table from which they are answered at once. A test fails when the table is outdated.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Settings, SimQuery, healthy
 from labhelpers.incidents.prediction.cache import TABLE
 from labhelpers.incidents.prediction.from_lab import DEBIANS
-from labhelpers.incidents.targets import choose
+from labhelpers.incidents.target_selection import choose
 from labhelpers.lab.nodes.topology import Topology, load_topology
 from labhelpers.simulation.model import RUNS
 

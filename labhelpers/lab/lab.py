@@ -18,9 +18,9 @@ from tempfile import NamedTemporaryFile
 from labhelpers.common.errors import LabError, LabNotFoundError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
+from labhelpers.lab.clients.cluster_clients import PatroniCluster
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
-from labhelpers.lab.clients.patroni_cluster import PatroniCluster
 from labhelpers.lab.clients.pgbackrest import PgBackRest
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.lab.nodes.containers import Containers

@@ -19,9 +19,9 @@ from typing import TypeVar
 
 from labhelpers.common import command_hints
 from labhelpers.common.child_environment import C_LOCALE, as_child
-from labhelpers.common.command_output import OutputStream
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
+from labhelpers.common.output_buffer import OutputStream
 from labhelpers.common.paths import STATE
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import network_is_up, require_sudo_did_not_refuse, root_argv

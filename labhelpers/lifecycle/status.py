@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.errors import EtcdUnreachableError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
@@ -66,7 +66,7 @@ class LabStatus:
         """Whether none of the lab's nodes has been created."""
         return all(node.state == "absent" for node in self.nodes)
 
-    def to_json(self, unfinished: str | None = None) -> json_output.StatusJson:
+    def to_json(self, unfinished: str | None = None) -> json_schemas.StatusJson:
         """Return the status as the document that ``--json`` prints.
 
         Args:
@@ -143,7 +143,7 @@ def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[
     return tuple(clusters)
 
 
-def _document(cluster: Cluster) -> json_output.ClusterJson:
+def _document(cluster: Cluster) -> json_schemas.ClusterJson:
     return {
         "leader": cluster.leader.name if cluster.leader else None,
         "members": [

@@ -13,7 +13,7 @@ from labhelpers.common.child_environment import as_child, for_python
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
-from labhelpers.lab.nodes.remote_command import for_any_shell, new_mark
+from labhelpers.lab.nodes.ssh_command_line import for_any_shell, new_mark
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -1,6 +1,6 @@
 from .commit_audit import Account
-from .history import Follower, Recording, RecordingWriter
 from .outage import Layer, Outage, measure_outage
+from .recording_file import Follower, Recording, RecordingWriter
 from .sampler import Sampler
 from .session import Session
 from .workload_process import Client, ClientSpec

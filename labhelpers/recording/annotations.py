@@ -16,10 +16,10 @@ from labhelpers.incidents.catalogue import BY_HAND, CATALOGUE
 from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import SimQuery, healthy, predict
-from labhelpers.recording.events import Mark
-from labhelpers.recording.history import Recording
 from labhelpers.recording.manual_freezes import manual_mark
 from labhelpers.recording.outage import last_holder
+from labhelpers.recording.record_types import Mark
+from labhelpers.recording.recording_file import Recording
 
 
 class Marks:

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, TypeVar
 from labhelpers.common.i18n import duration, plural, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording.commit_audit import lost_commits
-from labhelpers.recording.events import Attempt
 from labhelpers.recording.outage import least_gap_seconds
-from labhelpers.recording.stalls import Stall, running_seconds
+from labhelpers.recording.record_types import Attempt
+from labhelpers.recording.recorder_stalls import Stall, running_seconds
 from labhelpers.recording.workload_process import RATE
 
 if TYPE_CHECKING:

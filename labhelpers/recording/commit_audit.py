@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import number, plural, seconds, tr
-from labhelpers.recording.events import TABLE, Attempt, Reading
-from labhelpers.recording.history import Recording
+from labhelpers.recording.record_types import TABLE, Attempt, Reading
+from labhelpers.recording.recording_file import Recording
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

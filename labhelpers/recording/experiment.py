@@ -20,12 +20,12 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import cache
 from labhelpers.incidents.prediction.query import parts_of
 from labhelpers.recording import charts
+from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
+from labhelpers.recording.client_impact import Cost, await_commit, cost_of
 from labhelpers.recording.comparison import compare, writers
-from labhelpers.recording.events import Mark
-from labhelpers.recording.history import Recording
-from labhelpers.recording.impact import Cost, await_commit, cost_of
-from labhelpers.recording.lease_settings import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.record_types import Mark
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from labhelpers.recording.workload_process import RATE, ClientSpec
 from labhelpers.simulation.model import Fault, Kind

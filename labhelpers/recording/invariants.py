@@ -14,8 +14,8 @@ from dataclasses import dataclass
 
 from labhelpers.common.i18n import number, seconds, tr
 from labhelpers.recording.commit_audit import Account, lost_commits
-from labhelpers.recording.events import Attempt, Mark
 from labhelpers.recording.outage import Outage
+from labhelpers.recording.record_types import Attempt, Mark
 
 PAUSE_SECONDS = 1.0
 """A longer pause between a node's acknowledged commits starts a new period of writing."""

@@ -27,9 +27,9 @@ import httpx
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.eventlog import say
-from labhelpers.lab.clients.access import Identity, Service
+from labhelpers.lab.clients.endpoint_discovery import Identity, Service
 from labhelpers.lab.clients.etcd import encode, patroni_key
-from labhelpers.recording.events import KeyEvent
+from labhelpers.recording.record_types import KeyEvent
 
 CONNECT_TIMEOUT_SECONDS = 1.0
 REOPEN_SECONDS = 0.25

@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labhelpers.incidents.catalogue import freezing
-from labhelpers.recording.events import Mark
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import BEFORE_SECONDS, last_holder
+from labhelpers.recording.record_types import Mark
+from labhelpers.recording.recording_file import Recording
 from labhelpers.simulation.named_incidents import TargetKind
 
 TOGETHER_SECONDS = 10.0

@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from labhelpers.recording.events import Header, NodeEvent
+from labhelpers.recording.record_types import Header, NodeEvent
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -5,8 +5,8 @@ twenty times a second), the leader key's from the watch on etcd, the promotion's
 the client's from the client. An event that was not observed is None, and the phases (``Layer``) on both sides of it are
 merged.
 
-Time in which the client itself did not run (``stalls.py``) never counts as an outage. For a wait that contains such a
-stall, only a lower and an upper bound are known.
+Time in which the client itself did not run (``recorder_stalls.py``) never counts as an outage. For a wait that contains
+such a stall, only a lower and an upper bound are known.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import seconds as format_seconds
 from labhelpers.common.i18n import tr
-from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
-from labhelpers.recording.history import Recording
-from labhelpers.recording.stalls import Stall, notable, running_seconds, stalls_between
+from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
+from labhelpers.recording.recorder_stalls import Stall, notable, running_seconds, stalls_between
+from labhelpers.recording.recording_file import Recording
 from labhelpers.simulation.prediction import Prediction
 
 LEAST_GAP_SECONDS = 0.3

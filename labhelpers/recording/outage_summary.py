@@ -8,14 +8,14 @@ from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
 from labhelpers.lab import progress_log
 from labhelpers.recording.commit_audit import lost_commits
-from labhelpers.recording.events import Mark
 from labhelpers.recording.outage import find_fault
+from labhelpers.recording.record_types import Mark
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
     from labhelpers.recording.commit_audit import Account
-    from labhelpers.recording.history import Recording
     from labhelpers.recording.outage import Outage
+    from labhelpers.recording.recording_file import Recording
     from labhelpers.recording.workload_process import Client
 
 SWITCHOVER = "switchover"

@@ -11,7 +11,7 @@ import time
 
 import psycopg
 
-from labhelpers.recording.events import MemberSample, NodeState, Role
+from labhelpers.recording.record_types import MemberSample, NodeState, Role
 
 QUERY = """
 select pg_is_in_recovery(),

@@ -259,7 +259,7 @@ class ClientEnd:
 
 @dataclass(frozen=True, slots=True)
 class Awake:
-    """A period in which a process of the recording ran, so that its silence is meaningful (``stalls.py``).
+    """A period in which a process of the recording ran, so that its silence is meaningful (``recorder_stalls.py``).
 
     Attributes:
         at: The end of the period, in monotonic seconds. The process's next record may extend it.

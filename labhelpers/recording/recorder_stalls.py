@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from labhelpers.recording.events import Awake
+from labhelpers.recording.record_types import Awake
 
 SAMPLER = "sampler"
 """The sampler's process name in the records. A client uses its own name."""

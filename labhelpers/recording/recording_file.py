@@ -16,7 +16,7 @@ from pathlib import Path
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.recording.events import (
+from labhelpers.recording.record_types import (
     Attempt,
     Awake,
     ClientEnd,
@@ -33,7 +33,7 @@ from labhelpers.recording.events import (
     from_json,
     to_json,
 )
-from labhelpers.recording.stalls import Stalls
+from labhelpers.recording.recorder_stalls import Stalls
 
 LARGEST_READ_BYTES = 1 << 22
 

@@ -23,12 +23,20 @@ from typing import TYPE_CHECKING, Any, cast
 
 import httpx
 
-from labhelpers.lab.clients.access import Service, etcd_service, patroni_service
-from labhelpers.recording.events import EtcdSample, KeyEvent, MemberSample, NodeChange, NodeEvent, NodeState, Record
+from labhelpers.lab.clients.endpoint_discovery import Service, etcd_service, patroni_service
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.patroni_sample import read_answer
 from labhelpers.recording.postgres_probe import PostgresProbe
-from labhelpers.recording.stalls import BEAT_SECONDS, SAMPLER, Heartbeat
+from labhelpers.recording.record_types import (
+    EtcdSample,
+    KeyEvent,
+    MemberSample,
+    NodeChange,
+    NodeEvent,
+    NodeState,
+    Record,
+)
+from labhelpers.recording.recorder_stalls import BEAT_SECONDS, SAMPLER, Heartbeat
 
 if TYPE_CHECKING:
     from labhelpers.lab.nodes.topology import Topology

@@ -28,14 +28,14 @@ from labhelpers.lab.nodes.container_states import StatesReader
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.recording.annotations import Marks, question_by_hand
 from labhelpers.recording.commit_audit import Account, account_on
-from labhelpers.recording.events import ClientEnd, Header, KeyEvent, Mark, Record
-from labhelpers.recording.findings import note_outage, outage_finding, without_commit
-from labhelpers.recording.history import Follower, Recording, RecordingWriter
-from labhelpers.recording.incident_follower import IncidentFollower
+from labhelpers.recording.incident_detection import IncidentFollower
 from labhelpers.recording.invariants import Report, report
 from labhelpers.recording.leader_key_watch import KeyLog
 from labhelpers.recording.node_logs import read_events
 from labhelpers.recording.outage import Outage, find_fault, measure_outage
+from labhelpers.recording.outage_summary import note_outage, outage_finding, without_commit
+from labhelpers.recording.record_types import ClientEnd, Header, KeyEvent, Mark, Record
+from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.sampler import Sampler
 from labhelpers.recording.workload_process import Client, ClientSpec, leave_client_network, make_client

@@ -33,8 +33,8 @@ from typing import Any
 import psycopg
 from psycopg import pq
 
-from labhelpers.recording.events import TABLE, Attempt, Reading, Record, to_json
-from labhelpers.recording.stalls import BEAT_SECONDS, Heartbeat
+from labhelpers.recording.record_types import TABLE, Attempt, Reading, Record, to_json
+from labhelpers.recording.recorder_stalls import BEAT_SECONDS, Heartbeat
 
 CREATE_TABLE = (
     f"create table if not exists {TABLE} (client text not null, sequence bigint not null, "

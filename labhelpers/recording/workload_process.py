@@ -17,9 +17,9 @@ from labhelpers.common.child_environment import PYTHON, as_child, for_python, py
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.incidents.client_network import ClientNetwork
+from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.nodes.host import root_argv
-from labhelpers.recording.events import ClientInfo
+from labhelpers.recording.record_types import ClientInfo
 from labhelpers.recording.workload import GRACE_SECONDS, ClientSettings
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from playwright.sync_api import Locator, Page, expect
 from labhelpers import incidents
 from labhelpers.course.authoring.chapter_index import chapter_files
 from labhelpers.jupyter.jupyterlab_settings import layout
-from labhelpers.jupyter.magics.blocks import SMALLEST_PIXELS
+from labhelpers.jupyter.magics.node_output import SMALLEST_PIXELS
 from labhelpers.lab.lab import Lab
 from tests.support.jupyterlab import JupyterLab, await_kernel, cell_with, opened, ran, run_cell, settled
 

@@ -19,19 +19,19 @@ from labhelpers.course.authoring import chapter_index
 from labhelpers.course.execution import start_states
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, split, split_command
-from labhelpers.jupyter.magics.conditions import condition
-from labhelpers.jupyter.magics.files import fields_of, render
+from labhelpers.jupyter.magics.file_cell import fields_of, render
+from labhelpers.jupyter.magics.watch_conditions import condition
 from labhelpers.jupyter.widgets import panel, quorum
-from labhelpers.jupyter.widgets.question import parse_question
+from labhelpers.jupyter.widgets.prediction_question import parse_question
 from labhelpers.lab import lock
 from labhelpers.lab.clients.pgbackrest import parse_info
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 from labhelpers.lifecycle import down, up
-from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.status import lab_status
 from labhelpers.recording import experiment
-from labhelpers.recording.history import Recording
+from labhelpers.recording.recording_file import Recording
 from tests.support.fuzz_values import A_FILE, LAB, broken_lab_names, is_snapshot_name, numbers, raw_words
 from tests.support.fuzz_verdict import BrokenError, check_sentence
 
@@ -204,7 +204,7 @@ def _course(lab: Lab) -> dict[str, Any]:
         ),
         "snapshots.delete": (lambda name: operations.delete(LAB, name), (absent_snapshot,)),
         "snapshots.find": (lambda name: operations.find(lab, name), (absent_snapshot,)),
-        "archive.take": (lambda name: archive.take(lab, Path(A_FILE, "none", name.lstrip("/"))), (raw_words,)),
+        "archive.take": (lambda name: export_import.take(lab, Path(A_FILE, "none", name.lstrip("/"))), (raw_words,)),
         "chapter_index.choose": (
             lambda name: chapter_index.choose([name], chapter_index.chapter_files()),
             (raw_words,),

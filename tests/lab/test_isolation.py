@@ -24,7 +24,7 @@ from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
 from labhelpers.lab.playbook.files import kernel
 from labhelpers.lifecycle.down import destroy
-from labhelpers.lifecycle.ownership import hand_over
+from labhelpers.lifecycle.file_ownership import hand_over
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.labs import claimed
 from tests.support.this_machine import leaving_nothing, output_of, residues, workshop

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
@@ -99,7 +99,7 @@ def test_second_up_changes_nothing_and_starts_no_ansible(lab: Lab) -> None:
     pids = {name: lab.containers.pid(name) for name in lab.topology.names}
     result = workshop("up", "--lab", LAB, "--json")
     assert result.returncode == 0
-    assert not read_document(result.stdout, json_output.UpJson)["changed"]
+    assert not read_document(result.stdout, json_schemas.UpJson)["changed"]
     assert result.stderr == "", "a step was at work"
     assert {name: lab.containers.pid(name) for name in lab.topology.names} == pids
 

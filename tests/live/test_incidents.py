@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 
 from labhelpers import incidents
-from labhelpers.common import json_output
+from labhelpers.common import json_schemas
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.catalogue import BY_HAND
-from labhelpers.incidents.client_network import ClientNetwork
-from labhelpers.incidents.network import FAMILY, HostNetwork
+from labhelpers.incidents.client_namespace import ClientNetwork
+from labhelpers.incidents.network_faults import FAMILY, HostNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from tests.support import cluster_lab as eyes
@@ -485,7 +485,7 @@ def test_command_line_breaks_and_heals(lab: Lab) -> None:
     code, output = ended(workshop("break", "--lab", lab.name, "replica-frosen"))
     assert code == 2 and "replica-frozen" in output
     healing = workshop("heal", "--lab", lab.name, "--json")
-    document = read_document(healing.communicate(timeout=180)[0], json_output.HealJson)
+    document = read_document(healing.communicate(timeout=180)[0], json_schemas.HealJson)
     assert healing.returncode == 0 and document["healthy"] and len(document["undone"]) == 1
     code, output = ended(workshop("heal", "--lab", lab.name))
     assert code == 0 and "Nothing to undo" in output

@@ -16,13 +16,13 @@ import pytest
 from labhelpers import incidents, recording
 from labhelpers.common.errors import BusyError, LabError, UnknownNodeError
 from labhelpers.common.waiting import timeout_factor, wait_until
-from labhelpers.incidents.client_network import ClientNetwork
+from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
 from labhelpers.recording.charts.incident import incident_figure
 from labhelpers.recording.charts.static_figure import LARGEST_BYTES, bundle
 from labhelpers.recording.commit_audit import account_on, read_rows
-from labhelpers.recording.events import TABLE, Attempt
+from labhelpers.recording.record_types import TABLE, Attempt
 from labhelpers.recording.recording_lock import end_recording
 from labhelpers.simulation.patroni_settings import PROMOTION_SECONDS
 from tests.support.cluster_lab import cluster_lab, command, ensure_app

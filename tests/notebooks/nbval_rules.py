@@ -21,7 +21,7 @@ import pytest
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import chapter_files, notebooks_directory
-from labhelpers.course.execution.execute import OUTPUT_TIMEOUT_SECONDS
+from labhelpers.course.execution.execute_notebook import OUTPUT_TIMEOUT_SECONDS
 from tests.support.course_lab import CourseLab, course_foundations
 from tests.support.labs import session_lab
 from tests.support.notebook_selection import selected_chapters

@@ -20,9 +20,9 @@ from labhelpers.common.i18n import Language
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.authoring.chapter_index import ChapterFile, clone_root
 from labhelpers.course.execution import start_states
-from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
-from labhelpers.jupyter.magics.blocks import FOLD_ABOVE
+from labhelpers.jupyter.magics.node_output import FOLD_ABOVE
 from labhelpers.lab.lab import open_lab
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.trainer.batch.report import write_report

@@ -8,7 +8,7 @@ from typing import Any
 import nbformat
 import pytest
 
-from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.recording.charts.static_figure import PLOTLY_MIME
 
 BEGIN = f"""
@@ -17,7 +17,7 @@ sys.path.insert(0, {str(Path(__file__).parents[2])!r})
 from types import SimpleNamespace
 from tests.support import scenes
 from labhelpers.recording.charts.live import LiveDisplay
-from labhelpers.recording.history import Recording
+from labhelpers.recording.recording_file import Recording
 
 seen = Recording(scenes.frozen_primary())
 session = SimpleNamespace(

@@ -20,10 +20,10 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import decode
 from labhelpers.course.authoring.chapter_index import chapter_files, clone_root, foundations, read_course
+from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.course.authoring.errors import NotebooksMissingError
-from labhelpers.course.authoring.generate import generate
-from labhelpers.course.authoring.source import Chapter
-from labhelpers.course.execution.execute import CellStarted, first_line
+from labhelpers.course.authoring.generate_notebooks import generate
+from labhelpers.course.execution.execute_notebook import CellStarted, first_line
 from labhelpers.course.execution.kernels import batch_kernel_manager, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, RunRecord
 from labhelpers.trainer.batch import runner
@@ -354,7 +354,7 @@ def test_a_chart_is_drawn_in_the_report_by_the_one_plotly_in_it(tmp_path: Path) 
     sys.path.insert(0, {str(Path(__file__).parents[2])!r})
     from tests.support.scenes import frozen_primary
     from labhelpers.recording import charts
-    from labhelpers.recording.history import Recording
+    from labhelpers.recording.recording_file import Recording
     recording = Recording(frozen_primary())
     found = dict(kind="outage", name="x", seconds=31.84, sentence="pg-2 took over", lost=3)
     charts.show_frozen(charts.incident_figure(recording, title="</script>"), "pg-2 took over", report=found)

@@ -16,14 +16,14 @@ import pytest
 from labhelpers.common import child_environment
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.execution import kernels
-from labhelpers.course.execution.execute import execute_notebook
+from labhelpers.course.execution.execute_notebook import execute_notebook
 from labhelpers.jupyter.jupyterlab_settings import terminal_files
 from labhelpers.jupyter.magics.local_shell import host_environment, run_on_host
 from labhelpers.lab.nodes.topology import INVENTORY, PLAYBOOK, load_topology
-from labhelpers.lifecycle import ownership
-from labhelpers.recording.events import Attempt, AttemptOutcome, ClientInfo
-from labhelpers.recording.findings import without_commit
-from labhelpers.recording.history import Recording
+from labhelpers.lifecycle import file_ownership
+from labhelpers.recording.outage_summary import without_commit
+from labhelpers.recording.record_types import Attempt, AttemptOutcome, ClientInfo
+from labhelpers.recording.recording_file import Recording
 from tests.support.hostile import SETTINGS, together
 
 ROOT = Path(__file__).parents[2]
@@ -243,7 +243,7 @@ def ssh_would_use(config: Path, node: str) -> dict[str, str]:
 
 def ours_followed_by(tmp_path: Path, theirs: str) -> Path:
     config = tmp_path / "config"
-    config.write_text(ownership.ssh_config(load_topology("test-x")) + theirs)
+    config.write_text(file_ownership.ssh_config(load_topology("test-x")) + theirs)
     return config
 
 

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.lifecycle.snapshots.archive import ATTRIBUTES
-from labhelpers.lifecycle.snapshots.disks.hardlinks import keep_together
-from labhelpers.lifecycle.snapshots.disks.merge import merge
-from labhelpers.lifecycle.snapshots.disks.nofollow import is_directory
+from labhelpers.lifecycle.snapshots.disks.merge_layers import merge
+from labhelpers.lifecycle.snapshots.disks.preserve_hardlinks import keep_together
+from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import is_directory
+from labhelpers.lifecycle.snapshots.export_import import ATTRIBUTES
 from tests.support import disk_lab
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts")

@@ -10,7 +10,7 @@ from patroni.version import __version__
 
 from labhelpers.common.state_files import decode
 from labhelpers.common.waiting import wait_until
-from labhelpers.incidents import precompute
+from labhelpers.incidents import precompute_predictions
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.prediction import (
     BackgroundPredictor,
@@ -29,17 +29,17 @@ from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.cluster_spec import Wishes, describe
 from labhelpers.simulation.report.formatting import span_text
-from labhelpers.simulation.report.pool import SimulationJob
+from labhelpers.simulation.report.process_pool import SimulationJob
 from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBERS, ETCD_MEMBERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 FROZEN = Fault("freeze", ("pg-1",))
-REGENERATE_HINT = "make the table again: python -m labhelpers.incidents.precompute"
+REGENERATE_HINT = "make the table again: python -m labhelpers.incidents.precompute_predictions"
 
 
 @pytest.mark.parametrize("every", [40, pytest.param(1, marks=pytest.mark.long)])
 def test_the_table_says_what_the_simulation_says(every: int) -> None:
-    table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute.questions()
+    table, queries = json.loads(TABLE.read_text(encoding="utf-8")).get(__version__), precompute_predictions.questions()
     if table is None:
         pytest.skip("the table is that of the lock's Patroni, and no other uses it")
     assert table.keys() == queries.keys(), REGENERATE_HINT

@@ -9,11 +9,11 @@ import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.authoring.generate import generate
+from labhelpers.course.authoring.generate_notebooks import generate
 from labhelpers.recording.charts.incident import headline, incident_figure
 from labhelpers.recording.charts.static_figure import bundle
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.recording_file import Recording
 from tests.support import scenes
 from tests.support.scenes import predict
 

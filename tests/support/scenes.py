@@ -6,7 +6,7 @@ import random
 from collections.abc import Iterator
 
 from labhelpers.incidents.prediction import Mechanism, Prediction
-from labhelpers.recording.events import (
+from labhelpers.recording.record_types import (
     Attempt,
     ClientInfo,
     Header,

@@ -7,12 +7,12 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import CommandFailedError, PatroniUnreachableError
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.journal import Journal
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.network import Way
+from labhelpers.incidents.network_faults import Way
 from labhelpers.incidents.prediction import Settings
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.lab.cluster_state import Cluster, Member, health

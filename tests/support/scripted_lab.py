@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from labhelpers.common.command_output import CommandResult
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.topology import Topology, load_topology
 

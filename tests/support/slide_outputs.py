@@ -9,12 +9,12 @@ import nbformat
 
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.recording import charts
 from labhelpers.recording.charts.static_figure import bundle
 from labhelpers.recording.comparison import Comparison
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.recording_file import Recording
 from tests.support import executed_course, scenes
 from tests.support.scenes import predict
 

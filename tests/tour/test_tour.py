@@ -25,7 +25,7 @@ from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_numbers
 from labhelpers.course.chapters.loader import load_chapter
-from labhelpers.course.chapters.preconditions import ALREADY_DONE
+from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
 from labhelpers.course.checks.registry import start_results
 from labhelpers.course.execution import start_states
 from labhelpers.incidents import eventlog

@@ -15,8 +15,16 @@ from pathlib import Path
 import httpx
 import pytest
 
-from labhelpers.lab.clients import access
-from labhelpers.lab.clients.access import Endpoint, Identity, Service, etcd_gateway, logged_in, rest_api, wants_login
+from labhelpers.lab.clients import endpoint_discovery
+from labhelpers.lab.clients.endpoint_discovery import (
+    Endpoint,
+    Identity,
+    Service,
+    etcd_gateway,
+    logged_in,
+    rest_api,
+    wants_login,
+)
 from labhelpers.recording.sampler import request_json
 from tests.support.certificates import Certificate, self_signed
 
@@ -245,4 +253,4 @@ def test_nothing_secret_is_shown() -> None:
 def test_damaged_certificate_is_as_good_as_none() -> None:
     damaged_identity = Identity(certificate="-----BEGIN", authorities="no certificate")
     assert damaged_identity.tls.verify_mode is ssl.CERT_REQUIRED
-    assert access.ANYBODY.tls.verify_mode is ssl.CERT_NONE
+    assert endpoint_discovery.ANYBODY.tls.verify_mode is ssl.CERT_NONE

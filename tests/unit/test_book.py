@@ -18,8 +18,8 @@ from labhelpers.course.authoring.chapter_index import notebooks_directory
 from labhelpers.trainer.book import Book, build_book
 from labhelpers.trainer.book.build import _put
 from labhelpers.trainer.book.chapter import terms_of
-from labhelpers.trainer.book.executed import Edition
-from labhelpers.trainer.book.listing import listing
+from labhelpers.trainer.book.choose_notebooks import Edition
+from labhelpers.trainer.book.code_listing import listing
 from tests.support import executed_course
 from tests.support.book_links import broken
 

@@ -22,21 +22,21 @@ from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing
 from labhelpers.course.challenges.engine import Meter
 from labhelpers.course.challenges.state import UnderWay, note, read_under_way, reminder, require_no_challenge
-from labhelpers.course.chapters import shared_faults
+from labhelpers.course.chapters import loader, shared_faults
 from labhelpers.course.checks import chapters, find_check
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.course import CourseMagics
+from labhelpers.jupyter.magics.chapter_navigation import CourseMagics
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.recording.events import Attempt, AttemptOutcome
-from labhelpers.recording.history import Recording
-from labhelpers.recording.impact import Cost, pauses
+from labhelpers.recording.client_impact import Cost, pauses
+from labhelpers.recording.record_types import Attempt, AttemptOutcome
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from tests.support.scripted_lab import ScriptedNodes
 
 LAB = "test-x"
-MODULES = [shared_faults, *(importlib.import_module(f"labhelpers.course.chapters.ch{number}") for number in chapters())]
+MODULES = [shared_faults, *map(importlib.import_module, loader.MODULES.values())]
 FAULTS = {
     name: fault for module in MODULES for name, fault in vars(module).items() if isinstance(fault, RepairableFault)
 }

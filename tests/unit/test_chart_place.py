@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from labhelpers.incidents.eventlog import tail
-from labhelpers.recording import chart_place
-from labhelpers.recording.events import KeyEvent
+from labhelpers.recording import charts_in_panel
 from labhelpers.recording.leader_key_watch import KeyLog
+from labhelpers.recording.record_types import KeyEvent
 
 pytestmark = pytest.mark.usefixtures("english")
 
@@ -43,11 +43,11 @@ def test_key_that_nobody_could_read_for_a_while_is_no_event(tmp_path: Path) -> N
 def test_chart_goes_to_the_place_that_was_offered_last() -> None:
     first: list[object] = []
     second: list[object] = []
-    chart_place.offer_chart_place("test-stage", first.append)
-    chart_place.offer_chart_place("test-stage", second.append)
-    chart_place.withdraw_chart_place("test-stage", first.append)
-    place = chart_place.chart_place_of("test-stage")
+    charts_in_panel.offer_chart_place("test-stage", first.append)
+    charts_in_panel.offer_chart_place("test-stage", second.append)
+    charts_in_panel.withdraw_chart_place("test-stage", first.append)
+    place = charts_in_panel.chart_place_of("test-stage")
     assert place is not None
     place("chart")
-    chart_place.withdraw_chart_place("test-stage", second.append)
-    assert (first, second, chart_place.chart_place_of("test-stage")) == ([], ["chart"], None)
+    charts_in_panel.withdraw_chart_place("test-stage", second.append)
+    assert (first, second, charts_in_panel.chart_place_of("test-stage")) == ([], ["chart"], None)

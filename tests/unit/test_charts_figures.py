@@ -20,19 +20,19 @@ from typing import Any
 import pytest
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.recording.charts.bands import Window
 from labhelpers.recording.charts.chart_data import chart_data_of
 from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 from labhelpers.recording.charts.incident import headline, incident_figure
 from labhelpers.recording.charts.live import SHOWN_SECONDS, LiveFigure, status
-from labhelpers.recording.charts.marks import band_annotations
 from labhelpers.recording.charts.outage_phases import layers_figure
+from labhelpers.recording.charts.overlays import band_annotations
+from labhelpers.recording.charts.plotly_traces import Window
 from labhelpers.recording.charts.static_figure import LARGEST_BYTES, PLOTLY_MIME, bundle
 from labhelpers.recording.charts.svg import picture
 from labhelpers.recording.commit_audit import account_for
-from labhelpers.recording.events import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record
-from labhelpers.recording.history import Recording, RecordingWriter
 from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, MemberSample, NodeChange, Record
+from labhelpers.recording.recording_file import Recording, RecordingWriter
 from tests.support import scenes
 from tests.support.scenes import predict
 

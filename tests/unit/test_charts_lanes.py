@@ -12,9 +12,9 @@ from hypothesis import strategies as st
 from labhelpers.recording.charts.axes import byte_ticks, fits, second_ticks
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.downsampling import Thinned, scattered, thin
-from labhelpers.recording.charts.lanes import MemberLane, Stretches, phase_of, words
 from labhelpers.recording.charts.palette import MEMBER_COLOURS, member_colour, rgba
-from labhelpers.recording.events import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeChange
+from labhelpers.recording.charts.role_lanes import MemberLane, Stretches, phase_of, words
+from labhelpers.recording.record_types import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeChange
 from tests.support import scenes
 
 Z = scenes.ZERO

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from labhelpers.common.errors import LabError
-from labhelpers.course.chapters.ch10 import judge_methods
+from labhelpers.course.chapters.ch10_point_in_time_recovery import judge_methods
 from labhelpers.course.checks import run_check
 from labhelpers.lab.clients.pgbackrest import BackupInfoUnreadableError
 from labhelpers.lab.clients.postgres import SqlError

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.course.chapters.ch17 import seconds_until_up
+from labhelpers.course.chapters.ch17_client_routing import seconds_until_up
 from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from tests.support.scripted_lab import lab, probed

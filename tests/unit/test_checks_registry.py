@@ -16,17 +16,17 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course import chapters as chapter_package
 from labhelpers.course.authoring.errors import UnknownChapterError
-from labhelpers.course.chapters.ch08 import _pending
+from labhelpers.course.chapters.ch08_configuration import _pending
 from labhelpers.course.chapters.loader import NUMBERS, all_chapters
-from labhelpers.course.chapters.preconditions import ALREADY_DONE
+from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
 from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, registry, run_check
 from labhelpers.course.checks.registry import start_results
-from labhelpers.course.toolkit.check import Check, CheckResult
+from labhelpers.course.toolkit.check_helpers import run_probes
+from labhelpers.course.toolkit.check_spec import Check, CheckResult
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import run_probes
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.checkview import failed_html, merged, result_text
-from labhelpers.jupyter.magics.course import CourseMagics, wrong_state
+from labhelpers.jupyter.magics.chapter_navigation import CourseMagics, wrong_state
+from labhelpers.jupyter.magics.check_results import failed_html, merged, result_text
 from tests.support.scripted_lab import Reply, ScriptedContainers, ScriptedLab, ScriptedNodes, lab, probed, topology
 
 
@@ -51,7 +51,7 @@ def test_every_check_has_a_title_in_both_languages() -> None:
 
 def test_every_chapter_module_and_every_check_is_registered() -> None:
     names = [module.name for module in pkgutil.walk_packages(chapter_package.__path__, f"{chapter_package.__name__}.")]
-    assert {name.split(".")[3][2:] for name in names if name.split(".")[3].startswith("ch")} == set(NUMBERS)
+    assert {name.split(".")[3][2:4] for name in names if name.split(".")[3].startswith("ch")} == set(NUMBERS)
     assert tuple(chapter.number for chapter in all_chapters()) == NUMBERS
     for name in names:
         for value in vars(importlib.import_module(name)).values():

@@ -22,7 +22,7 @@ from labhelpers.common.errors import UsageError, WaitTimeoutError
 from labhelpers.common.state_files import StateFileDamagedError
 from labhelpers.course.authoring.chapter_index import clone_root
 from labhelpers.trainer.batch.resume import RunRequest, begin
-from labhelpers.trainer.classroom import batches, lab_transfer, selection
+from labhelpers.trainer.classroom import batches, current_inventory, lab_transfer
 from labhelpers.trainer.classroom.ansible import HostResult, play
 from labhelpers.trainer.classroom.batches import BATCH, STATE, BatchState, class_summary, last_batch, new_batch, take_in
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
@@ -184,7 +184,7 @@ def test_next_command_is_for_the_same_class(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str, option: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(selection, "_selected", None)
+    monkeypatch.setattr(current_inventory, "_selected", None)
     (tmp_path / file).write_text("all: {hosts: {ada: }}", encoding="utf-8")
     result = CliRunner().invoke(class_, ["run", "--resume", "--inventory", file])
     assert isinstance(result.exception, UsageError)
@@ -269,7 +269,7 @@ def test_a_returned_lab_is_still_its_trainees_after_a_snapshot_that_merged_its_l
     monkeypatch.setattr(lab_transfer, "present_layers", lambda lab: tuple(layers))
     monkeypatch.setattr(lab_transfer.operations, "save", lambda *_, **__: layers.__setitem__(slice(None), ["merged"]))
     monkeypatch.setattr(lab_transfer.operations, "find", lambda *_: replace(SNAPSHOT, layers=tuple(layers)))
-    monkeypatch.setattr(lab_transfer.archive, "export", lambda snapshot, paths, file, **_: file)
+    monkeypatch.setattr(lab_transfer.export_import, "export", lambda snapshot, paths, file, **_: file)
     lab_transfer.note_guest(classroom, lab_transfer.Guest("bob", "bobs", "mine"))
     lab_transfer.pack(classroom, lab(), "bob", HostResult(ok=True, reachable=True))
     assert lab_transfer.guest(classroom, lab()) == lab_transfer.Guest("bob", "merged", "mine")

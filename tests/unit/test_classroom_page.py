@@ -17,14 +17,14 @@ from click.testing import CliRunner
 from labhelpers.cli.classroom import class_
 from labhelpers.course.checks import checks_of
 from labhelpers.lab.progress_log import AnswerEntry, CheckEntry, Line, OutageEntry
+from labhelpers.trainer.chapter_titles import titles
 from labhelpers.trainer.classroom.cloud_init import user_data
 from labhelpers.trainer.classroom.inventory import Classroom
-from labhelpers.trainer.classroom.login import ssh_line
-from labhelpers.trainer.classroom.page import cards_page, class_page, write_page
+from labhelpers.trainer.classroom.overview_page import cards_page, class_page, write_page
+from labhelpers.trainer.classroom.ssh_login import ssh_line
 from labhelpers.trainer.classroom.statistics import experiments, progress, questions
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.classroom.trainee_progress import TraineeProgress, standing
-from labhelpers.trainer.titles import titles
 from tests.support.example_class import NOW, example_class, lab_document, progress_document, seat
 
 

@@ -15,7 +15,7 @@ from typing import Any
 
 import pytest
 
-from labhelpers.cli import lab as lab_commands
+from labhelpers.cli import lab_lifecycle as lab_commands
 from labhelpers.cli.main import main
 from labhelpers.cli.printing import print_table
 from labhelpers.common import state_files
@@ -28,7 +28,7 @@ from labhelpers.incidents.journal import new_incident
 from labhelpers.lifecycle import down
 from labhelpers.lifecycle.list_labs import state_of
 from labhelpers.lifecycle.provision import _work_on_image
-from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots, record_path
 from labhelpers.lifecycle.snapshots.restore import Transition
 from labhelpers.trainer.batch.parameters import require_in_range
@@ -178,7 +178,7 @@ def test_where_one_may_not_write_is_told_before_packing(
 ) -> None:
     monkeypatch.setattr(os, "access", lambda path, mode: False)
     with pytest.raises(LabError, match="nothing was written"):
-        archive.export(SNAPSHOT, paths, tmp_path / "mine.tar.gz")
+        export_import.export(SNAPSHOT, paths, tmp_path / "mine.tar.gz")
 
 
 def test_a_snapshot_that_replaces_another_takes_its_place(paths: LabPaths, monkeypatch: pytest.MonkeyPatch) -> None:

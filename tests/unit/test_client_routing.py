@@ -12,12 +12,12 @@ from psycopg.conninfo import conninfo_to_dict
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.chapters.ch17 import client_routing
-from labhelpers.course.chapters.ch17.client_routing import ROUTES, RoutingExperiment, compare, state_of
+from labhelpers.course.chapters.ch17_client_routing import client_routing
+from labhelpers.course.chapters.ch17_client_routing.client_routing import ROUTES, RoutingExperiment, compare, state_of
 from labhelpers.lab.clients.postgres import Postgres
-from labhelpers.recording.events import Attempt, ClientInfo, Mark
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.record_types import Attempt, ClientInfo, Mark
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.workload_process import TIME_LIMITS, Client
 from tests.support.scripted_lab import topology
 

@@ -9,9 +9,9 @@ import pytest
 
 from labhelpers.incidents.prediction import Settings
 from labhelpers.recording.comparison import compare, writers
-from labhelpers.recording.events import Attempt, KeyEvent, Mark, NodeChange, Record
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.record_types import Attempt, KeyEvent, Mark, NodeChange, Record
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from tests.support import scenes
 

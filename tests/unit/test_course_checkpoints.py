@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from labhelpers.common.errors import LabError
-from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.batch.checkpoints import LabCheckpoints

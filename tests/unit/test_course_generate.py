@@ -11,7 +11,7 @@ from nbformat import NotebookNode
 
 from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
 from labhelpers.course.authoring.errors import InvalidSourcesError, UnknownChapterError
-from labhelpers.course.authoring.generate import differences, generate
+from labhelpers.course.authoring.generate_notebooks import differences, generate
 
 CHAPTER = """\
 ---

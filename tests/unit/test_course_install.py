@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.course.authoring.install import deliver
+from labhelpers.course.authoring.install_notebooks import deliver
 
 
 @pytest.fixture

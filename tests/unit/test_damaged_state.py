@@ -32,7 +32,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
 from labhelpers.lifecycle.snapshots import compatibility
-from labhelpers.lifecycle.snapshots.disks.survey import collect, keep_named
+from labhelpers.lifecycle.snapshots.disks.layer_usage import collect, keep_named
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
 from labhelpers.trainer.batch.resume import RunRequest, last_cut_off, read_record, read_request
@@ -305,4 +305,8 @@ def test_files_of_state_have_one_reader() -> None:
         for path, call in calls()
         if ast.unparse(call.func) in ("json.load", "json.loads") and "read" in ast.unparse(call)
     }
-    assert record_types == {"trainer/batch/report_charts.py", "trainer/titles.py", "lab/playbook/files/preflight.py"}
+    assert record_types == {
+        "trainer/batch/report_charts.py",
+        "trainer/chapter_titles.py",
+        "lab/playbook/files/preflight.py",
+    }

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from labhelpers.lab.clients.patroni_answers import HistoryLine
+from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis import NodeReport, Problem, listed, why_nobody_leads, why_not_following
-from labhelpers.lab.diagnosis.members import why_not_listed
+from labhelpers.lab.diagnosis.member_problems import why_not_listed
 from labhelpers.lab.diagnosis.node_reports import read
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.simulation.patroni_settings import Settings

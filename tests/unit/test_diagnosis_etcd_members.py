@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import EtcdUnreachableError, LabError
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.lab.clients.etcd import Etcd, encode
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails

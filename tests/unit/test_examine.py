@@ -8,8 +8,8 @@ from typing import Any, cast
 
 import pytest
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import EtcdRefusedError
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster, Member

@@ -12,7 +12,7 @@ import yaml
 
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course.authoring.chapter_index import chapter_files
-from labhelpers.course.authoring.source import read_chapter
+from labhelpers.course.authoring.chapter_source import read_chapter
 
 ROOT = Path(__file__).parents[2]
 SOURCES = ROOT / "notebooks" / "src"

@@ -24,7 +24,7 @@ from labhelpers.incidents.errors import (
     JournalUnwritableError,
 )
 from labhelpers.incidents.journal import Incident, Journal
-from labhelpers.incidents.network import CLIENT
+from labhelpers.incidents.network_faults import CLIENT
 from labhelpers.lab.cluster_state import Cluster, Member
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver, engine_with
 

@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import BusyError, LabError
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.incidents.actions import REACH_SECONDS

@@ -16,12 +16,12 @@ from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.prediction import cache
 from labhelpers.jupyter.widgets.panel_html import card_html, clock_html, summary_html, tiles_html
 from labhelpers.jupyter.widgets.panel_model import PanelState, clock, clock_sentence, ended, panel_state, with_outage
-from labhelpers.jupyter.widgets.panel_result import LatestOutage
+from labhelpers.jupyter.widgets.panel_outage_clock import LatestOutage
 from labhelpers.jupyter.widgets.panel_view import PanelView
 from labhelpers.lab.lab import Lab
-from labhelpers.recording.events import Mark
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.record_types import Mark
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session, register
 from tests.support import scenes
 from tests.support.scenes import predict

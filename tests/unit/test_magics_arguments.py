@@ -8,9 +8,9 @@ import pytest
 
 from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.jupyter.magics.arguments import answers_of, interpolate, nodes_of, parse, split, split_command
-from labhelpers.jupyter.magics.commands import CommandMagics
-from labhelpers.jupyter.magics.files import FileMagics
+from labhelpers.jupyter.magics.file_cell import FileMagics
 from labhelpers.jupyter.magics.prompt_answers import typed
+from labhelpers.jupyter.magics.shell_cells import CommandMagics
 from tests.support.scripted_lab import lab
 
 

@@ -10,8 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from labhelpers.common.errors import EtcdUnreachableError, PatroniUnreachableError, UsageError, WaitTimeoutError
-from labhelpers.jupyter.magics.conditions import Observation, condition
 from labhelpers.jupyter.magics.watch import watch
+from labhelpers.jupyter.magics.watch_conditions import Observation, condition
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.nodes.topology import load_topology

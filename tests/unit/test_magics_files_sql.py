@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 import pandas as pd
 import pytest
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import CommandFailedError, UsageError
-from labhelpers.jupyter.magics.files import appended, diff_html, fields_of, merged, present, render
-from labhelpers.jupyter.magics.sql import NodeRows, ask_through_psql, assemble, parse_psql
+from labhelpers.common.output_buffer import CommandResult
+from labhelpers.jupyter.magics.file_cell import appended, diff_html, fields_of, merged, present, render
+from labhelpers.jupyter.magics.sql_execution import NodeRows, ask_through_psql, assemble, parse_psql
 from tests.support.scripted_lab import lab, topology
 
 

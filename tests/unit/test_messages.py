@@ -14,8 +14,8 @@ from babel.messages import Catalog
 from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po
 
-from labhelpers.common.catalog_tool import ROOT, extract
 from labhelpers.common.i18n import LOCALE
+from labhelpers.common.update_translations import ROOT, extract
 
 FRENCH = LOCALE / "fr" / "LC_MESSAGES"
 MESSAGE_FUNCTIONS = ("tr", "plural", "LazyText")
@@ -49,7 +49,7 @@ def message_calls() -> Iterator[tuple[str, str, ast.Call]]:
 
 
 def test_catalogue_and_code_have_the_same_messages(french: Catalog, tmp_path: Path) -> None:
-    """If this fails, run ``python -m labhelpers.common.catalog_tool``, then write the French."""
+    """If this fails, run ``python -m labhelpers.common.update_translations``, then write the French."""
     extract(tmp_path / "labhelpers.pot")
     with (tmp_path / "labhelpers.pot").open("rb") as template:
         source_ids = {message.id for message in read_po(template)}
@@ -82,7 +82,7 @@ def test_each_call_fills_the_fields_of_its_message() -> None:
 
 @pytest.mark.parametrize("name", ["labhelpers", "click"])
 def test_the_compiled_catalogue_says_what_its_source_says(name: str) -> None:
-    """gettext reads the .mo file, people the .po file. To update: ``python -m labhelpers.common.catalog_tool``."""
+    """gettext reads the .mo file, people the .po file. ``labhelpers.common.update_translations`` compiles it."""
     mo_file = io.BytesIO()
     write_mo(mo_file, catalogue(name))
     assert (FRENCH / f"{name}.mo").read_bytes() == mo_file.getvalue()

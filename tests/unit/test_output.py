@@ -7,7 +7,8 @@ from typing import Any
 
 import pandas as pd
 
-from labhelpers.common.command_output import (
+from labhelpers.common.errors import CommandFailedError
+from labhelpers.common.output_buffer import (
     CHUNK,
     KEPT_END,
     LONGEST_LINE,
@@ -16,10 +17,9 @@ from labhelpers.common.command_output import (
     decoded,
     shortened,
 )
-from labhelpers.common.errors import CommandFailedError
-from labhelpers.jupyter.magics.blocks import KEPT_CHARACTERS, Block
 from labhelpers.jupyter.magics.local_shell import run_on_host
-from labhelpers.jupyter.magics.sql import NodeFrame
+from labhelpers.jupyter.magics.node_output import KEPT_CHARACTERS, Block
+from labhelpers.jupyter.magics.sql_execution import NodeFrame
 
 LONG = 30_000_000
 """The length of one line. Such a line never finished when each chunk was concatenated to all previous ones."""

@@ -7,7 +7,13 @@ from typing import Any
 
 import pytest
 
-from labhelpers.lab.clients.patroni_answers import BadAnswerError, read_cluster, read_config, read_history, read_status
+from labhelpers.lab.clients.patroni_responses import (
+    BadAnswerError,
+    read_cluster,
+    read_config,
+    read_history,
+    read_status,
+)
 from labhelpers.lab.cluster_state import health
 
 MEMBER: dict[str, Any] = {

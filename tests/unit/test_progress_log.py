@@ -18,9 +18,9 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.course.checks import CheckFailedError
 from labhelpers.jupyter.magics import is_typed
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.course import CourseMagics
+from labhelpers.jupyter.magics.chapter_navigation import CourseMagics
 from labhelpers.jupyter.magics.predictions import PredictionMagics
-from labhelpers.jupyter.widgets.question import parse_question, to_ledger
+from labhelpers.jupyter.widgets.prediction_question import parse_question, to_ledger
 from labhelpers.lab import progress_log
 from labhelpers.lab.progress_log import (
     AnswerEntry,

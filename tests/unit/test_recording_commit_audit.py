@@ -6,7 +6,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labhelpers.recording.commit_audit import account_for
-from labhelpers.recording.events import Attempt, AttemptOutcome
+from labhelpers.recording.record_types import Attempt, AttemptOutcome
 
 
 def attempt(sequence: int, outcome: AttemptOutcome, node: str | None = None, number: int = 1) -> Attempt:

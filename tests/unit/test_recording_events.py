@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.recording.events import (
+from labhelpers.recording.record_types import (
     Attempt,
     ClientInfo,
     EtcdSample,

@@ -13,10 +13,10 @@ import pytest
 from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.prediction import Prediction
 from labhelpers.lab import progress_log
-from labhelpers.recording.events import Mark, Record
-from labhelpers.recording.findings import note_outage, outage_finding, title_of_fault
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import find_fault, measure_outage
+from labhelpers.recording.outage_summary import note_outage, outage_finding, title_of_fault
+from labhelpers.recording.record_types import Mark, Record
+from labhelpers.recording.recording_file import Recording
 from tests.support import scenes
 from tests.support.scenes import predict
 

@@ -9,8 +9,8 @@ import pandas
 import pytest
 
 from labhelpers.common.errors import LabError
-from labhelpers.recording.events import Mark, NodeChange, to_json
-from labhelpers.recording.history import Follower, Recording, RecordingWriter
+from labhelpers.recording.record_types import Mark, NodeChange, to_json
+from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter
 from tests.support import scenes
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from labhelpers.recording.commit_audit import account_for
-from labhelpers.recording.events import Attempt, AttemptOutcome, Reading
-from labhelpers.recording.history import Recording
 from labhelpers.recording.invariants import dual_acknowledgement, report
 from labhelpers.recording.outage import find_fault, measure_outage
+from labhelpers.recording.record_types import Attempt, AttemptOutcome, Reading
+from labhelpers.recording.recording_file import Recording
 from tests.support import scenes
 
 pytestmark = pytest.mark.usefixtures("english")

@@ -10,9 +10,9 @@ import pytest
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.recording import experiment
 from labhelpers.recording.annotations import Marks
-from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, Record
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from tests.support import scenes
 

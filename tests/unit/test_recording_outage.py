@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, NodeEvent, Record
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, NodeChange, NodeEvent, Record
+from labhelpers.recording.recording_file import Recording
 from tests.support import scenes
 from tests.support.scenes import predict
 

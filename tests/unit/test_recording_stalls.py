@@ -6,11 +6,13 @@ from collections.abc import Sequence
 
 import pytest
 
-from labhelpers.recording.charts.bands import Window, lane_arrays, trace_arrays
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.incident import headline
-from labhelpers.recording.charts.marks import band_annotations, labels, shapes
-from labhelpers.recording.events import (
+from labhelpers.recording.charts.overlays import band_annotations, labels, shapes
+from labhelpers.recording.charts.plotly_traces import Window, lane_arrays, trace_arrays
+from labhelpers.recording.client_impact import pauses
+from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.record_types import (
     Attempt,
     Awake,
     ClientEnd,
@@ -23,10 +25,8 @@ from labhelpers.recording.events import (
     Origin,
     Record,
 )
-from labhelpers.recording.history import Recording
-from labhelpers.recording.impact import pauses
-from labhelpers.recording.outage import Outage, measure_outage
-from labhelpers.recording.stalls import BEAT_SECONDS, SAMPLER, Heartbeat, Stall, Stalls, parts_outside
+from labhelpers.recording.recorder_stalls import BEAT_SECONDS, SAMPLER, Heartbeat, Stall, Stalls, parts_outside
+from labhelpers.recording.recording_file import Recording
 from tests.support import scenes
 from tests.support.scenes import predict
 

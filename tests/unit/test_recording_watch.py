@@ -8,9 +8,9 @@ import json
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 
-from labhelpers.lab.clients.access import Endpoint, Service
-from labhelpers.recording.events import KeyEvent
+from labhelpers.lab.clients.endpoint_discovery import Endpoint, Service
 from labhelpers.recording.leader_key_watch import KeyWatch, parse_message
+from labhelpers.recording.record_types import KeyEvent
 
 
 def b64(text: str) -> str:

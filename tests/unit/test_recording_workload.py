@@ -19,8 +19,8 @@ import pytest
 from psycopg.pq.abc import PGconn
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.recording.events import Attempt, to_json
-from labhelpers.recording.history import Follower, Recording
+from labhelpers.recording.record_types import Attempt, to_json
+from labhelpers.recording.recording_file import Follower, Recording
 from labhelpers.recording.workload import (
     CREATE_TABLE,
     ClientSettings,

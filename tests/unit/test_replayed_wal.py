@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import CommandResult
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.lab.diagnosis.node_reports import NodeReport
-from labhelpers.lab.diagnosis.replayed_wal import is_in_doubt, strayed
+from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, strayed
 from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")

@@ -14,12 +14,12 @@ from labhelpers.course.challenges.case_studies import CASE_STUDIES
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.checks import find_check
 from labhelpers.course.oncall import commands, state
-from labhelpers.course.oncall.attribution import Count, divide
 from labhelpers.course.oncall.commands import FIRST_YEAR, chapters_in
+from labhelpers.course.oncall.outage_attribution import Count, divide
 from labhelpers.course.oncall.scenarios import CASES, CAUSES, FALSE_ALERT, draw
 from labhelpers.course.oncall.state import Call, Harm
 from labhelpers.incidents import CATALOGUE
-from labhelpers.recording.events import Attempt
+from labhelpers.recording.record_types import Attempt
 
 WELL_DONE = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=110, answer="etcd", causes=("etcd",))
 

@@ -11,7 +11,7 @@ from bs4 import BeautifulSoup, Tag
 from labhelpers.cli.main import main
 from labhelpers.common.errors import UsageError
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.authoring.generate import generate
+from labhelpers.course.authoring.generate_notebooks import generate
 from labhelpers.trainer.slides import Decks, build, make_decks, reveal
 from tests.support import executed_course
 

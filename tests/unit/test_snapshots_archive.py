@@ -18,11 +18,11 @@ import pytest
 
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.host import as_root
-from labhelpers.lifecycle.snapshots import archive
-from labhelpers.lifecycle.snapshots.archive import ATTRIBUTES, judge, record_in
+from labhelpers.lifecycle.snapshots import export_import
 from labhelpers.lifecycle.snapshots.disks import DiskError, archive_check
-from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT
+from labhelpers.lifecycle.snapshots.disks.shift_uids import CAPABILITY, CAPABILITY_ROOT
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError
+from labhelpers.lifecycle.snapshots.export_import import ATTRIBUTES, judge, record_in
 from tests.unit.test_snapshots_records import SNAPSHOT
 
 BASE = 1048576
@@ -72,7 +72,7 @@ def test_good_file_is_read(tmp_path: Path) -> None:
 
 
 def unpack(file: Path, tmp_path: Path) -> None:
-    """As :func:`labhelpers.lifecycle.snapshots.archive.take` does it."""
+    """As :func:`labhelpers.lifecycle.snapshots.export_import.take` does it."""
     part = tmp_path / "saves" / "part"
     part.mkdir(parents=True)
     subprocess.run(["tar", *ATTRIBUTES, "-xzpf", str(file), "-C", str(part)], check=True)
@@ -100,10 +100,10 @@ def test_root_writes_to_no_file_that_another_user_puts_in_the_way(
             (shared_directory / "mine.part").symlink_to(victim)
         return as_root(argv, **options)
 
-    monkeypatch.setattr(archive, "as_root", as_root_beside_an_attacker)
-    monkeypatch.setattr(archive, "locked", lambda *_: nullcontext())
-    monkeypatch.setattr(archive, "call", lambda *_: {"11111111": 0})
-    archive.export(replace(SNAPSHOT, layers=("11111111",)), paths, shared_directory / "mine")
+    monkeypatch.setattr(export_import, "as_root", as_root_beside_an_attacker)
+    monkeypatch.setattr(export_import, "locked", lambda *_: nullcontext())
+    monkeypatch.setattr(export_import, "call", lambda *_: {"11111111": 0})
+    export_import.export(replace(SNAPSHOT, layers=("11111111",)), paths, shared_directory / "mine")
     assert victim.read_text() == "untouched"
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from labhelpers.lifecycle.snapshots.disks.idshift import ACL_ENTRY, CAPABILITY, move_acl, move_capability, shift
+from labhelpers.lifecycle.snapshots.disks.shift_uids import ACL_ENTRY, CAPABILITY, move_acl, move_capability, shift
 
 OLD, NEW = 1000000, 1065536
 POSTGRES = 105

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from labhelpers.lab.nodes.topology import load_topology
-from labhelpers.lifecycle.snapshots.disks.survey import scan
-from labhelpers.lifecycle.snapshots.inspection import digest_of, has_unreadable_data
+from labhelpers.lifecycle.snapshots.change_detection import digest_of, has_unreadable_data
+from labhelpers.lifecycle.snapshots.disks.layer_usage import scan
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Expected
 from labhelpers.lifecycle.snapshots.restore import _stop_order
 from tests.support.disk_lab import disk, in_use

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from labhelpers.course.challenges.verdict import Verdict, is_trial_over, longest_pause
-from labhelpers.course.toolkit.case_study import AcceptanceTest
-from labhelpers.recording.events import Attempt
+from labhelpers.course.challenges.acceptance_verdict import Verdict, is_trial_over, longest_pause
+from labhelpers.course.toolkit.case_study_spec import AcceptanceTest
+from labhelpers.recording.record_types import Attempt
 
 pytestmark = pytest.mark.usefixtures("english")
 

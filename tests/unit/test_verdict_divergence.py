@@ -12,13 +12,13 @@ from typing import Any
 
 import pytest
 
-from labhelpers.common.command_output import CommandResult
-from labhelpers.lab.clients.patroni_answers import HistoryLine
+from labhelpers.common.output_buffer import CommandResult
+from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.cluster_state import Member
-from labhelpers.lab.diagnosis.members import why_not_following, why_not_listed
+from labhelpers.lab.diagnosis.member_problems import why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem
-from labhelpers.lab.diagnosis.replayed_wal import ReplayedPosition, present_end, strayed
+from labhelpers.lab.diagnosis.wal_divergence import ReplayedPosition, present_end, strayed
 from labhelpers.lab.nodes.topology import load_topology
 
 pytestmark = pytest.mark.usefixtures("english")

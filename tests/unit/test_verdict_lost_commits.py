@@ -10,10 +10,10 @@ import pytest
 
 from labhelpers.common.errors import LabError
 from labhelpers.recording.commit_audit import Account, account_for, account_on, lost_commits
-from labhelpers.recording.events import Attempt, AttemptOutcome, Mark, Reading
-from labhelpers.recording.history import Recording
 from labhelpers.recording.invariants import dual_acknowledgement, report
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.record_types import Attempt, AttemptOutcome, Mark, Reading
+from labhelpers.recording.recording_file import Recording
 
 pytestmark = pytest.mark.usefixtures("english")
 

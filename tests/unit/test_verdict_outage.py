@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.recording.events import (
+from labhelpers.recording.outage import Layer, Outage, last_holder, least_gap_seconds, longest_gap, measure_outage
+from labhelpers.recording.record_types import (
     Attempt,
     Awake,
     ClientEnd,
@@ -19,9 +20,8 @@ from labhelpers.recording.events import (
     NodeEvent,
     Record,
 )
-from labhelpers.recording.history import Recording
-from labhelpers.recording.outage import Layer, Outage, last_holder, least_gap_seconds, longest_gap, measure_outage
-from labhelpers.recording.stalls import SAMPLER, Stall
+from labhelpers.recording.recorder_stalls import SAMPLER, Stall
+from labhelpers.recording.recording_file import Recording
 
 pytestmark = pytest.mark.usefixtures("english")
 

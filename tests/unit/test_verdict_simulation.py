@@ -8,7 +8,14 @@ from typing import Any
 import pytest
 
 from labhelpers.simulation.model import Fault
-from labhelpers.simulation.report.effects import OutcomeSummary, ScenarioResult, Surprise, differ, effects, surprises
+from labhelpers.simulation.report.compare_results import (
+    OutcomeSummary,
+    ScenarioResult,
+    Surprise,
+    differ,
+    effects,
+    surprises,
+)
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import Line, Outcome, Trace
 

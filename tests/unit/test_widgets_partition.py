@@ -25,9 +25,9 @@ from labhelpers.jupyter.widgets.partition import (
     watch_seconds,
 )
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.recording.events import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import measure_outage
+from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, MemberSample, Record
+from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from tests.support import scenes
 from tests.support.scenes import predict

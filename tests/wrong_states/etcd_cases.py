@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.chapters import ch03, ch06, shared_faults
+from labhelpers.course.chapters import ch03_etcd, ch06_dcs_loss, shared_faults
 from tests.wrong_states.case import Case, container, edited, faulty, on, put_aside, right, wrong
 
 ETC = "/etc/default/etcd"
@@ -49,7 +49,7 @@ CASES: tuple[Case, ...] = (
            "own=$(hostname -I | tr -d ' '); net=${own%.*}; " +
            _set("ETCD_ADVERTISE_CLIENT_URLS", "'http://$net.101:2379,http://$net.102:2379,http://$net.103:2379'")),
     wrong("clients are listened to at another port", "03.config", "config-listen", "e3",
-          faulty(ch03.ANOTHER_PORT, node="e3", port="2378")),
+          faulty(ch03_etcd.ANOTHER_PORT, node="e3", port="2378")),
     right("double quotes, other order, comments", "03.config",
           edited(ETC, "e2", "tac $f.before-wrong | tr \"'\" '\"' | sed '1i # the second etcd member' >$f"), fast=True),
     right("no quotes at all", "03.config", edited(ETC, "e1", "sed -i \"s/'//g\" $f")),
@@ -64,12 +64,12 @@ CASES: tuple[Case, ...] = (
     wrong("an etcd member runs and does not answer", "03.cluster", "etcd-unreachable", "e2",
           faulty(shared_faults.FROZEN_ETCD_MEMBER, arbiter="e2")),
     wrong("etcd was started alone", "03.cluster", "cluster-old-data", "e3",
-          faulty(ch03.FOUNDED_ALONE, node="e3", token="etcd-cluster")),
+          faulty(ch03_etcd.FOUNDED_ALONE, node="e3", token="etcd-cluster")),
     wrong("one etcd member is started, and waits for a majority", "03.cluster", "etcd-stopped", "e1",
           on("e1 e2 e3", "systemctl stop etcd", "systemctl start etcd"),
           on("e1", "systemctl start --no-block etcd", "true")),
     wrong("etcd has no room left", "03.cluster", "etcd-full", "e1",
-          faulty(ch06.NO_SPACE, arbiter="e1")),
+          faulty(ch06_dcs_loss.NO_SPACE, arbiter="e1")),
     wrong("etcd asks for a password", "03.cluster", "etcd-auth", "e1",
           on("e1", "etcdctl user add root:secret; etcdctl user grant-role root root; etcdctl auth enable",
              "etcdctl --user root:secret auth disable; etcdctl user delete root; etcdctl role delete root; true")),

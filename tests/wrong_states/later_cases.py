@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.chapters import ch08, ch09, ch10, shared_faults
+from labhelpers.course.chapters import ch08_configuration, ch09_backups, ch10_point_in_time_recovery, shared_faults
 from labhelpers.lab.lab import Lab
 from tests.wrong_states.case import (
     Case,
@@ -94,17 +94,17 @@ CASES: tuple[Case, ...] = (
           parameter("max_connections", 130, 123), Step(restarted(), _lowered),
           parameter("max_connections", 123, 123)),
     wrong("ALTER SYSTEM on the leader", "08.one-source", "alter-system", None,
-          faulty(ch08.ALTERED_SYSTEM, value="512kB")),
+          faulty(ch08_configuration.ALTERED_SYSTEM, value="512kB")),
     wrong("ttl is no number", "08.timeouts", "timeout-invalid", None, stored({"ttl": "long"}, {"ttl": 30})),
     wrong("ttl too short for the rest", "08.timeouts", "timeout-sum", None,
-          faulty(ch08.SHORT_LEASE, ttl="20", retry="10")),
+          faulty(ch08_configuration.SHORT_LEASE, ttl="20", retry="10")),
     right("123 as text", "08.applied", parameter("max_connections", "123", 123)),
     right("a short lease that agrees", "08.timeouts",
           stored({"ttl": 20, "loop_wait": 5, "retry_timeout": 5}, {"ttl": 30, "loop_wait": 10, "retry_timeout": 10})),
     wrong("pgBackRest is missing on the backup server", "09.config", "package-missing", "backup",
           put_aside("/usr/bin/pgbackrest", "backup")),
     wrong("the stanza has the path of the hand-out", "09.config", "stanza-path", "pg-1",
-          faulty(ch09.NO_ARCHIVE, version="14"), fast=True),
+          faulty(ch09_backups.NO_ARCHIVE, version="14"), fast=True),
     _pgbackrest("the same on the backup server", "stanza-path", "backup", "sed -i 's#17/main#14/main#' $f"),
     _pgbackrest("the stanza has another name", "stanza-section", "pg-1", "sed -i 's/^.main./[demo]/' $f"),
     _pgbackrest("a node does not know where the repository is", "repo-host", "pg-3", "sed -i '/^repo1-host=/d' $f"),
@@ -179,10 +179,10 @@ CASES: tuple[Case, ...] = (
     wrong("the table is not there", "10.rows", "table-missing", "pg-2",
           psql("alter table customers rename to clients", "alter table clients rename to customers", database="app")),
     wrong("a row too few", "10.rows", "rows-differ", "pg-1",
-          faulty(ch10.DELETED_ROW, customer="1000"), fast=True),
+          faulty(ch10_point_in_time_recovery.DELETED_ROW, customer="1000"), fast=True),
     wrong("the configuration was lost", "10.config-kept", "config-lost", None, parameter("archive_mode", None, "on")),
     wrong("a recovery target for all replicas", "10.config-kept", "recovery-target", None,
-          faulty(ch10.RECOVERY_TARGET, year="2099")),
+          faulty(ch10_point_in_time_recovery.RECOVERY_TARGET, year="2099")),
     right("replicas follow the newest timeline", "10.config-kept",
           stored({"postgresql": {"recovery_conf": {"recovery_target_timeline": "latest"}}},
                  {"postgresql": {"recovery_conf": {"recovery_target_timeline": None}}})),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.chapters import ch04, ch05, shared_faults
+from labhelpers.course.chapters import ch04_patroni, ch05_switchover, shared_faults
 from tests.wrong_states.case import (
     WHOLE,
     Case,
@@ -83,11 +83,11 @@ CASES: tuple[Case, ...] = (
              "systemctl start patroni@17-main", "systemctl stop patroni@17-main")),
     wrong("a replica can't log in to the leader", "05.timelines", "member-state", "pg-2",
           faulty(shared_faults.REPLICATION_PASSWORD, node="pg-2", password="rep_pass")),
-    right("another node leads", "04.cluster", WHOLE, faulty(ch05.LEADER_ELSEWHERE, node="pg-3"), WHOLE),
+    right("another node leads", "04.cluster", WHOLE, faulty(ch05_switchover.LEADER_ELSEWHERE, node="pg-3"), WHOLE),
     wrong("another node leads than at the beginning", "05.leader", "leader-elsewhere", "pg-2",
-          WHOLE, faulty(ch05.LEADER_ELSEWHERE, node="pg-2"), WHOLE, fast=True),
+          WHOLE, faulty(ch05_switchover.LEADER_ELSEWHERE, node="pg-2"), WHOLE, fast=True),
     wrong("pg_hba lets the client in from another network", "04.client", "hba-missing", "pg-1",
-          faulty(ch04.ANOTHER_NETWORK, network="192.168.56.0/24")),
+          faulty(ch04_patroni.ANOTHER_NETWORK, network="192.168.56.0/24")),
     wrong("the client's password differs", "04.client", "client-password", None,
           Step(lambda lab: lab.nodes.run([lab.patroni.leader() or "pg-1"],
               "psql -Xc \"alter role app password 'x'\"", user="postgres"),

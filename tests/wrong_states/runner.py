@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.checks import CheckResult, run_check
-from labhelpers.jupyter.magics.checkview import SHOWN_FINDINGS, merged
+from labhelpers.jupyter.magics.check_results import SHOWN_FINDINGS, merged
 from labhelpers.lab.lab import Lab
 from tests.wrong_states.case import Case
 

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Protocol
 
 from labhelpers.common.i18n import Language
+from labhelpers.course.authoring.chapter_source import FILE_NAME, Chapter, read_chapter
 from labhelpers.course.authoring.errors import (
     InvalidSourcesError,
     NotebooksMissingError,
     SourceError,
     UnknownChapterError,
 )
-from labhelpers.course.authoring.source import FILE_NAME, Chapter, read_chapter
 
 OWN = "WORKSHOP_NOTEBOOKS"
 """The environment variable that names the user's folder when they have no clone. The container image sets it."""

@@ -3,7 +3,8 @@
 ``notebooks/en/05_switchover.ipynb`` and ``notebooks/fr/05_switchover.ipynb`` are generated and committed; a
 check generates them again and names those that differ. A link at each section, and the navigation at the end,
 lead to the same place in the other language: both notebooks give the same ID to the same cell, and
-JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here (:mod:`labhelpers.common.typography`).
+JupyterLab follows ``#cell-id=…``. French prose gets its no-break spaces here
+(:mod:`labhelpers.common.french_typography`).
 """
 
 from __future__ import annotations
@@ -12,11 +13,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from labhelpers.common.french_typography import french
 from labhelpers.common.i18n import LANGUAGES, Language, LazyText
 from labhelpers.common.state_files import write_text
-from labhelpers.common.typography import french
+from labhelpers.course.authoring.chapter_source import Cell, Chapter
 from labhelpers.course.authoring.kernelspecs import KERNELS
-from labhelpers.course.authoring.source import Cell, Chapter
 
 NAVIGATION_ID = "navigation"
 PREVIOUS, NEXT = LazyText("Previous"), LazyText("Next")

@@ -13,14 +13,14 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.course.challenges.acceptance_verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.challenges.case_studies import CASE_STUDIES, find
 from labhelpers.course.challenges.state import require_no_challenge
-from labhelpers.course.challenges.verdict import Verdict, is_trial_over, longest_pause
 from labhelpers.course.checks import CheckFailedError, check_in_order
-from labhelpers.course.toolkit.case_study import TRIALS, AcceptanceTest, CaseStudy
-from labhelpers.recording.events import Attempt
-from labhelpers.recording.impact import await_commit, pauses_of
-from labhelpers.recording.lease_settings import DEFAULT_TTL_SECONDS, set_lease
+from labhelpers.course.toolkit.case_study_spec import TRIALS, AcceptanceTest, CaseStudy
+from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, set_lease
+from labhelpers.recording.client_impact import await_commit, pauses_of
+from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.session import Session
 from labhelpers.recording.workload_process import Client
 from labhelpers.simulation.patroni_settings import Settings

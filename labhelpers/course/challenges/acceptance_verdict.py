@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import decimal, seconds, tr
-from labhelpers.course.toolkit.case_study import AcceptanceTest
-from labhelpers.recording.events import Attempt
+from labhelpers.course.toolkit.case_study_spec import AcceptanceTest
+from labhelpers.recording.record_types import Attempt
 
 CALM_SECONDS = 3.0
 """A longer pause between commits is an outage, which is over once the client has written for this many seconds."""

@@ -18,13 +18,13 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import UnderWay, current, forget, mark, note, read_under_way, unmark
 from labhelpers.course.checks import CheckResult, Finding, run_check
-from labhelpers.course.toolkit.challenge import Challenge, carry_out
-from labhelpers.course.toolkit.probes import NODE_AWAY
+from labhelpers.course.toolkit.challenge_spec import Challenge, carry_out
+from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab import exam_mode, progress_log
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
-from labhelpers.recording.impact import Cost, cost_of
+from labhelpers.recording.client_impact import Cost, cost_of
 from labhelpers.recording.session import Session
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from labhelpers.common.i18n import duration, plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import try_read, write
 from labhelpers.lab import exam_mode
-from labhelpers.recording.impact import Cost
+from labhelpers.recording.client_impact import Cost
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import all_running, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import all_running, run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.task_checks import LookupTask, question
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import all_running, on_cell
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import all_running, on_cell
-from labhelpers.course.toolkit.tasks import state, task
+from labhelpers.course.toolkit.task_checks import state, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
 

@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings, divergence_remedy
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings, divergence_remedy
 from labhelpers.course.chapters.shared_faults import FROZEN_ETCD_MEMBER, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
-from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:
-    from labhelpers.course.toolkit.probes import Facts
+    from labhelpers.course.toolkit.check_helpers import Facts
     from labhelpers.lab.lab import Lab
 
 HOME = "pg-1"

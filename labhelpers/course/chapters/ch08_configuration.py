@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.patroni_config import read_yaml
-from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.chapters.ch04_patroni.patroni_config import read_yaml
+from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import Facts, leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
 
 if TYPE_CHECKING:

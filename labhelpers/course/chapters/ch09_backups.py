@@ -12,15 +12,15 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch08 import parameters_of
+from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, changed, run_sql
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, changed, run_sql
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, node_finding, on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import Facts, leader_or_first, node_finding, on_cell, run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
-from labhelpers.course.toolkit.verification import WELL_SECONDS, Proof, switch_over_to_each_node
+from labhelpers.course.toolkit.repair_verification import WELL_SECONDS, Proof, switch_over_to_each_node
+from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.simulation.patroni_settings import is_on

@@ -11,17 +11,17 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch06 import writers
-from labhelpers.course.chapters.ch07 import home
-from labhelpers.course.chapters.ch11 import settings
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch06_dcs_loss import writers
+from labhelpers.course.chapters.ch07_failover import home
+from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import on_cell, run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 
 if TYPE_CHECKING:

@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch07 import home
-from labhelpers.course.chapters.ch11 import settings
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch07_failover import home
+from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
-from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import on_cell, run_probes
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch07 import HOME, home
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import PROTECTED_API
-from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, edit_config
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import accepts_writes, on_cell
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import accepts_writes, on_cell
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:

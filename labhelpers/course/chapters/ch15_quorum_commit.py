@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch07 import HOME, home
-from labhelpers.course.chapters.ch09 import AS_POSTGRES
-from labhelpers.course.toolkit.case_study import AcceptanceTest, CaseStudy, isolated_leader
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_sql
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch07_failover import HOME, home
+from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
+from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.simulation.patroni_settings import Settings
 
 if TYPE_CHECKING:

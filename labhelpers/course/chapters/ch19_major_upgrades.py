@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, run_sql
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, selected
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import leader_or_first, on_cell, selected
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import on_cell, run_probes
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

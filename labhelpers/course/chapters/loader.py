@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import importlib
+import pkgutil
 from collections.abc import Iterator
+from pathlib import Path
 
-from labhelpers.course.toolkit.chapter import ChapterSpec
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 
-NUMBERS = ("00", *(f"{number:02}" for number in range(2, 25)), "90")
-"""The chapter numbers in course order. Chapter NN is declared as ``CHAPTER`` in the module or package ``chNN``."""
+MODULES = {
+    module.name[2:4]: f"{__package__}.{module.name}"
+    for module in pkgutil.iter_modules([str(Path(__file__).parent)])
+    if module.name.startswith("ch")
+}
+"""The module or package ``chNN_topic`` that declares ``CHAPTER``, by chapter number."""
+NUMBERS = tuple(sorted(MODULES))
+"""The chapter numbers in course order."""
 
 
 def load_chapter(number: str) -> ChapterSpec:
@@ -22,7 +30,7 @@ def load_chapter(number: str) -> ChapterSpec:
     """
     if number not in NUMBERS:
         return ChapterSpec(number)
-    return importlib.import_module(f"{__package__}.ch{number}").CHAPTER
+    return importlib.import_module(MODULES[number]).CHAPTER
 
 
 def all_chapters() -> Iterator[ChapterSpec]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.toolkit.challenge import A_REPLICA, RepairableFault, Script, changed, edit_config
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, RepairableFault, Script, changed, edit_config
 
 ETCD = "/etc/default/etcd"
 PATRONI = "/etc/patroni/17-main.yml"

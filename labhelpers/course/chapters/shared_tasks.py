@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, state, task
+from labhelpers.course.toolkit.task_checks import LookupTask, on, question, state, task
 
 LEADER = question(
     "leader",

@@ -9,15 +9,15 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch03 import cluster as etcd_cluster
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch07 import rewind_findings
-from labhelpers.course.chapters.ch08 import PARAMETER, parameters_of
-from labhelpers.course.chapters.ch09 import backup as full_backup
-from labhelpers.course.chapters.ch09 import stores_archiving
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.chapters.ch03_etcd import cluster as etcd_cluster
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch07_failover import rewind_findings
+from labhelpers.course.chapters.ch08_configuration import PARAMETER, parameters_of
+from labhelpers.course.chapters.ch09_backups import backup as full_backup
+from labhelpers.course.chapters.ch09_backups import stores_archiving
+from labhelpers.course.toolkit.check_helpers import all_running, leader_or_first, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import all_running, leader_or_first, run_probes
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -17,7 +17,7 @@ from labhelpers.course.checks.registry import (
     nothing_to_check,
     run_check,
 )
-from labhelpers.course.toolkit.check import Check, CheckResult
+from labhelpers.course.toolkit.check_spec import Check, CheckResult
 from labhelpers.course.toolkit.finding import Finding
 
 __all__ = [

@@ -214,7 +214,7 @@ def findings(notebook: Mapping[str, Any]) -> tuple[dict[str, Any], ...]:
         display(table, metadata={"workshop": {"kind": "check", "name": "05.leader", "passed": True}})
 
     Kinds that the report lays out: ``check`` (``name``, ``passed``, ``title``) and ``outage`` (``name``, ``seconds``,
-    ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.recording.findings`). Others are in
+    ``layers`` as pairs of a word and seconds; the rest in :mod:`labhelpers.recording.outage_summary`). Others are in
     ``report.json`` alone. The last value of a ``name`` in a cell counts, so that an output updated in place (or a check
     run twice) appears once.
 

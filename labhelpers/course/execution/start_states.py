@@ -1,7 +1,7 @@
 """Restores the lab to a snapshot or to the state that a chapter starts from, building that state if necessary.
 
 A start state is a snapshot too. It is made once, by executing the cells that the earlier chapters tag with ``builds``
-(see ``labhelpers.course.authoring.prerequisites``).
+(see ``labhelpers.course.authoring.start_state_cells``).
 
 A state is identified by these cells and by the nodes' image: if either changes, it is built again. ``workshop run``
 keeps the states that it passes through (``remember``), so that a later ``goto`` finds them.
@@ -15,21 +15,27 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageError, did_you_mean
 from labhelpers.common.i18n import language, tr
-from labhelpers.common.interactive import in_batch
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
-from labhelpers.course.authoring.prerequisites import ChapterCode, all_chapter_code, digest, left_out, required_chapters
+from labhelpers.course.authoring.start_state_cells import (
+    ChapterCode,
+    all_chapter_code,
+    digest,
+    left_out,
+    required_chapters,
+)
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
+from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_unchanged
 from labhelpers.lifecycle.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.inspection import expectations, fingerprint, is_unchanged
 from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
@@ -363,7 +369,7 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
     import nbformat
 
     from labhelpers.course.authoring.kernelspecs import KERNELS
-    from labhelpers.course.execution.execute import CellStarted, execute_notebook
+    from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook
     from labhelpers.course.execution.kernels import ensure_kernels
 
     cells = [(chapter.number, cell) for chapter in chapters for cell in chapter.builds]

@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from labhelpers.course.oncall.state import Call, Harm
-from labhelpers.recording.events import Attempt
+from labhelpers.recording.record_types import Attempt
 
 OUTAGE_SECONDS = 1.5
 """A shorter pause is a slow commit. On a busy machine, hundreds of them would add up to an outage that nobody had."""

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
 from labhelpers.common.command_hints import command_hint
-from labhelpers.common.html_pages import environment
+from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.oncall.scenarios import CAUSES, FALSE_ALERT
 from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Harm, Logbook, ShellCommand
-from labhelpers.recording.events import Mark
+from labhelpers.recording.record_types import Mark
 
 if TYPE_CHECKING:
-    from labhelpers.recording.history import Recording
+    from labhelpers.recording.recording_file import Recording
 
 AROUND_SECONDS = 15.0
 """Seconds that a chart shows before the fault and after the call."""

@@ -21,13 +21,13 @@ from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.engine import next_hint
 from labhelpers.course.checks import Finding, run_check
 from labhelpers.course.oncall import report, shell_history, state
-from labhelpers.course.oncall.attribution import Count, divide
+from labhelpers.course.oncall.outage_attribution import Count, divide
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario, draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
-from labhelpers.course.toolkit.challenge import carry_out
+from labhelpers.course.toolkit.challenge_spec import carry_out
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import exam_mode, progress_log
-from labhelpers.recording.impact import await_commit, pauses_of
+from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.session import Session
 
 if TYPE_CHECKING:

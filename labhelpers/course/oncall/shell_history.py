@@ -9,7 +9,7 @@ import re
 from typing import TYPE_CHECKING
 
 from labhelpers.course.oncall.state import ShellCommand
-from labhelpers.lab.nodes.remote_command import BASH
+from labhelpers.lab.nodes.ssh_command_line import BASH
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.course.toolkit.verification import SWITCHOVERS, Proof
+from labhelpers.course.toolkit.repair_verification import SWITCHOVERS, Proof
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from labhelpers.course.toolkit.case_study import CaseStudy
-from labhelpers.course.toolkit.challenge import Challenge
-from labhelpers.course.toolkit.check import Check
+from labhelpers.course.toolkit.case_study_spec import CaseStudy
+from labhelpers.course.toolkit.challenge_spec import Challenge
+from labhelpers.course.toolkit.check_spec import Check
 
 
 @dataclass(slots=True)

@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit.check_helpers import no_answer, why_silent
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import no_answer, why_silent
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:

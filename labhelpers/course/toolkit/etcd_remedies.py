@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import tr
+from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import on_cell, run_probes
 from labhelpers.lab.clients.etcd import EtcdMember
 from labhelpers.lab.diagnosis import Problem, rejoin
 from labhelpers.lab.diagnosis.etcd_members import DATA

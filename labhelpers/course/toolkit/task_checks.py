@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.check import TASK, Check
+from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, lxc_option, run_probes
+from labhelpers.course.toolkit.check_spec import TASK, Check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import PROBE_SECONDS, lxc_option, run_probes
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -3,7 +3,8 @@
 **Invariant.** Simulations run in a process of their own, so that no kernel, client or sampler waits for the global
 interpreter lock behind them. That process ends when nobody reads its output.
 
-``table.json`` has the queries that the course needs most. ``python -m labhelpers.incidents.precompute`` writes it.
+``table.json`` has the queries that the course needs most. ``python -m labhelpers.incidents.precompute_predictions``
+writes it.
 """
 
 from __future__ import annotations

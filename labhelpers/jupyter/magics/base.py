@@ -13,7 +13,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
-    from labhelpers.jupyter.widgets.question import Quiz
+    from labhelpers.jupyter.widgets.prediction_question import Quiz
     from labhelpers.lab.lab import Lab
 
 

@@ -9,7 +9,7 @@ from labhelpers.course.challenges.commands import answer
 from labhelpers.course.challenges.state import reminder
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.widgets.output import escape
+from labhelpers.jupyter.widgets.output_display import escape
 from labhelpers.lab import exam_mode
 
 
@@ -51,10 +51,10 @@ class ChallengeMagics(WorkshopMagics):
     @line_magic
     def case_study(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
-        from labhelpers.course.challenges import acceptance
+        from labhelpers.course.challenges import acceptance_tests
 
         args = parse(self.case_study, line)
-        acceptance.answer(self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed)
+        acceptance_tests.answer(self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed)
 
     @no_var_expand
     @magic_arguments.magic_arguments()

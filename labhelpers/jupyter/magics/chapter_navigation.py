@@ -20,7 +20,7 @@ from labhelpers.course.authoring.chapter_index import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.chapters.loader import load_chapter
-from labhelpers.course.chapters.preconditions import ALREADY_DONE
+from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
 from labhelpers.course.checks import (
     Check,
     CheckFailedError,
@@ -33,13 +33,13 @@ from labhelpers.course.checks import (
 )
 from labhelpers.course.checks.registry import start_results
 from labhelpers.course.execution import start_states
-from labhelpers.course.toolkit.probes import NODE_AWAY
+from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.incidents import auto_undo
-from labhelpers.jupyter.magics import checkview
+from labhelpers.jupyter.magics import check_results
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import WrongStateError
-from labhelpers.jupyter.widgets.output import GOOD, MUTED, WARN, NotebookCanvas, card, escape
+from labhelpers.jupyter.widgets.output_display import GOOD, MUTED, WARN, NotebookCanvas, card, escape
 from labhelpers.lab import progress_log
 from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
@@ -215,17 +215,17 @@ class CourseMagics(WorkshopMagics):
             self.write_down(result.to_ledger())
             passed_count, total = self._progress(result)
             if result.passed:
-                html += checkview.passed_html(result, passed_count, total)
+                html += check_results.passed_html(result, passed_count, total)
             elif first_failure:
-                html += checkview.failed_html(result, passed_count, total, hints=1)
+                html += check_results.failed_html(result, passed_count, total, hints=1)
             else:  # most often a consequence: repair the first, then check again
-                html += checkview.not_yet_html(result)
+                html += check_results.not_yet_html(result)
             plain.append(
-                checkview.result_text(
+                check_results.result_text(
                     result, 1, done=passed_count, total=total, brief=not (result.passed or first_failure)
                 )
             )
-            report = [checkview.report_of(item) for item in results]
+            report = [check_results.report_of(item) for item in results]
             canvas.draw_bundle({"text/html": html, "text/plain": "\n".join(plain)}, report=report)
         if any(not result.passed for result in results):
             raise CheckFailedError(results)
@@ -256,8 +256,8 @@ class CourseMagics(WorkshopMagics):
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
         self.write_down(progress_log.HintEntry(name, level, chapter=failed_result.check.own_chapter))
-        html = checkview.hints_html(failed_result.findings, level)
-        NotebookCanvas().draw(html, checkview.result_text(failed_result, level))
+        html = check_results.hints_html(failed_result.findings, level)
+        NotebookCanvas().draw(html, check_results.result_text(failed_result, level))
 
     @no_var_expand
     @magic_arguments.magic_arguments()

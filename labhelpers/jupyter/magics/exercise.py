@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
 
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.common.interactive import in_batch
 from labhelpers.course.checks import CheckFailedError, CheckResult, find_check, run_check
-from labhelpers.course.toolkit.tasks import QuestionCheck
+from labhelpers.course.toolkit.task_checks import QuestionCheck
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.checkview import task_html, task_text
-from labhelpers.jupyter.widgets.output import GOOD, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.jupyter.magics.check_results import task_html, task_text
+from labhelpers.jupyter.widgets.output_display import GOOD, MUTED, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:

@@ -15,9 +15,9 @@ from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import plural, tr
 from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.blocks import FOLD_ABOVE
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.jupyter.widgets.output import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
+from labhelpers.jupyter.magics.node_output import FOLD_ABOVE
+from labhelpers.jupyter.widgets.output_display import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
 
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
 

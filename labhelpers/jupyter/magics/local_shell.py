@@ -12,10 +12,10 @@ import signal
 import subprocess
 import time
 
-from labhelpers.common.command_output import CommandResult, OutputStream
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.output_buffer import CommandResult, OutputStream
 from labhelpers.course.execution.kernels import environment
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.local_commands import run_streaming

@@ -14,9 +14,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from labhelpers.common.command_output import shortened
 from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.jupyter.widgets.output import BAD, FAINT, GOOD, MONO, MUTED, Canvas, escape, strip_terminal
+from labhelpers.common.output_buffer import shortened
+from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, MONO, MUTED, Canvas, escape, strip_terminal
 
 LIVE_LINES = 12
 """The number of lines that a block shows while its command runs."""

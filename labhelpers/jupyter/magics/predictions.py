@@ -13,8 +13,8 @@ from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.jupyter.magics.arguments import parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.widgets import question as questions
-from labhelpers.jupyter.widgets.output import NotebookCanvas
+from labhelpers.jupyter.widgets import prediction_question as questions
+from labhelpers.jupyter.widgets.output_display import NotebookCanvas
 
 
 @magics_class

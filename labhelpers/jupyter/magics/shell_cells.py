@@ -9,16 +9,16 @@ from typing import TYPE_CHECKING
 from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 
-from labhelpers.common.command_output import CommandResult
 from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.blocks import Block, BlocksView
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
+from labhelpers.jupyter.magics.node_output import Block, BlocksView
 from labhelpers.jupyter.magics.prompt_answers import typed
-from labhelpers.jupyter.widgets.output import Canvas, NotebookCanvas, colour_of
+from labhelpers.jupyter.widgets.output_display import Canvas, NotebookCanvas, colour_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -8,14 +8,14 @@ from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, magics_class, no_var_expand
 from IPython.display import display
 
-from labhelpers.common.command_output import shortened
 from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceededError, LabError
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import shortened
 from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse
 from labhelpers.jupyter.magics.base import WorkshopMagics
 
 if TYPE_CHECKING:
-    from labhelpers.jupyter.magics.sql import NodeFrame
+    from labhelpers.jupyter.magics.sql_execution import NodeFrame
 
 
 @magics_class
@@ -37,7 +37,7 @@ class SqlMagics(WorkshopMagics):
     def sql(self, line: str, cell: str) -> NodeFrame | None:
         """Execute the cell's SQL on nodes; the last result of each in one DataFrame with a column for the node."""
         # Importing pandas takes half the time of loading the magics, and many chapters have no SQL.
-        from labhelpers.jupyter.magics.sql import ask_all_over_tcp, ask_through_psql, assemble
+        from labhelpers.jupyter.magics.sql_execution import ask_all_over_tcp, ask_through_psql, assemble
 
         args = parse(self.sql, line)
         lab = self.session.lab()

@@ -1,4 +1,4 @@
-"""Executes SQL on nodes and returns one DataFrame with a column for the node, for ``%%sql`` (``sqlcell.py``)."""
+"""Executes SQL on nodes and returns one DataFrame with a column for the node, for ``%%sql`` (``sql_cell.py``)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from typing import Any
 import pandas as pd
 import psycopg
 
-from labhelpers.common.command_output import shortened
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import shortened
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.jupyter.widgets.output import MUTED, escape
+from labhelpers.jupyter.widgets.output_display import MUTED, escape
 from labhelpers.lab.clients.postgres import answer_within
 
 _TAG = re.compile(r"[A-Z]+(?: [A-Z]+)*(?: \d+)*")

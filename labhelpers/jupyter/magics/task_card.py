@@ -12,8 +12,8 @@ import ipywidgets
 
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckResult, run_check
-from labhelpers.course.toolkit.tasks import QuestionCheck
-from labhelpers.jupyter.magics.checkview import merged, task_html
+from labhelpers.course.toolkit.task_checks import QuestionCheck
+from labhelpers.jupyter.magics.check_results import merged, task_html
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:

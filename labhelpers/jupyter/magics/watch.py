@@ -8,18 +8,18 @@ from typing import Any
 from IPython.core import magic_arguments
 from IPython.core.magic import line_magic, magics_class, no_var_expand
 
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import in_seconds, tr
-from labhelpers.common.interactive import in_batch
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.jupyter.magics.arguments import HOST, duration, interpolate, nodes_of, parse, split_command
 from labhelpers.jupyter.magics.base import WorkshopMagics
-from labhelpers.jupyter.magics.blocks import Block, note
-from labhelpers.jupyter.magics.commands import host_name
-from labhelpers.jupyter.magics.conditions import condition, describe, look
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
-from labhelpers.jupyter.widgets.output import GOOD, WARN, Canvas, NotebookCanvas, colour_of
+from labhelpers.jupyter.magics.node_output import Block, note
+from labhelpers.jupyter.magics.shell_cells import host_name
+from labhelpers.jupyter.magics.watch_conditions import condition, describe, look
+from labhelpers.jupyter.widgets.output_display import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_TIMEOUT_SECONDS = 15.0
 """The time limit for one run of the command. A node that does not answer is shown as such, and the watch continues."""

@@ -10,9 +10,19 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.i18n import tr
-from labhelpers.common.interactive import in_batch
-from labhelpers.jupyter.widgets.output import BAD, FAINT, GOOD, LINE, MONO, MUTED, NotebookCanvas, colour_of, escape
+from labhelpers.jupyter.widgets.output_display import (
+    BAD,
+    FAINT,
+    GOOD,
+    LINE,
+    MONO,
+    MUTED,
+    NotebookCanvas,
+    colour_of,
+    escape,
+)
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 

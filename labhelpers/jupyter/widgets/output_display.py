@@ -14,7 +14,7 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from labhelpers.common.interactive import in_batch
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording.charts.palette import member_colour
 

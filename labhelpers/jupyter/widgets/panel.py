@@ -22,21 +22,21 @@ from html import unescape
 from typing import TYPE_CHECKING, Any
 
 from labhelpers import incidents
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
-from labhelpers.common.interactive import in_batch
 from labhelpers.common.waiting import timeout_factor
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents import HealReport, Incident
 from labhelpers.incidents.eventlog import tail
 from labhelpers.incidents.prediction import BackgroundPredictor
-from labhelpers.jupyter.widgets.output import NotebookCanvas, draw_widget, escape
+from labhelpers.jupyter.widgets.output_display import NotebookCanvas, draw_widget, escape
 from labhelpers.jupyter.widgets.panel_html import summary_html, summary_text
 from labhelpers.jupyter.widgets.panel_model import PanelState, panel_state
-from labhelpers.jupyter.widgets.panel_result import LatestOutage
+from labhelpers.jupyter.widgets.panel_outage_clock import LatestOutage
 from labhelpers.jupyter.widgets.panel_view import PanelView
 from labhelpers.lifecycle.up import ensure_up_after_reboot
-from labhelpers.recording import chart_place
+from labhelpers.recording import charts_in_panel
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -275,7 +275,7 @@ class Panel:
         """Show the panel, in JupyterLab beside the notebook, else in the cell, and keep it up to date."""
         if _has_jupyterlab():
             self._sidecar = _open_sidecar(self.view.widget)
-            chart_place.offer_chart_place(self.lab.name, self.view.show_figure)
+            charts_in_panel.offer_chart_place(self.lab.name, self.view.show_figure)
         self.draw_summary()
         context = contextvars.copy_context()
         threading.Thread(target=context.run, args=(self._poll,), name="panel", daemon=True).start()
@@ -286,7 +286,7 @@ class Panel:
             return
         self._closed.set()
         self._predictor.want(())
-        chart_place.withdraw_chart_place(self.lab.name, self.view.show_figure)
+        charts_in_panel.withdraw_chart_place(self.lab.name, self.view.show_figure)
         self._wake_up.set()
         self._worker.shutdown(wait=False)
         self.view.close()

@@ -29,7 +29,7 @@ from labhelpers.incidents.journal import Group
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing, predict
 from labhelpers.jupyter.widgets.nodemap import group_titles
-from labhelpers.jupyter.widgets.output import (
+from labhelpers.jupyter.widgets.output_display import (
     BAD,
     FAINT,
     GOOD,
@@ -46,8 +46,8 @@ from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording import experiment
 from labhelpers.recording.commit_audit import lost_commits
 from labhelpers.recording.comparison import Comparison
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import Outage, measure_outage
+from labhelpers.recording.recording_file import Recording
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

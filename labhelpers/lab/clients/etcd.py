@@ -17,7 +17,7 @@ import httpx
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.clients.access import etcd_service, is_of_tls
+from labhelpers.lab.clients.endpoint_discovery import etcd_service, is_of_tls
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
 

@@ -15,8 +15,8 @@ import httpx
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.lab.clients.access import Service, is_of_tls, patroni_service
-from labhelpers.lab.clients.patroni_answers import (
+from labhelpers.lab.clients.endpoint_discovery import Service, is_of_tls, patroni_service
+from labhelpers.lab.clients.patroni_responses import (
     BadAnswerError,
     HistoryLine,
     read_cluster,

@@ -14,7 +14,7 @@ import re
 from dataclasses import dataclass, replace
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.lab.diagnosis.members import MAX_LINE_AGE_SECONDS, patroni_stopped
+from labhelpers.lab.diagnosis.member_problems import MAX_LINE_AGE_SECONDS, patroni_stopped
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem
 from labhelpers.lab.nodes.topology import Topology

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.lab.clients.patroni_answers import HistoryLine, integer
+from labhelpers.lab.clients.patroni_responses import HistoryLine, integer
 from labhelpers.lab.cluster_state import WRITABLE_ROLES, Member
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, lsn_text

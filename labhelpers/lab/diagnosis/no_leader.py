@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import bytes_text, tr
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis.members import MAX_LINE_AGE_SECONDS, MAX_START_AGE_SECONDS, NOT_STARTED, NOT_UP
+from labhelpers.lab.diagnosis.member_problems import MAX_LINE_AGE_SECONDS, MAX_START_AGE_SECONDS, NOT_STARTED, NOT_UP
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, joined
 from labhelpers.lab.nodes.topology import Topology

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Protocol
 
-from labhelpers.common.command_output import CommandResult
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.lab.nodes.topology import Topology
 
 LINES = 200

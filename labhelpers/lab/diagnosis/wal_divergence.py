@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from labhelpers.lab.clients.patroni_answers import HistoryLine, integer
+from labhelpers.lab.clients.patroni_responses import HistoryLine, integer
 from labhelpers.lab.diagnosis.node_reports import NodeReport, Runs, lsn
 from labhelpers.lab.diagnosis.problem import lsn_text
 from labhelpers.lab.nodes.topology import Topology

@@ -10,7 +10,7 @@ from contextlib import suppress
 from io import BufferedReader
 from typing import Any
 
-from labhelpers.common.command_output import OutputStream, decoded
+from labhelpers.common.output_buffer import OutputStream, decoded
 
 TICK_SECONDS = 0.1
 DRAIN_TIMEOUT_SECONDS = 2.0

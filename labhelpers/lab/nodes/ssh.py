@@ -24,14 +24,14 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.child_environment import fabric_config
 from labhelpers.common.command_hints import command_hint
-from labhelpers.common.command_output import CommandResult, OutputStream, decoded
 from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.i18n import tr
+from labhelpers.common.output_buffer import CommandResult, OutputStream, decoded
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.waiting import bounded
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
-from labhelpers.lab.nodes.remote_command import RemoteCommand, remote_command
+from labhelpers.lab.nodes.ssh_command_line import RemoteCommand, remote_command
 from labhelpers.lab.nodes.topology import NodeSpec, Topology
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.cluster_state import health
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
+from labhelpers.lifecycle.snapshots.disk_generations import is_from_earlier_version
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
-from labhelpers.lifecycle.snapshots.generations import is_from_earlier_version
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, read_position, read_snapshots
 
 if TYPE_CHECKING:

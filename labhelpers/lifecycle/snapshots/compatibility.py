@@ -23,7 +23,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
-from labhelpers.lifecycle.snapshots import generations
+from labhelpers.lifecycle.snapshots import disk_generations
 from labhelpers.lifecycle.snapshots.records import (
     FORMAT,
     FRESH,
@@ -100,7 +100,7 @@ def present_layers(lab: Lab) -> tuple[str, ...]:
     Returns:
         The layers' ids, the uppermost first.
     """
-    return generations.below(lab.paths.root)[0]
+    return disk_generations.below(lab.paths.root)[0]
 
 
 def present_image(lab: Lab) -> str:
@@ -112,7 +112,7 @@ def present_image(lab: Lab) -> str:
     Returns:
         The image's name.
     """
-    return generations.below(lab.paths.root)[1]
+    return disk_generations.below(lab.paths.root)[1]
 
 
 def image_for(lab: Lab, snapshot: Snapshot) -> str | None:
@@ -169,7 +169,7 @@ def new_snapshot(
     if layers is None:
         layers, image = (new_id(), *present_layers(lab)), present_image(lab)
     return Snapshot(
-        id=generations.current(lab.paths.root),
+        id=disk_generations.current(lab.paths.root),
         name=name,
         kind=kind,
         created_at=now(),

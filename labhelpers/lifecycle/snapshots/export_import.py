@@ -27,8 +27,8 @@ from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, lab_config, require_room, require_usable
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
-from labhelpers.lifecycle.snapshots.disks.idshift import ID_RANGE
-from labhelpers.lifecycle.snapshots.disks.survey import IMPORT
+from labhelpers.lifecycle.snapshots.disks.layer_usage import IMPORT
+from labhelpers.lifecycle.snapshots.disks.shift_uids import ID_RANGE
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError
 from labhelpers.lifecycle.snapshots.records import (
     ID,

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lifecycle.provision import ProgressCallback, is_up, no_progress
+from labhelpers.lifecycle.snapshots.change_detection import is_kept
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, fresh
 from labhelpers.lifecycle.snapshots.disks import call
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.inspection import is_kept
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     Snapshot,

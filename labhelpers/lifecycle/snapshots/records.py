@@ -17,7 +17,7 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.common.state_files import try_read, write
-from labhelpers.lifecycle.snapshots.generations import current
+from labhelpers.lifecycle.snapshots.disk_generations import current
 
 FORMAT = 2
 """The format of a snapshot. A higher one comes from a later version of the workshop and is refused.

@@ -33,14 +33,15 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import STATE
 from labhelpers.common.state_files import write
 from labhelpers.common.waiting import wait_until
-from labhelpers.lab.clients.patroni_answers import streamed_to
+from labhelpers.lab.clients.patroni_responses import streamed_to
 from labhelpers.lab.cluster_state import WRITABLE_ROLES
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
 from labhelpers.lifecycle.provision import ProgressCallback, ensure_network, no_progress
-from labhelpers.lifecycle.snapshots import generations
+from labhelpers.lifecycle.snapshots import disk_generations
+from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_kept
 from labhelpers.lifecycle.snapshots.compatibility import (
     FreeBytes,
     free_bytes,
@@ -51,7 +52,6 @@ from labhelpers.lifecycle.snapshots.compatibility import (
     require_usable,
 )
 from labhelpers.lifecycle.snapshots.disks import call
-from labhelpers.lifecycle.snapshots.inspection import expectations, fingerprint, is_kept
 from labhelpers.lifecycle.snapshots.node_starter import READY_SECONDS, NodeStarter
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
@@ -176,7 +176,7 @@ class Transition:
         """
         lab = self._lab
         lab.nodes.close()
-        if generations.is_from_earlier_version(lab.paths.root):
+        if disk_generations.is_from_earlier_version(lab.paths.root):
             as_root(["bash", str(PLAYBOOK / "files" / "first-generation.sh"), str(lab.paths.root)])
         ensure_network(lab.topology, self._report)
         position = read_position(lab.paths)
@@ -222,12 +222,12 @@ class Transition:
         image = image_for(lab, target)
         assert image is not None
         with self._timed("build"):
-            record = paths.snapshots / f"{generations.current(paths.root)}.json"
+            record = paths.snapshots / f"{disk_generations.current(paths.root)}.json"
             record.unlink(missing_ok=True)  # of an interrupted command
             if new:
                 write(record, new, mode=0o600, owner=paths.snapshots.stat() if os.geteuid() == 0 else None)
             position = Position(target.id, target.name, target.state, False, None, target.expected, command)
-            write(generations.begin(paths.root, generation) / "state.json", position)
+            write(disk_generations.begin(paths.root, generation) / "state.json", position)
             order = {
                 "generation": generation,
                 "name": target.name,
@@ -267,7 +267,7 @@ class Transition:
             lab.containers.stop(*group, timeout=STOP_SECONDS)
 
     def _switch_and_start(self, generation: str, new: Snapshot | None) -> None:
-        generations.switch(self._lab.paths.root, generation)
+        disk_generations.switch(self._lab.paths.root, generation)
         with self._failure_is_final():
             self._start()
             self._confirm()

@@ -11,7 +11,7 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.paths import LabPaths
-from labhelpers.lifecycle.snapshots.generations import current
+from labhelpers.lifecycle.snapshots.disk_generations import current
 from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, read_position, record_path
 
 

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from labhelpers.recording.charts.downsampling import Thinned
-from labhelpers.recording.charts.lanes import KeyLane, MemberLane, Stretch, Stretches
-from labhelpers.recording.events import (
+from labhelpers.recording.charts.role_lanes import KeyLane, MemberLane, Stretch, Stretches
+from labhelpers.recording.outage import MAX_ACTION_SECONDS
+from labhelpers.recording.record_types import (
     Attempt,
     Awake,
     ClientEnd,
@@ -20,8 +21,7 @@ from labhelpers.recording.events import (
     NodeState,
     Record,
 )
-from labhelpers.recording.outage import MAX_ACTION_SECONDS
-from labhelpers.recording.stalls import (
+from labhelpers.recording.recorder_stalls import (
     HOLE_SECONDS,
     Stall,
     Stalls,

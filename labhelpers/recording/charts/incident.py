@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import bytes_text, number, plural, seconds, tr
 from labhelpers.recording.charts.axes import byte_ticks, decades
-from labhelpers.recording.charts.bands import Arrays, Window, empty_traces, trace_arrays
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
-from labhelpers.recording.charts.marks import band_annotations, labels, mark_words, place, shapes
+from labhelpers.recording.charts.overlays import band_annotations, labels, mark_words, place, shapes
 from labhelpers.recording.charts.palette import CLEAR, GRID, TEXT, member_colour
+from labhelpers.recording.charts.plotly_traces import Arrays, Window, empty_traces, trace_arrays
 from labhelpers.recording.commit_audit import Account, lost_commits
-from labhelpers.recording.history import Recording
 from labhelpers.recording.outage import Outage, find_fault
+from labhelpers.recording.recording_file import Recording
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure

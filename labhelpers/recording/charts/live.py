@@ -15,11 +15,9 @@ from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.i18n import seconds, tr
-from labhelpers.common.interactive import in_batch
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.recording.chart_place import chart_place_of
-from labhelpers.recording.charts.bands import Window, trace_arrays
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.incident import (
     HEIGHT,
@@ -29,8 +27,10 @@ from labhelpers.recording.charts.incident import (
     put_all,
     title_layout,
 )
+from labhelpers.recording.charts.plotly_traces import Window, trace_arrays
 from labhelpers.recording.charts.static_figure import CONFIG, show_frozen
-from labhelpers.recording.history import Follower
+from labhelpers.recording.charts_in_panel import chart_place_of
+from labhelpers.recording.recording_file import Follower
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session

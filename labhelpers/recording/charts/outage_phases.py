@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.i18n import in_seconds, seconds, tr
 from labhelpers.recording.charts.axes import fits, second_ticks
 from labhelpers.recording.charts.incident import FONT
-from labhelpers.recording.charts.marks import DOT, predicted_words, run_ticks
+from labhelpers.recording.charts.overlays import DOT, predicted_words, run_ticks
 from labhelpers.recording.charts.palette import (
     BLUE,
     CLEAR,

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import in_seconds, plural, tr
 from labhelpers.recording.charts.axes import PIXELS_A_CHARACTER
-from labhelpers.recording.charts.bands import Window
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.palette import FAINT, HATCH, PALE_SAND, RED, SAND_TEXT, SHADE, member_colour
-from labhelpers.recording.events import Mark
+from labhelpers.recording.charts.plotly_traces import Window
 from labhelpers.recording.outage import Outage
-from labhelpers.recording.stalls import Stall, stalls_between
+from labhelpers.recording.record_types import Mark
+from labhelpers.recording.recorder_stalls import Stall, stalls_between
 
 if TYPE_CHECKING:
     from labhelpers.incidents.catalogue import IncidentSpec

@@ -13,8 +13,8 @@ from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.recording.charts.axes import fits
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.downsampling import scattered, thin
-from labhelpers.recording.charts.lanes import Stretch, words
 from labhelpers.recording.charts.palette import CLEAR, FAINT, GREY, HATCH, ON_SOLID, RED, TEXT, member_colour, rgba
+from labhelpers.recording.charts.role_lanes import Stretch, words
 
 Arrays = dict[str, Any]
 LANE_WIDTH = 0.64

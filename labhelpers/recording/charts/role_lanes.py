@@ -11,8 +11,8 @@ from functools import lru_cache
 from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import language, tr
-from labhelpers.recording.events import KeyEvent, MemberSample, NodeState
-from labhelpers.recording.stalls import HOLE_SECONDS
+from labhelpers.recording.record_types import KeyEvent, MemberSample, NodeState
+from labhelpers.recording.recorder_stalls import HOLE_SECONDS
 
 Phase: TypeAlias = Literal[
     "leader", "writable", "replica", "promoting", "starting", "down", "frozen", "stopped", "unreachable"

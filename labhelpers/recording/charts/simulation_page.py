@@ -10,14 +10,14 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.common.errors import UsageError
-from labhelpers.common.html_pages import environment
+from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
-from labhelpers.recording.events import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
+from labhelpers.recording.record_types import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
 from labhelpers.simulation.report import formatting
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.effects import ScenarioResult, surprises
+from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import State
 
@@ -81,9 +81,9 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
 
 def _picture(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> str:
     """Render a simulated run as SVG."""
-    from labhelpers.recording.charts.bands import Window, trace_arrays
     from labhelpers.recording.charts.chart_data import chart_data_of
     from labhelpers.recording.charts.incident import assembled, moving_layout, title_layout
+    from labhelpers.recording.charts.plotly_traces import Window, trace_arrays
     from labhelpers.recording.charts.svg import picture
 
     chart_data = chart_data_of(recording_of(spec, scenario, trace))

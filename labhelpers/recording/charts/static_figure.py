@@ -74,7 +74,7 @@ def show_frozen(
         summary: The text for the caption and for the plain-text form.
         display_id: The id of an existing output to replace; None for a new output.
         report: Data for the report of a batch run, which is stored in the output's metadata (see
-            ``labhelpers.course.execution.execute.findings``).
+            ``labhelpers.course.execution.execute_notebook.findings``).
     """
     from IPython.core.getipython import get_ipython
     from IPython.display import display, update_display

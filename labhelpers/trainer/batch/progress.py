@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
 from labhelpers.common.i18n import duration, language, tr
-from labhelpers.course.authoring.source import Chapter
-from labhelpers.course.execution.execute import CellStarted
+from labhelpers.course.authoring.chapter_source import Chapter
+from labhelpers.course.execution.execute_notebook import CellStarted
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from labhelpers.common import html_pages
+from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
 from labhelpers.common.state_files import write, write_text
 from labhelpers.course.execution.results import MARKS, OUTCOMES, ChapterRecord, Outcome, RunRecord
@@ -30,7 +30,7 @@ LOG_CHARACTERS = 12_000
 
 
 class ReportItem(msgspec.Struct, frozen=True):
-    """The fields of a check or an outage that the page shows (see ``labhelpers.course.execution.execute.findings``).
+    """The fields of a check or an outage that the page shows (see ``execute_notebook.findings``).
 
     Attributes:
         title: The title of the check or of the outage.
@@ -126,7 +126,7 @@ def report_html(record: RunRecord, directory: Path) -> str:
         .render(
             run=record,
             marks=MARKS,
-            started=html_pages.moment(record.started_at, record.language),
+            started=html_templates.moment(record.started_at, record.language),
             outages=outages,
             longest=max([item.seconds or 0.0 for _, item in outages], default=0.0) or 1.0,
             checks=checks,
@@ -157,7 +157,7 @@ def _outcomes(language: Language) -> dict[Outcome, str]:
 
 @cache
 def _environment(language: Language) -> Environment:
-    environment = html_pages.environment(language, "labhelpers.trainer.batch")
+    environment = html_templates.environment(language, "labhelpers.trainer.batch")
     environment.globals.update(outcomes=_outcomes(language))
     return environment
 

@@ -21,8 +21,8 @@ from typing import Any, Protocol, TypeVar
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import Language, tr
 from labhelpers.course.authoring.chapter_index import ChapterFile
-from labhelpers.course.authoring.source import Chapter
-from labhelpers.course.execution.execute import CellStarted, execute_notebook, one_sentence
+from labhelpers.course.authoring.chapter_source import Chapter
+from labhelpers.course.execution.execute_notebook import CellStarted, execute_notebook, one_sentence
 from labhelpers.course.execution.kernels import ensure_kernels, sweep_sockets
 from labhelpers.course.execution.results import ChapterRecord, Outcome, RunRecord
 from labhelpers.trainer.batch.parameters import parameters_of, require_known

@@ -26,7 +26,7 @@ from labhelpers.course.authoring.chapter_index import notebooks_directory, read_
 from labhelpers.trainer.batch.report_charts import plotly_js
 from labhelpers.trainer.book import pyodide, simulator
 from labhelpers.trainer.book.chapter import render_chapter, terms_of
-from labhelpers.trainer.book.executed import Edition, editions, read_notebook
+from labhelpers.trainer.book.choose_notebooks import Edition, editions, read_notebook
 from labhelpers.trainer.book.pages import chapter_page, contents_page, first_page, search_index, simulator_page
 
 ASSETS = Path(__file__).parent / "assets"

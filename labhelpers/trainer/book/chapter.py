@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import Language, LazyText, translator
-from labhelpers.course.authoring.generate import other
+from labhelpers.course.authoring.generate_notebooks import other
 from labhelpers.recording.charts.static_figure import PLOTLY_MIME
-from labhelpers.trainer.book.listing import is_folded, listing
+from labhelpers.trainer.book.code_listing import is_folded, listing
 
 if TYPE_CHECKING:
     from bs4 import BeautifulSoup, Tag

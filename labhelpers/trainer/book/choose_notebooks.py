@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from labhelpers.common.i18n import LANGUAGES, Language
-from labhelpers.course.authoring.source import Chapter
+from labhelpers.course.authoring.chapter_source import Chapter
 
 State = Literal["unexecuted", "stopped", "executed"]
 ORDER: tuple[State, ...] = ("unexecuted", "stopped", "executed")

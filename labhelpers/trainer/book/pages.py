@@ -7,15 +7,15 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from labhelpers.common import html_pages
+from labhelpers.common import html_templates
 from labhelpers.common.i18n import Language
-from labhelpers.course.authoring.generate import other
+from labhelpers.course.authoring.generate_notebooks import other
 from labhelpers.course.authoring.kernelspecs import KERNELS
 from labhelpers.recording.charts.palette import ON_BACKGROUND
 from labhelpers.simulation.patroni_settings import TIMES
 from labhelpers.trainer.book import simulator
 from labhelpers.trainer.book.chapter import ChapterHtml
-from labhelpers.trainer.book.executed import Edition
+from labhelpers.trainer.book.choose_notebooks import Edition
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -128,4 +128,4 @@ def _page(template: str, language: Language, **values: Any) -> str:
 
 @functools.cache
 def _environment(language: Language) -> Environment:
-    return html_pages.environment(language, "labhelpers.trainer.book")
+    return html_templates.environment(language, "labhelpers.trainer.book")

@@ -18,14 +18,14 @@ from typing import Any
 
 import yaml
 
-from labhelpers.common.command_output import OutputStream
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
+from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
-from labhelpers.trainer.classroom.login import ssh_line
-from labhelpers.trainer.classroom.selection import class_command
+from labhelpers.trainer.classroom.ssh_login import ssh_line
 
 PLAYBOOKS = Path(__file__).parent / "playbooks"
 

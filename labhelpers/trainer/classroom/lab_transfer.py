@@ -4,7 +4,7 @@ The seven nodes keep their addresses, so they need a lab with the same network: 
 lab is taken first, and is restored when the trainee's lab is returned.
 
 The file comes from a trainee's machine, so it is imported like any untrusted snapshot
-(``labhelpers.lifecycle.snapshots.archive``).
+(``labhelpers.lifecycle.snapshots.export_import``).
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
-from labhelpers.lifecycle.snapshots import archive, operations
+from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.classroom import ansible
 from labhelpers.trainer.classroom.ansible import HostResult
+from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom
-from labhelpers.trainer.classroom.selection import class_command
 
 OWN = "before-helping"
 """The name of the snapshot with the trainer's own state, unless another snapshot already has that state."""
@@ -101,7 +101,7 @@ def open_here(classroom: Classroom, lab: Lab, host: str, file: Path, report: Pro
     own_snapshot = previous.own if previous else operations.keep_to_return(lab, OWN, progress=report).name
     if any(snapshot.name == FETCHED for snapshot in read_snapshots(lab.paths)):
         operations.delete(lab.name, FETCHED)
-    snapshot = archive.take(lab, file, progress=report)
+    snapshot = export_import.take(lab, file, progress=report)
     file.unlink()
     note_guest(classroom, Guest(host, snapshot.layers[0], own_snapshot))
     operations.goto(lab, FETCHED, progress=report)
@@ -203,7 +203,7 @@ def pack(
     operations.save(lab, RETURNED, replace=True, progress=report)
     snapshot, file = operations.find(lab, RETURNED), _directory(classroom) / f"{host}-returned.tar.gz"
     note_guest(classroom, replace(record, layer=present_layers(lab)[0]))
-    return archive.export(snapshot, lab.paths, file, without=remote_layers, progress=report)
+    return export_import.export(snapshot, lab.paths, file, without=remote_layers, progress=report)
 
 
 def give_back(

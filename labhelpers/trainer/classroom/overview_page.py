@@ -13,21 +13,21 @@ from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labhelpers.common import html_pages
+from labhelpers.common import html_templates
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import Language, decimal, duration, language
 from labhelpers.common.state_files import write_text
 from labhelpers.course.checks import find_check
 from labhelpers.recording.charts.axes import second_ticks
 from labhelpers.trainer.batch.statistics import nearest_rank
+from labhelpers.trainer.chapter_titles import titles
 from labhelpers.trainer.classroom import statistics
+from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom
-from labhelpers.trainer.classroom.login import CLONE, ssh_line
-from labhelpers.trainer.classroom.selection import class_command
+from labhelpers.trainer.classroom.ssh_login import CLONE, ssh_line
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.classroom.trainee_progress import STUCK_AFTER, standing
 from labhelpers.trainer.progress_summary import calibration
-from labhelpers.trainer.titles import titles
 
 if TYPE_CHECKING:
     from jinja2 import Environment
@@ -105,7 +105,7 @@ def _latest(chapters: Sequence[str], until: str) -> str:
 
 @cache
 def _environment(page_language: Language) -> Environment:
-    environment = html_pages.environment(page_language, "labhelpers.trainer.classroom")
+    environment = html_templates.environment(page_language, "labhelpers.trainer.classroom")
     environment.globals.update(
         check_title=_check_title, ssh_line=ssh_line, ticks=_ticks, clock=_clock, how_long=_elapsed
     )
@@ -122,7 +122,7 @@ def _ticks(end: float) -> list[tuple[float, str]]:
 def _clock(at: datetime.datetime, now: datetime.datetime) -> str:
     """Format a time as ``14:10``, with the date if it is not today."""
     local = at.astimezone(now.tzinfo)
-    return f"{local:%H:%M}" if local.date() == now.date() else html_pages.moment(local.isoformat(), language())
+    return f"{local:%H:%M}" if local.date() == now.date() else html_templates.moment(local.isoformat(), language())
 
 
 def _elapsed(since: datetime.datetime, now: datetime.datetime) -> str:

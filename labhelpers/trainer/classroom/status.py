@@ -20,7 +20,7 @@ from invoke.watchers import StreamWatcher
 
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.nodes.remote_command import behind, for_any_shell, new_mark
+from labhelpers.lab.nodes.ssh_command_line import behind, for_any_shell, new_mark
 from labhelpers.trainer.classroom.ansible import no_course, why_unreachable
 from labhelpers.trainer.classroom.inventory import SSH_PORT, TraineeHost
 

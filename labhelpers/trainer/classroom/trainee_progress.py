@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from labhelpers.common.i18n import state_text, tr
-from labhelpers.recording.findings import known_title
+from labhelpers.recording.outage_summary import known_title
 from labhelpers.trainer.classroom.inventory import TraineeHost
 from labhelpers.trainer.classroom.status import HostStatus
 from labhelpers.trainer.progress_summary import ChapterTally, Stuck, Tally

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any
 
+from labhelpers.common.french_typography import french
 from labhelpers.common.i18n import Language
-from labhelpers.common.typography import french
-from labhelpers.course.authoring.source import Cell, Chapter
+from labhelpers.course.authoring.chapter_source import Cell, Chapter
 from labhelpers.trainer.book.chapter import make_inert
 
 INVERSION = re.compile(r"(?<=[a-zéè])-(?=(?:t-)?(?:ils?|elles?|on|ce|vous|la|le|en)\b)")

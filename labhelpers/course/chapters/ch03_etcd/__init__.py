@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch03.etcd_config import EtcdFault, faults, parse_environment
+from labhelpers.course.chapters.ch03_etcd.etcd_config import EtcdFault, faults, parse_environment
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, changed
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import Facts, on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import Facts, on_cell, run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
-from labhelpers.course.toolkit.verification import WELL_SECONDS, Proof
+from labhelpers.course.toolkit.repair_verification import WELL_SECONDS, Proof
+from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of

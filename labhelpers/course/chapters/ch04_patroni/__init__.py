@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.chapters.ch04.cluster import client, cluster_findings, profile
-from labhelpers.course.chapters.ch04.patroni_config import (
+from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
+from labhelpers.course.chapters.ch04_patroni.patroni_config import (
     PatroniFault,
     config_faults,
     dcs_faults,
@@ -19,12 +19,12 @@ from labhelpers.course.chapters.ch04.patroni_config import (
     replication_login,
 )
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import installed, on_cell, run_probes, started
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import installed, on_cell, run_probes, started
-from labhelpers.course.toolkit.tasks import on, task
+from labhelpers.course.toolkit.task_checks import on, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

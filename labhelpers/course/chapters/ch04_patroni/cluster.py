@@ -9,10 +9,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.check import check
-from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
-from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import (
+from labhelpers.course.toolkit.check_helpers import (
     Facts,
     all_running,
     hanging,
@@ -22,6 +19,9 @@ from labhelpers.course.toolkit.probes import (
     started,
     why_silent,
 )
+from labhelpers.course.toolkit.check_spec import check
+from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, diagnose

@@ -13,16 +13,16 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch07 import home
-from labhelpers.course.chapters.ch09 import read_ini
-from labhelpers.course.toolkit.case_study import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch07_failover import home
+from labhelpers.course.chapters.ch09_backups import read_ini
+from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, run_probes
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.tasks import LookupTask, question
+from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.lab.clients.postgres import SqlError
 
 if TYPE_CHECKING:

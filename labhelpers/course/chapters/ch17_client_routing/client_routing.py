@@ -23,12 +23,12 @@ import psycopg
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.chapters.ch17 import haproxy
+from labhelpers.course.chapters.ch17_client_routing import haproxy
 from labhelpers.recording import experiment
 from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
-from labhelpers.recording.events import Attempt
-from labhelpers.recording.findings import SWITCHOVER, title_of_fault
 from labhelpers.recording.outage import find_fault
+from labhelpers.recording.outage_summary import SWITCHOVER, title_of_fault
+from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.workload import Writer
 from labhelpers.recording.workload_process import Client, ClientSpec
 
@@ -208,7 +208,9 @@ def set_up(lab: Lab) -> None:
     node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
     for name in ("haproxy.cfg", "pgbouncer.ini"):
         text = (
-            resources.files("labhelpers.course.chapters.ch17").joinpath(f"proxies/{name}").read_text(encoding="utf-8")
+            resources.files("labhelpers.course.chapters.ch17_client_routing")
+            .joinpath(f"proxies/{name}")
+            .read_text(encoding="utf-8")
         )
         node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
     script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""

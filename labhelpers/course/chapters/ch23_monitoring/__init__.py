@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.chapters.ch07 import home
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
-from labhelpers.course.toolkit.challenge import A_REPLICA, Challenge, RepairableFault, Script, changed, edit_config
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed, edit_config
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import on_cell, selected
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import on_cell, selected
-from labhelpers.course.toolkit.tasks import LookupTask, on, question, task
+from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -18,8 +18,8 @@ from labhelpers.common import i18n
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.recording.client_impact import await_commit, cost_of
 from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
-from labhelpers.recording.impact import await_commit, cost_of
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

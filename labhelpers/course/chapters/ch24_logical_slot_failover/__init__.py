@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters import shared_tasks
-from labhelpers.course.chapters.ch04.cluster import cluster_findings
-from labhelpers.course.toolkit.challenge import Challenge, RepairableFault, Script, edit_config, run_sql
-from labhelpers.course.toolkit.chapter import ChapterSpec
-from labhelpers.course.toolkit.check import check
+from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config, run_sql
+from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, selected
+from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.probes import leader_or_first, on_cell, selected
-from labhelpers.course.toolkit.tasks import on, task
-from labhelpers.course.toolkit.verification import WELL_SECONDS, Proof
+from labhelpers.course.toolkit.repair_verification import WELL_SECONDS, Proof
+from labhelpers.course.toolkit.task_checks import on, task
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording import experiment
-from labhelpers.recording.impact import await_commit
+from labhelpers.recording.client_impact import await_commit
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session

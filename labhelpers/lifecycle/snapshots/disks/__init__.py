@@ -16,16 +16,16 @@
   is being read. They must not be able to read, write or run anything on this machine. So their files are opened without
   following links (``nofollow``), and a host key is used only if OpenSSH could use it (``build``).
 - *Another user of this machine* could run a node's set-user-id files, and become root of all nodes. So the directories
-  ``nodes`` and ``saves`` and the images are closed to them (``labhelpers.lifecycle.ownership``).
+  ``nodes`` and ``saves`` and the images are closed to them (``labhelpers.lifecycle.file_ownership``).
 - *A trainee of the same class* may hand out a snapshot as a file. They control everything in it: record, names, owners,
   attributes. It is checked on the disk before any of it is used (``archive_check``).
 
 The lab's own user can become root of this machine anyway. Only the form of their files is checked, in order that a
 damaged one does not block every command.
 
-A node's disk is an overlay (``labhelpers.lifecycle.snapshots.generations``). A layer may record that a directory had
-another path in the layers below (``redirect_dir``); code that reads layers follows such a redirect as the kernel does
-(``overlay``), and never out of the layers.
+A node's disk is an overlay (``labhelpers.lifecycle.snapshots.disk_generations``). A layer may record that a directory
+had another path in the layers below (``redirect_dir``); code that reads layers follows such a redirect as the kernel
+does (``overlay``), and never out of the layers.
 
     call(lab.paths, "sizes", {})  # {'5f0c1a2b': 41230336}
 """

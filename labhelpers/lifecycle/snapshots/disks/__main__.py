@@ -14,16 +14,22 @@ from typing import Any
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import held
-from labhelpers.lifecycle.snapshots.disks import LONGEST_WORK_SECONDS, archive_check, build, idshift, survey
+from labhelpers.lifecycle.snapshots.disks import (
+    LONGEST_WORK_SECONDS,
+    archive_check,
+    build_generation,
+    layer_usage,
+    shift_uids,
+)
 
 VERBS: dict[str, Callable[[Any], object]] = {
-    "build": build.build,
-    "scan": survey.scan,
-    "sizes": survey.sizes,
-    "collect": survey.collect,
-    "named": survey.keep_named,
+    "build": build_generation.build,
+    "scan": layer_usage.scan,
+    "sizes": layer_usage.sizes,
+    "collect": layer_usage.collect,
+    "named": layer_usage.keep_named,
     "judge": archive_check.judge,
-    "shift": idshift.shift,
+    "shift": shift_uids.shift,
 }
 
 
@@ -32,7 +38,7 @@ def main() -> None:
     document = json.load(sys.stdin)
     try:
         # A command that was killed may have left this program running.
-        with held(Path(document["lab_dir"], survey.LOCK), sys.argv[1], timeout=LONGEST_WORK_SECONDS):
+        with held(Path(document["lab_dir"], layer_usage.LOCK), sys.argv[1], timeout=LONGEST_WORK_SECONDS):
             print(json.dumps(VERBS[sys.argv[1]](document)))
     except FileNotFoundError as error:
         sys.exit(

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.common.i18n import tr
-from labhelpers.lifecycle.snapshots.disks.idshift import CAPABILITY, CAPABILITY_ROOT, ID_RANGE
-from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT, is_redirect
+from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, REDIRECT, is_redirect
+from labhelpers.lifecycle.snapshots.disks.shift_uids import CAPABILITY, CAPABILITY_ROOT, ID_RANGE
 from labhelpers.lifecycle.snapshots.errors import DiskError
 
 NODE_ATTRIBUTE_PREFIXES = ("user.", "system.posix_acl_", "security.capability")

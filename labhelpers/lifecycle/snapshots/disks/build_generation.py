@@ -10,10 +10,10 @@ from typing import Any, TypedDict
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
-from labhelpers.lifecycle.snapshots.disks.hardlinks import keep_together
-from labhelpers.lifecycle.snapshots.disks.merge import merge
-from labhelpers.lifecycle.snapshots.disks.nofollow import is_directory
-from labhelpers.lifecycle.snapshots.disks.overlay import shown
+from labhelpers.lifecycle.snapshots.disks.merge_layers import merge
+from labhelpers.lifecycle.snapshots.disks.overlay_lookup import shown
+from labhelpers.lifecycle.snapshots.disks.preserve_hardlinks import keep_together
+from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import is_directory
 from labhelpers.lifecycle.snapshots.errors import DiskError
 from labhelpers.lifecycle.snapshots.records import ID, are_secrets
 

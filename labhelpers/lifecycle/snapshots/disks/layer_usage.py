@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from labhelpers.common.state_files import set_aside_of, try_read
-from labhelpers.lifecycle.snapshots.disks import nofollow
-from labhelpers.lifecycle.snapshots.disks.nofollow import remove
-from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT
-from labhelpers.lifecycle.snapshots.generations import current
+from labhelpers.lifecycle.snapshots.disk_generations import current
+from labhelpers.lifecycle.snapshots.disks import read_without_symlinks
+from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, REDIRECT
+from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import remove
 
 Document = dict[str, Any]
 
@@ -66,7 +66,7 @@ def scan(document: Document) -> Document:
         digest = hashlib.sha256()
         for name, identity in sorted(identities.items()):
             digest.update(f"{name}\0{identity}\0".encode(errors="surrogateescape"))
-        hosts = nofollow.read(upper, "etc/hosts")
+        hosts = read_without_symlinks.read(upper, "etc/hosts")
         scans[node] = {
             "digest": digest.hexdigest(),
             "names": sorted(identities)[:200],
@@ -105,7 +105,7 @@ def services_with_data(root: Path) -> list[str]:
     Returns:
         Keys of ``DATA``.
     """
-    return [service for service, pattern in DATA.items() if nofollow.has(root, pattern)]
+    return [service for service, pattern in DATA.items() if read_without_symlinks.has(root, pattern)]
 
 
 def identity_of(name: str, directory: int) -> str:
@@ -128,7 +128,7 @@ def identity_of(name: str, directory: int) -> str:
     if status.st_size > LARGE_BYTES:
         return by_size
     try:
-        handle = os.open(name, nofollow.FILE, dir_fd=directory)
+        handle = os.open(name, read_without_symlinks.FILE, dir_fd=directory)
     except FileNotFoundError:
         raise
     except OSError:  # it has been replaced meanwhile
@@ -174,7 +174,7 @@ def collect(document: Document) -> Document:
     records = [*snapshots_dir.glob("*.json"), *set_aside_of(snapshots_dir / "*.json")]
     lists = [*lab.glob("generations/*/layers"), *lab.glob("nodes/*/layers")]  # the latter before there were generations
     references = [
-        *(nofollow.read(snapshots_dir, record.name) or b"" for record in records),
+        *(read_without_symlinks.read(snapshots_dir, record.name) or b"" for record in records),
         *(layers.read_bytes() for layers in lists),
     ]
     removed_layers, used_disks = [], []

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from labhelpers.lifecycle.snapshots.disks.overlay import OPAQUE, REDIRECT, Folder, Overlay, open_directory
+from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, REDIRECT, Folder, Overlay, open_directory
 
 
 def merge(layers: Sequence[Path], image: Path, target: Path) -> None:

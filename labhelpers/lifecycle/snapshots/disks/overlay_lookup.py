@@ -18,7 +18,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.lifecycle.snapshots.disks.nofollow import DIRECTORY, content
+from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import DIRECTORY, content
 
 OPAQUE = "trusted.overlay.opaque"
 """The mark of a directory that hides those of lower layers (https://docs.kernel.org/filesystems/overlayfs.html)."""
