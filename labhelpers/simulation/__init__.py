@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.simulation.engine.patroni_loader import make_importable
 from labhelpers.simulation.model import (
     CLIENT,
+    DcsSettings,
     Fault,
     ImpossibleStateError,
     InitialState,
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CLIENT",
+    "DcsSettings",
     "Fault",
     "ImpossibleStateError",
     "InitialState",

@@ -28,6 +28,9 @@ COMMIT_EVERY_SECONDS = 0.25
 SLOW_BYTES_PER_SECOND = 32_000
 """256 kbit/s, as on the lab's slow link."""
 
+DcsKind: TypeAlias = Literal["etcd", "consul", "kubernetes"]
+"""The kinds of DCS that are simulated, each through Patroni's own client."""
+
 Kind: TypeAlias = Literal[
     "freeze", "power-cut", "shutdown", "crash-postgres", "hang-postgres", "crash-patroni", "stop-patroni",
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
@@ -63,6 +66,33 @@ class ImpossibleStateError(LabError):
 
 
 @dataclass(frozen=True, slots=True)
+class DcsSettings:
+    """The kind of DCS, and the settings in its section of Patroni's configuration that affect a failover.
+
+    Attributes:
+        kind: The kind of DCS. Its servers are named by ``SimulatedCluster.etcd``.
+        checks: ``consul.checks``. Only ``serfHealth`` is simulated; other health checks always pass.
+        consistency: ``consul.consistency``.
+        consul_server: The Consul server to which every Patroni connects. If empty, each connects to the agent on its
+            own machine: a server if the machine is one of the servers, and otherwise a client agent.
+        use_endpoints: ``kubernetes.use_endpoints``: whether the leader key is in an Endpoints object or a ConfigMap.
+        bypass_api_service: ``kubernetes.bypass_api_service``: whether Patroni connects to the API servers directly.
+    """
+
+    kind: DcsKind = "etcd"
+    checks: tuple[str, ...] = ()
+    consistency: Literal["default", "consistent", "stale"] = "default"
+    consul_server: str = ""
+    use_endpoints: bool = False
+    bypass_api_service: bool = False
+
+    @property
+    def name(self) -> str:
+        """The product's name, for messages."""
+        return {"etcd": "etcd", "consul": "Consul", "kubernetes": "Kubernetes"}[self.kind]
+
+
+@dataclass(frozen=True, slots=True)
 class SimulatedCluster:
     """The nodes and settings of a cluster to simulate.
 
@@ -70,12 +100,13 @@ class SimulatedCluster:
 
     Attributes:
         members: Each member's local configuration, by member name.
-        etcd: The names of the etcd nodes.
+        etcd: The names of the DCS's servers: etcd members, Consul servers or Kubernetes control plane nodes.
         settings: The dynamic configuration as stored in the DCS. Patroni casts and corrects it itself.
         watchdogs: The members whose machine has a watchdog device.
         etcd_has_two_names: Whether etcd nodes advertise other names than those in Patroni's configuration, such as
             their addresses. Patroni then tries each node twice before it gives up.
         lets_members_in: Whether members can log in to each other's PostgreSQL, as Patroni does before a rewind.
+        dcs: The kind of DCS, and its settings.
 
     Raises:
         UsageError: There are too few or too many nodes, or a name is repeated, empty or ``client``.
@@ -88,6 +119,7 @@ class SimulatedCluster:
     watchdogs: frozenset[str] = frozenset()
     etcd_has_two_names: bool = False
     lets_members_in: bool = True
+    dcs: DcsSettings = DcsSettings()
 
     def __post_init__(self) -> None:
         for names in (tuple(self.members), self.etcd):

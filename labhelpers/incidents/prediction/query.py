@@ -12,7 +12,9 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 
-from labhelpers.simulation import Fault, InitialState, SimulatedCluster
+import msgspec
+
+from labhelpers.simulation import DcsSettings, Fault, InitialState, SimulatedCluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,8 +60,11 @@ class SimQuery:
         def in_order(nodes: Iterable[str]) -> tuple[str, ...]:
             return tuple(sorted(nodes, key=lambda name: alias.get(name, name)))
 
+        cluster_fields = {**asdict(cluster), "etcd": in_order(cluster.etcd), "watchdogs": in_order(cluster.watchdogs)}
+        if cluster.dcs == DcsSettings():  # the keys of stored predictions were made without this field
+            del cluster_fields["dcs"]
         document = [
-            {**asdict(cluster), "etcd": in_order(cluster.etcd), "watchdogs": in_order(cluster.watchdogs)},
+            cluster_fields,
             [
                 asdict(replace(fault, nodes=in_order(fault.nodes), groups=tuple(map(in_order, fault.groups))))
                 for fault in faults
@@ -97,6 +102,7 @@ def parts_of(text: str) -> tuple[SimulatedCluster, list[Fault], InitialState]:
         The cluster, the faults and the initial state: the arguments of ``labhelpers.simulation.simulate``.
     """
     cluster, faults, initial_state = json.loads(text)
+    cluster["dcs"] = msgspec.convert(cluster.get("dcs", {}), DcsSettings)
     return (
         SimulatedCluster(**{**cluster, "etcd": tuple(cluster["etcd"]), "watchdogs": frozenset(cluster["watchdogs"])}),
         [Fault(**fault) for fault in faults],
