@@ -94,7 +94,7 @@ def set_up(lab: Lab, mode: Mode) -> None:
     if any(lab.patroni.config().get(key) != value for key, value in changes.items()):
         lab.patroni.patch_config(changes)
     wait_until(
-        lambda: has_synchronous_standby(lab) == mode.synchronous, what=f"{mode.name} replication", timeout=60, every=0.5
+        lambda: has_synchronous_standby(lab) == mode.synchronous, goal=f"{mode.name} replication", timeout=60, every=0.5
     )
 
 
@@ -114,16 +114,16 @@ def fail_over(lab: Lab, mode: Mode, commits: int, dice: random.Random, directory
     with recording.Session(lab, "loss", clients, directory=directory).start() as session:
         wait_until(
             lambda: acknowledged(session) >= commits,
-            what=f"{commits} acknowledged commits",
+            goal=f"{commits} acknowledged commits",
             timeout=WRITING_TIMEOUT_SECONDS,
             every=0.5,
-            seen=lambda: f"{acknowledged(session)}",
+            last_state=lambda: f"{acknowledged(session)}",
         )
         let_time_pass(dice.uniform(0, SETTINGS["loop_wait"]))
         with cut_power(lab, leader, cut_off=mode.cut_off) as incident:
             wait_until(
                 lambda: writes_elsewhere(session, leader, incident.since_monotonic),
-                what="commits on another leader",
+                goal="commits on another leader",
                 timeout=FAILOVER_TIMEOUT_SECONDS,
                 every=0.5,
             )
@@ -156,7 +156,7 @@ def cut_power(lab: Lab, leader: str, *, cut_off: bool) -> Iterator[incidents.Inc
 
 def let_time_pass(seconds: float) -> None:
     end = time.monotonic() + seconds
-    wait_until(lambda: time.monotonic() >= end, what="the moment", timeout=seconds + 5, every=0.01)
+    wait_until(lambda: time.monotonic() >= end, goal="the moment", timeout=seconds + 5, every=0.01)
 
 
 def acknowledged(session: recording.Session) -> int:

@@ -27,7 +27,7 @@ def measured(ttl: int) -> tuple[float, float]:
     predictor.want(questions)
 
     def until_all(answer: Callable[[SimQuery | None], object]) -> float:
-        wait_until(lambda: all(map(answer, questions)), what="the predictions", timeout=600, every=0.05)
+        wait_until(lambda: all(map(answer, questions)), goal="the predictions", timeout=600, every=0.05)
         return time.monotonic() - started_at
 
     return until_all(predictor.so_far), until_all(cached_prediction)

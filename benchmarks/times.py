@@ -63,7 +63,7 @@ def measure(lab: Lab, record: Record) -> Record:
     _let_lead(lab, random.choice(lab.topology.etcd))
     old = lab.patroni.wait_for_leader(timeout=60)
     with Writers(lab) as writers:
-        wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", timeout=30)
+        wait_until(lambda: old in writers.writing(time.monotonic()), goal=f"commits on {old}", timeout=30)
         time.sleep(random.uniform(0, timing.loop_wait_seconds))  # healing always ends at about the same phase
         etcd_leader = lab.etcd.leader()
         *_, incident = _inject(lab, record)
@@ -76,7 +76,7 @@ def measure(lab: Lab, record: Record) -> Record:
             has_resumed = result.kind == "resumed" and now - fault - (result.seconds or 0) > SETTLE_SECONDS
             return now >= fault + duration or has_resumed or is_taken_over(writers.acknowledged, old, now)
 
-        wait_until(is_certain, what="the effect", timeout=duration + 5, every=0.5)
+        wait_until(is_certain, goal="the effect", timeout=duration + 5, every=0.5)
         result = seen(old, writers.acknowledged, fault, time.monotonic())
     seconds = None if result.seconds is None or result.kind == "nobody" else round(result.seconds, 1)
     return replace(record, kind=result.kind, seconds=seconds, etcd_leader=etcd_leader)
@@ -88,7 +88,7 @@ def _let_lead(lab: Lab, member: str) -> None:
             lab.nodes[leader].try_run(f"etcdctl move-leader {lab.etcd.status(member).member_id}")
         return leader == member
 
-    wait_until(leads, what=f"{member} to be etcd's leader", timeout=60, every=0.5)
+    wait_until(leads, goal=f"{member} to be etcd's leader", timeout=60, every=0.5)
 
 
 def _inject(lab: Lab, record: Record) -> list[incidents.Incident]:

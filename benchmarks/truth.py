@@ -148,7 +148,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         before = incidents.engine(lab).lab_state()
         assert before.cluster is not None and before.leader is not None
         old = before.leader
-        wait_until(lambda: _acknowledged(session)[old], what=f"commits on {old}", timeout=60)
+        wait_until(lambda: _acknowledged(session)[old], goal=f"commits on {old}", timeout=60)
         groups = () if "clients" in case.cut.sides else sides_of(lab.topology, before.cluster, *case.cut.sides)
         with incidents.incident(lab, case.cut.kind, *groups) as incident:
             fault = incident.acted_monotonic or incident.since_monotonic
@@ -158,7 +158,7 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
                 now = time.monotonic()
                 return now >= fault + duration or is_taken_over(_acknowledged(session), old, now)
 
-            wait_until(is_certain, what="the effect", timeout=duration + 5, every=0.5)
+            wait_until(is_certain, goal="the effect", timeout=duration + 5, every=0.5)
             end = time.monotonic()
             verdict = judge(incident.prediction, old, _acknowledged(session, end), fault, end)
             outage = session.outage()

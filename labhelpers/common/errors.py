@@ -161,18 +161,18 @@ class WaitTimeoutError(LabError):
     """A wait timed out; the message repeats the timeout and the last observed state.
 
     Attributes:
-        what: The awaited condition, as a noun phrase.
+        goal: The awaited condition, as a noun phrase.
         timeout: Seconds that were waited.
         last_seen: A description of the last observed state.
     """
 
-    def __init__(self, what: str, timeout: float, last_seen: str) -> None:
-        self.what, self.timeout, self.last_seen = what, timeout, last_seen
+    def __init__(self, goal: str, timeout: float, last_seen: str) -> None:
+        self.goal, self.timeout, self.last_seen = goal, timeout, last_seen
         super().__init__(
             tr(
                 "Waited {within:g} s for {what}, in vain. Last seen: {last_seen}.",
                 within=timeout,
-                what=what,
+                what=goal,
                 last_seen=last_seen,
             )
         )

@@ -108,7 +108,7 @@ def held(path: Path, doing: str = "", *, timeout: float = 0.0) -> Iterator[None]
         LockHeldError: Another process still holds the lock after ``timeout``.
     """
     try:
-        lock = wait_until(lambda: take(path, doing), what=str(path), timeout=timeout, every=RETRY_SECONDS)
+        lock = wait_until(lambda: take(path, doing), goal=str(path), timeout=timeout, every=RETRY_SECONDS)
     except WaitTimeoutError as problem:
         raise LockHeldError(path, holder_of(path)) from problem
     with lock:

@@ -55,19 +55,19 @@ def timeout_factor() -> float:
 def wait_until(
     condition: Callable[[], T | None],
     *,
-    what: str,
+    goal: str,
     timeout: float,
     every: float = 0.2,
-    seen: Callable[[], str] | None = None,
+    last_state: Callable[[], str] | None = None,
 ) -> T:
     """Call a function repeatedly until it returns a true value.
 
     Args:
         condition: The function to poll. Its exceptions propagate.
-        what: The awaited condition as a noun phrase, for the error message.
+        goal: The awaited condition as a noun phrase, for the error message.
         timeout: Seconds to wait, which are multiplied by ``timeout_factor``.
         every: Seconds to sleep between two calls.
-        seen: Returns a description of the last state, for the error message. By default the last value is quoted.
+        last_state: Returns a description of the state, for the error message. By default the last value is quoted.
 
     Returns:
         The first true value that ``condition`` returned.
@@ -84,5 +84,5 @@ def wait_until(
             return value
         remaining = deadline - time.monotonic()
         if remaining <= 0:
-            raise WaitTimeoutError(what, scaled_timeout, seen() if seen else repr(value))
+            raise WaitTimeoutError(goal, scaled_timeout, last_state() if last_state else repr(value))
         time.sleep(min(every, remaining))

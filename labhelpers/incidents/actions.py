@@ -92,10 +92,10 @@ def wait_until_reachable(nodes: Nodes, *names: str) -> None:
     node_list = " ".join(names)
     wait_until(
         all_answer,
-        what=tr("{listed} to answer", listed=node_list),
+        goal=tr("{listed} to answer", listed=node_list),
         timeout=REACH_SECONDS,
         every=0.3,
-        seen=lambda: "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures),
+        last_state=lambda: "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures),
     )
 
 
@@ -226,7 +226,7 @@ class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
         if driver.containers.states().get(self.node) == "running" and self._going_down(driver):
             wait_until(
                 lambda: driver.containers.states().get(self.node) != "running",
-                what=tr("{node} to power off", node=self.node),
+                goal=tr("{node} to power off", node=self.node),
                 timeout=POWEROFF_SECONDS,
             )
         start_or_thaw(driver, self.nodes)

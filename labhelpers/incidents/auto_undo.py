@@ -177,7 +177,7 @@ def ensure_running(lab: Lab, timeout: float = START_SECONDS) -> None:
     """
     ensure(lab)
     try:
-        wait_until(lambda: is_running(lab), what=tr("the automatic undo"), timeout=timeout, every=0.1)
+        wait_until(lambda: is_running(lab), goal=tr("the automatic undo"), timeout=timeout, every=0.1)
     except WaitTimeoutError as error:
         raise AutoUndoNotRunningError(timeout, lab.paths.log / LOG) from error
 
@@ -260,7 +260,7 @@ def stop(lab: Lab, timeout: float = 10) -> None:
     except PermissionError:  # another user's process
         as_root(["kill", "-TERM", str(process_id)], check=False)
     description = tr("the end of the automatic undo")
-    wait_until(lambda: not is_locked(lock), what=description, timeout=timeout)
+    wait_until(lambda: not is_locked(lock), goal=description, timeout=timeout)
 
 
 def watch(auto_undo: AutoUndo, journal: Journal) -> None:
@@ -303,7 +303,7 @@ def _take_lock(path: Path) -> IO[bytes] | None:
         return (lock,) if lock is not None or is_other_running else None
 
     try:
-        [lock] = wait_until(try_lock, what=str(path), timeout=SECOND_ONE_SECONDS, every=0.05)
+        [lock] = wait_until(try_lock, goal=str(path), timeout=SECOND_ONE_SECONDS, every=0.05)
     except WaitTimeoutError:
         return None
     return lock

@@ -454,7 +454,7 @@ def _survey_when_settled(driver: LabDriver) -> Survey:
         return not latest.leftovers or any(leftover.kind in _REPAIRED_AT_ONCE for leftover in latest.leftovers)
 
     with suppress_and_log(WaitTimeoutError):
-        wait_until(clean, what="leftovers", timeout=SETTLE_SECONDS, every=0.5)
+        wait_until(clean, goal="leftovers", timeout=SETTLE_SECONDS, every=0.5)
     return latest
 
 

@@ -77,7 +77,7 @@ def wait_for_health(
     """
     wait = _Wait(driver, expected, broken_again, progress)
     try:
-        wait_until(wait.is_over, what="cluster", timeout=timeout, every=0.5)
+        wait_until(wait.is_over, goal="cluster", timeout=timeout, every=0.5)
     except LabError:
         wait.outcome.healthy = False
     outcome = wait.outcome

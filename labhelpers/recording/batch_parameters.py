@@ -120,7 +120,7 @@ def set_lease(lab: Lab, ttl: int) -> bool:
             lambda: (
                 (key := lab.etcd.leader_key()) is not None and (old_key is None or key.lease_id != old_key.lease_id)
             ),
-            what=tr("a lease of the new length"),
+            goal=tr("a lease of the new length"),
             timeout=3 * DEFAULT_LOOP_SECONDS,
         )
     return True

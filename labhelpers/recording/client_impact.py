@@ -129,4 +129,4 @@ def await_commit(session: Session, timeout: float = 90.0) -> Attempt:
         latest = session.recording.attempts_of(session.clients[0].name)[-1:]
         return next((attempt for attempt in latest if attempt.outcome == "acknowledged" and attempt.at > now), None)
 
-    return wait_until(commit, what=tr("the client's next commit"), timeout=timeout)
+    return wait_until(commit, goal=tr("the client's next commit"), timeout=timeout)

@@ -108,7 +108,7 @@ def start(
         )
 
     try:
-        wait_until(writing, what=tr("commits of every client"), timeout=FIRST_COMMITS_TIMEOUT_SECONDS)
+        wait_until(writing, goal=tr("commits of every client"), timeout=FIRST_COMMITS_TIMEOUT_SECONDS)
     except BaseException:
         session.stop()
         raise
@@ -134,7 +134,7 @@ def mark_by_hand(session: Session, timeout: float = FREEZE_TIMEOUT_SECONDS) -> M
         return session.marks.by_hand()
 
     try:
-        return wait_until(frozen_mark, what=tr("a frozen node"), timeout=timeout)
+        return wait_until(frozen_mark, goal=tr("a frozen node"), timeout=timeout)
     except WaitTimeoutError as error:
         raise LabError(
             tr("No node has frozen since the recording began. Run the cell that freezes one, then this one.")
@@ -165,7 +165,7 @@ def wait_for_writes(session: Session, timeout: float = WRITES_TIMEOUT_SECONDS) -
         has_begun = outage.interrupted or outage.key_taken_at is not None
         return outage if has_begun or outage.observed_until - outage.fault_at > UNDISTURBED_SECONDS else None
 
-    wait_until(finished_outage, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
+    wait_until(finished_outage, goal=tr("a commit after the fault"), timeout=timeout, every=0.5)
     return session.outage()
 
 

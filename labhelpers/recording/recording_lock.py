@@ -85,7 +85,7 @@ def end_recording(directory: Path, command: Command) -> None:
         with suppress_and_log(WaitTimeoutError):
             wait_until(
                 lambda: not is_locked(directory / LOCK),
-                what=tr("the recording's end"),
+                goal=tr("the recording's end"),
                 timeout=END_TIMEOUT_SECONDS,
                 every=0.1,
             )

@@ -155,7 +155,7 @@ class Session:
             with suppress_and_log(LabError):
                 wait_until(
                     lambda: self.sampler.watch.live or not self.sampler.running,
-                    what="the watch on the leader key",
+                    goal="the watch on the leader key",
                     timeout=WATCH_TIMEOUT_SECONDS,
                     every=0.02,
                 )

@@ -66,7 +66,7 @@ def test_stop_button_leaves_node_and_kernel_usable(page: Page, lab: Lab) -> None
     expect(long.locator(".jp-OutputArea")).to_contain_text("interrupted")
     assert "Traceback" not in long.inner_text()
     wait_until(
-        lambda: not lab.nodes["pg-2"].try_run("pgrep -f '[s]leep 4711'").ok, what="the command to end", timeout=10
+        lambda: not lab.nodes["pg-2"].try_run("pgrep -f '[s]leep 4711'").ok, goal="the command to end", timeout=10
     )
     after = run_cell(page, SHORT)
     ran(after)

@@ -61,16 +61,16 @@ def tile(page: Page, node: str) -> Locator:
 
 
 def nothing_runs(lab: Lab) -> None:
-    wait_until(lambda: not incidents.active(lab), what="no incident", timeout=60)
+    wait_until(lambda: not incidents.active(lab), goal="no incident", timeout=60)
 
 
 def test_button_breaks_once_is_seen_and_heal_brings_back(lab: Lab, page: Page) -> None:
     incident_button = button(page, "Lose one etcd node")
     incident_button.dblclick()
-    wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", timeout=30)
+    wait_until(lambda: len(incidents.active(lab)) == 1, goal="one incident", timeout=30)
     [incident] = incidents.active(lab)
     [node] = incident.nodes
-    wait_until(lambda: lxc_state(lab, node) == "FROZEN", what=f"{node} frozen", timeout=10)
+    wait_until(lambda: lxc_state(lab, node) == "FROZEN", goal=f"{node} frozen", timeout=10)
     expect(tile(page, node)).to_have_class("workshop-tile frozen")
     expect(incident_button).to_have_text(f"Thaw {node}")
     expect(page.locator(".workshop-log")).to_contain_text(node)
@@ -87,7 +87,7 @@ def test_panel_works_by_keyboard(lab: Lab, page: Page) -> None:
     expect(button(page, "Lose one etcd node")).not_to_have_class(re.compile("workshop-busy"))
     button(page, "Lose one etcd node").focus()
     page.keyboard.press("Enter")
-    wait_until(lambda: len(incidents.active(lab)) == 1, what="one incident", timeout=30)
+    wait_until(lambda: len(incidents.active(lab)) == 1, goal="one incident", timeout=30)
     expect(button(page, "Lose one etcd node")).to_have_text(re.compile("Thaw"))
     expect(button(page, "Lose one etcd node")).to_be_focused()
     more_time = page.locator(".workshop-card.runs button", has_text="+5 min")

@@ -125,17 +125,17 @@ def test_start_opens_the_course_on_this_machine_alone(machine: FreshMachine) -> 
     typed(machine, "{ nohup ./workshop start --no-browser >~/start.log 2>&1 & echo $! >~/start.pid; }")
     address = wait_until(
         lambda: re.search(r"(http://localhost:\d+)/workshop(\?token=\w+)", typed(machine, "cat ~/start.log")),
-        what="the course's address",
+        goal="the course's address",
         timeout=180,
         every=1,
-        seen=lambda: typed(machine, "cat ~/start.log"),
+        last_state=lambda: typed(machine, "cat ~/start.log"),
     )
     fetch = "python3 -c 'import sys, urllib.request as u; print(u.urlopen(sys.argv[1], timeout=30).status)'"
     assert typed(machine, f"{fetch} '{address[1]}/api/contents{address[2]}'").strip() == "200"
     assert "403" in machine.run(f"{fetch} '{address[1]}/api/contents'").stdout
     typed(machine, "kill $(cat ~/start.pid)")
     wait_until(
-        lambda: machine.run("kill -0 $(cat ~/start.pid)").returncode != 0, what="JupyterLab's end", timeout=60, every=1
+        lambda: machine.run("kill -0 $(cat ~/start.pid)").returncode != 0, goal="JupyterLab's end", timeout=60, every=1
     )
 
 
@@ -152,7 +152,7 @@ def test_a_lab_that_root_began_from_a_clone_that_is_gone_becomes_the_users(machi
     typed(machine, "sudo install -d /var/lib/patroni-workshop/labs/taken/jupyter/workspaces; sudo rm -r /opt/elsewhere")
     assert machine.run("./workshop ssh --lab taken pg-1 hostname", cwd=COURSE).returncode != 0
     wait_until(
-        lambda: "auto_undo --lab taken" in machine.run("ps -eo args").stdout, what="root's auto_undo", timeout=30
+        lambda: "auto_undo --lab taken" in machine.run("ps -eo args").stdout, goal="root's auto_undo", timeout=30
     )
 
     typed(machine, "./workshop up --lab taken")

@@ -111,7 +111,7 @@ def test_batch_survives_the_trainer_and_is_continued_where_it_was_killed(lesson:
     )
     assert "--resume" in interrupted_run.stdout
     first = lesson.machines["ada"]
-    wait_until(lambda: "report.json" in on_trainee(first, "find runs"), what="a run's report", timeout=300, every=2)
+    wait_until(lambda: "report.json" in on_trainee(first, "find runs"), goal="a run's report", timeout=300, every=2)
     on_trainee(first, "sudo systemctl kill --signal=KILL workshop-class")
     output = typed(lesson.trainer, "./workshop class run --resume")
     run_count = 2 * len(lesson.machines)

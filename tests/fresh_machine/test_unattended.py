@@ -30,7 +30,7 @@ def test_machine_builds_its_lab_when_it_first_boots(newcomer: FreshMachine) -> N
         (machine.root / SEED / "user-data").write_text(data[data.index("#cloud-config") :])
         (machine.root / SEED / "meta-data").write_text("instance-id: trainee-1\n")
         machine.run("sudo systemctl reboot")
-        wait_until((machine.root / FINISHED).exists, what="the end of the first boot", timeout=900, every=2)
+        wait_until((machine.root / FINISHED).exists, goal="the end of the first boot", timeout=900, every=2)
         typed(machine, "cloud-init status --wait --long", cwd="/")
         status = json.loads(typed(machine, "sudo -iu ada patroni-workshop/workshop status --json", cwd="/"))
         assert {node["state"] for node in status["nodes"]} == {"running"}

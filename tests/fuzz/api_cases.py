@@ -76,7 +76,7 @@ def _names(lab: Lab) -> dict[str, Any]:
         ),
         "waiting.bounded": (waiting.bounded, (numbers,)),
         "waiting.wait_until": (
-            lambda what, bound: waiting.wait_until(lambda: None, what=what, timeout=bound),
+            lambda what, bound: waiting.wait_until(lambda: None, goal=what, timeout=bound),
             (raw_words, st.sampled_from(PAST)),
         ),
         "lab_status": (lambda name: lab_status(load_topology(name)), (raw_words,)),

@@ -54,7 +54,7 @@ def start(lab: Lab, *words: str) -> subprocess.Popen[bytes]:
 def seconds_to_the_switch(lab: Lab, verb: str) -> float:
     link = lab.paths.root / "current"
     before, start_time, process = link.readlink(), time.monotonic(), start(lab, verb, BASE)
-    wait_until(lambda: link.readlink() != before, what="the switch", timeout=120, every=0.05)
+    wait_until(lambda: link.readlink() != before, goal="the switch", timeout=120, every=0.05)
     seconds = time.monotonic() - start_time
     assert process.wait(timeout=300) == 0
     return seconds

@@ -290,7 +290,7 @@ def test_somebodys_bridge_is_used_and_what_is_on_it_stays_as_it_is(no_lab: None)
     topology = load_topology("test-other")
     with somebodys_bridge(topology.bridge, topology.network) as theirs, outsider():
         ensure_up("test-other")
-        wait_until(lambda: outsider_reaches(theirs, 8080), what="their container to be reached", timeout=20)
+        wait_until(lambda: outsider_reaches(theirs, 8080), goal="their container to be reached", timeout=20)
         assert not outsider_reaches(topology.node("pg-1").address, 22)
 
         assert "is gone" in workshop("down", "--lab", "test-other").stdout
@@ -370,7 +370,7 @@ def test_a_frozen_node_costs_its_own_time_and_delays_no_other(lab: Lab) -> None:
         assert results["e3"].seconds < 4 < results["e1"].seconds < 15
     finally:
         lab.containers.unfreeze("e1")
-    wait_until(lambda: lab.nodes["e1"].try_run("true").ok, what="e1 to answer again", timeout=10)
+    wait_until(lambda: lab.nodes["e1"].try_run("true").ok, goal="e1 to answer again", timeout=10)
 
 
 @pytest.mark.long

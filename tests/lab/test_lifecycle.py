@@ -66,7 +66,7 @@ def test_up_gives_seven_running_nodes_with_systemd_and_ssh(lab: Lab) -> None:
         states[:] = [" ".join(result.stdout.split()) for result in lab.nodes.try_run(["all"], script)]
         return set(states) == {"running"}
 
-    wait_until(all_settled, what="systemd to be running on every node", timeout=60, seen=lambda: str(states))
+    wait_until(all_settled, goal="systemd to be running on every node", timeout=60, last_state=lambda: str(states))
     assert [result.stdout.strip() for result in lab.nodes.run(["all"], "hostname")] == list(lab.topology.names)
 
 
@@ -132,21 +132,21 @@ def test_a_plain_lxc_start_works_after_a_stop(lab: Lab) -> None:
     assert lab.containers.state("e1") == "stopped"
     assert [line for line in open("/proc/mounts") if f"{LAB}/nodes/e1/" in line] == []  # noqa: SIM115, PTH123
     subprocess.run(["lxc-start", "-P", path, "-n", "e1"], check=True)
-    wait_until(lambda: lab.nodes["e1"].try_run("true").ok, what="SSH on e1", timeout=20)
+    wait_until(lambda: lab.nodes["e1"].try_run("true").ok, goal="SSH on e1", timeout=20)
 
 
 def test_of_two_ups_at_once_the_second_waits_and_says_so() -> None:
     destroy(LAB)
     first = subprocess.Popen([*WORKSHOP, "up", "--lab", LAB], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     assert first.stderr is not None
-    wait_until(first.stderr.readline, what="the first up to begin", timeout=20)
+    wait_until(first.stderr.readline, goal="the first up to begin", timeout=20)
     first.send_signal(signal.SIGSTOP)  # else it may be done before the second looks
     second = subprocess.Popen(
         [*WORKSHOP, "up", "--lab", LAB], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     )
     try:
         assert second.stderr is not None
-        first_line = wait_until(second.stderr.readline, what="the second up's word", timeout=20)
+        first_line = wait_until(second.stderr.readline, goal="the second up's word", timeout=20)
     finally:
         first.send_signal(signal.SIGCONT)
     assert "waiting for it" in first_line
@@ -248,7 +248,7 @@ def test_an_up_that_waited_for_a_purge_has_the_lab_of_its_own() -> None:
     """The purge removes the lab's directory and its lock's file, and who waited for the lock begins after it."""
     ensure_up(LAB)
     purge = subprocess.Popen([*WORKSHOP, "down", "--lab", LAB, "--purge"], stdout=subprocess.PIPE)
-    wait_until(lambda: is_held(LAB), what="the purge to hold the lab", timeout=60, every=0.01)
+    wait_until(lambda: is_held(LAB), goal="the purge to hold the lab", timeout=60, every=0.01)
     result = workshop("up", "--lab", LAB)
     purge.communicate(timeout=120)
     assert purge.returncode == 0

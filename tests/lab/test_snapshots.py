@@ -211,7 +211,7 @@ def test_ctrl_c_tells_what_is_kept(lab: Lab, two: tuple[str, str]) -> None:
         stdout=subprocess.DEVNULL,
         stderr=subprocess.PIPE,
     )
-    wait_until(lambda: names(lab, "automatic"), what="the automatic snapshot", timeout=60, every=0.01)
+    wait_until(lambda: names(lab, "automatic"), goal="the automatic snapshot", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGINT)
     _, stderr = process.communicate(timeout=120)
     assert process.returncode != 0
@@ -267,7 +267,7 @@ def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tupl
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    wait_until(lambda: is_cut_off(lab.paths), what="the stop", timeout=60, every=0.01)
+    wait_until(lambda: is_cut_off(lab.paths), goal="the stop", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
     assert "workshop goto a. No disk was replaced." in workshop("status", "--lab", LAB).stdout

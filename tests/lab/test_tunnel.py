@@ -81,7 +81,7 @@ def jupyterlab() -> Iterator[int]:
     with leaving_nothing(LAB):
         ensure_up(LAB)
         with running(start, JUPYTER_TOKEN=TOKEN):
-            wait_until(lambda: answers(port, TOKEN) == 200, what="JupyterLab to answer", timeout=60)
+            wait_until(lambda: answers(port, TOKEN) == 200, goal="JupyterLab to answer", timeout=60)
             yield port
 
 
@@ -103,7 +103,7 @@ def sshd(tmp_path: Path) -> Iterator[tuple[int, Path]]:
     )
     Path("/run/sshd").mkdir(exist_ok=True)  # sshd's own empty directory, which systemd makes elsewhere
     with running([program, "-D", "-e", "-f", str(config)], log=tmp_path / "sshd.log"):
-        wait_until(lambda: greets(port), what="sshd to listen", timeout=30)
+        wait_until(lambda: greets(port), goal="sshd to listen", timeout=30)
         yield port, tmp_path / "laptop"
 
 
@@ -118,19 +118,19 @@ def test_jupyterlab_answers_through_the_tunnel(jupyterlab: int, sshd: tuple[int,
     with running(tunnel, log=tmp_path / "ssh.log") as ssh:
         wait_until(
             lambda: ssh.poll() is not None or answers(local_port, TOKEN) == 200,
-            what="JupyterLab through the tunnel",
+            goal="JupyterLab through the tunnel",
             timeout=30,
-            seen=lambda: tunnel_logs(tmp_path),
+            last_state=lambda: tunnel_logs(tmp_path),
         )
         assert ssh.poll() is None, tunnel_logs(tmp_path)
-        wait_until(lambda: answers(local_port, "not-the-token") == 403, what="a refusal", timeout=30)
+        wait_until(lambda: answers(local_port, "not-the-token") == 403, goal="a refusal", timeout=30)
 
 
 def test_jupyterlab_listens_on_the_loopback_alone_and_wants_its_token(jupyterlab: int) -> None:
     addresses = [line.split()[3] for line in output_of("ss", "-Hltn").splitlines() if f":{jupyterlab} " in line]
     assert addresses
     assert {address.rpartition(":")[0] for address in addresses} <= {"127.0.0.1", "[::1]"}
-    wait_until(lambda: answers(jupyterlab, "") == 403, what="a refusal", timeout=30)
+    wait_until(lambda: answers(jupyterlab, "") == 403, goal="a refusal", timeout=30)
 
 
 def test_a_second_start_says_where_the_first_one_is(jupyterlab: int) -> None:

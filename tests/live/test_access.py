@@ -103,7 +103,7 @@ def test_cluster_that_pg_hba_keeps_without_a_leader_says_so(lab: Lab) -> None:
         }
 
     try:
-        wait_until(is_reported, what="the line about pg_hba", timeout=90, every=2.0)
+        wait_until(is_reported, goal="the line about pg_hba", timeout=90, every=2.0)
     finally:
         lab.patroni.patch_config({"postgresql": {"pg_hba": before}})
         lab.nodes.run(lab.topology.postgres, restart, timeout=60)

@@ -83,7 +83,7 @@ def test_an_incident_strikes_a_second_instance_and_ends_with_it() -> None:
         assert [name for name in lab.topology.postgres if "leader" in tiles[name].lower()] == [node]
         main, crashed = postmasters()
         assert incidents.inject(shop, "postgres-crash").nodes == (node,)
-        wait_until(lambda: not incidents.active(lab), what="the end of the incident", timeout=40)
+        wait_until(lambda: not incidents.active(lab), goal="the end of the incident", timeout=40)
         assert incidents.heal(shop).ok
         assert postmasters()[0] == main and postmasters()[1] != crashed
     finally:

@@ -37,7 +37,7 @@ def problem_of(lab: Lab, kind: str, timeout: float = 60) -> Problem:
         return next((problem for problem in lab_status(lab.topology).problems if problem.kind == kind), None)
 
     return wait_until(
-        find_problem, what=kind, timeout=timeout, every=1.0, seen=lambda: str(lab_status(lab.topology).problems)
+        find_problem, goal=kind, timeout=timeout, every=1.0, last_state=lambda: str(lab_status(lab.topology).problems)
     )
 
 
@@ -54,7 +54,7 @@ def test_setting_that_keeps_postgresql_from_starting_is_named_with_its_line(lab:
     before = inode(lab, node)
     lab.patroni.patch_config({"postgresql": {"parameters": {"shared_buffers": "900GB"}}})
     try:
-        wait_until(partial(restart_pending, lab, node), what="a pending restart", timeout=60)
+        wait_until(partial(restart_pending, lab, node), goal="a pending restart", timeout=60)
         lab.nodes[node].run("systemctl restart patroni@17-main", timeout=60)
         problem = problem_of(lab, "start-failed")
     finally:
@@ -106,7 +106,7 @@ def test_replica_that_was_written_to_by_hand_is_seen_on_the_leaders_own_timeline
     if is_overtaken:
         lab.patroni.wait_for_healthy(timeout=60)
         eyes.sql(lab, lab.patroni.wait_for_leader(), "select pg_logical_emit_message(false, '', repeat('x', 2000000))")
-        wait_until(lambda: problem_of(lab, "diverged").line, what="the line that it repeats", timeout=60)
+        wait_until(lambda: problem_of(lab, "diverged").line, goal="the line that it repeats", timeout=60)
     problem = problem_of(lab, "diverged")
     assert problem.node == node and problem.diverged and "too, at" in problem.text
     assert [finding.node for finding in run_check(lab, "04.cluster").findings] == [node]
@@ -167,7 +167,7 @@ def test_tag_that_forbids_all_to_lead_is_named_after_a_power_cut(lab: Lab) -> No
     try:
         wait_until(
             lambda: all(member.tags.get("nofailover") is True for member in lab.patroni.cluster().members),
-            what="the tags in use",
+            goal="the tags in use",
             timeout=60,
         )
         [stopped_node] = incidents.inject(lab, "primary-power-cut").nodes

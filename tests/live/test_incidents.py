@@ -67,7 +67,7 @@ def healthy_afterwards(lab: Lab, family: None) -> Iterator[None]:
 
 
 def eventually(condition: Callable[[], bool], what: str, timeout: float = 20) -> None:
-    assert wait_until(condition, what=what, timeout=timeout, every=0.3)
+    assert wait_until(condition, goal=what, timeout=timeout, every=0.3)
 
 
 def postmaster(lab: Lab, node: str) -> str:
@@ -188,7 +188,7 @@ def test_killed_patroni_that_systemd_starts_again_keeps_the_leader_key(lab: Lab)
         incident, start_time = incidents.inject(lab, "patroni-crash"), time.monotonic()
         assert incident.prediction.mechanism == "none"
         ttl = lab.patroni.config()["ttl"]
-        wait_until(lambda: time.monotonic() - start_time > ttl + 5, what="the end of a lease", timeout=ttl + 10)
+        wait_until(lambda: time.monotonic() - start_time > ttl + 5, goal="the end of a lease", timeout=ttl + 10)
         came_out_as_predicted(lab, incident, before)
     finally:
         eyes.inside(lab, leader, f"rm -r {drop_in} && systemctl daemon-reload")
@@ -308,7 +308,7 @@ def test_lagging_replica_receives_and_does_not_replay_for_longer_than_patronis_l
     eyes.sql(lab, leader, "create table if not exists lag(i int); insert into lag select generate_series(1, 20000)")
     lag_query = "select pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 100000"
     eventually(lambda: eyes.sql(lab, node, lag_query) == "t", "a lag in bytes")
-    wait_until(lambda: time.monotonic() - start_time > 13, what="a loop of Patroni's", timeout=20)
+    wait_until(lambda: time.monotonic() - start_time > 13, goal="a loop of Patroni's", timeout=20)
     assert eyes.sql(lab, node, "select pg_last_wal_replay_lsn()") == replay_lsn
     assert incidents.heal(lab).ok
     eventually(lambda: eyes.sql(lab, node, lag_query) == "f", "the lag to go")
@@ -519,7 +519,7 @@ def test_incident_is_undone_after_its_time(lab: Lab) -> None:
 def test_more_time_is_more_time(lab: Lab) -> None:
     incident = incidents.inject(lab, "etcd-node-lost", minutes=0.1)
     assert incidents.extend(lab, incident, 1).remaining_seconds > 50
-    wait_until(lambda: incident.age_seconds > 9, what="the first time to be over", timeout=15)
+    wait_until(lambda: incident.age_seconds > 9, goal="the first time to be over", timeout=15)
     assert eyes.lxc_state(lab, incident.nodes[0]) == "FROZEN"
 
 
@@ -528,7 +528,7 @@ def test_auto_undo_is_one_and_goes_when_there_is_nothing_to_watch(lab: Lab) -> N
     before = incidents.auto_undo.pid(lab)
     assert before is not None
     incidents.auto_undo.start(lab.name, lab.paths.log)
-    wait_until(lambda: incident.age_seconds > 6, what="a second one's start", timeout=15)
+    wait_until(lambda: incident.age_seconds > 6, goal="a second one's start", timeout=15)
     assert incidents.auto_undo.pid(lab) == before
     incidents.heal(lab, incident)
     eventually(lambda: not incidents.auto_undo.is_running(lab), "the automatic undo's end", timeout=30)

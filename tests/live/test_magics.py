@@ -168,19 +168,19 @@ def test_an_interrupt_ends_the_command_and_leaves_kernel_and_node_usable(
         return lab.nodes["e1"].try_run(f"pgrep -fx '{name}'").ok
 
     message = notebook.start(code)
-    wait_until(running, what=name, timeout=20)
+    wait_until(running, goal=name, timeout=20)
     notebook.manager.interrupt_kernel()
     output = notebook.finish(message, timeout=30)
     assert output.error is not None and output.error[0] == "CellInterruptedError"
     assert "interrupted" in output.text
-    wait_until(lambda: not running(), what=f"no {name}", timeout=20)
+    wait_until(lambda: not running(), goal=f"no {name}", timeout=20)
     assert notebook.run("%%on e1 e2\necho again").text.count("again") == 2
 
 
 def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None:
     message = notebook.start("%%host\nsleep 274 & sleep 275")
     pgrep = ["pgrep", "-fx", "sleep 275"]
-    wait_until(lambda: not subprocess.run(pgrep, capture_output=True, check=False).returncode, what="it", timeout=20)
+    wait_until(lambda: not subprocess.run(pgrep, capture_output=True, check=False).returncode, goal="it", timeout=20)
     notebook.manager.interrupt_kernel()
     output = notebook.finish(message, timeout=30)
     assert output.error is not None and output.error[0] == "CellInterruptedError"
@@ -219,7 +219,7 @@ def test_a_file_is_written_on_the_other_nodes_while_one_is_silent(notebook: Note
     try:
         message = notebook.start("%%file /root/magic.conf e1 e2 e3\nname={{ node }}")
         grep = "grep -qx name=e3 /root/magic.conf"
-        wait_until(lambda: lab.nodes["e3"].try_run(grep).ok, what="the file on e3", timeout=15)
+        wait_until(lambda: lab.nodes["e3"].try_run(grep).ok, goal="the file on e3", timeout=15)
         output = notebook.finish(message)
     finally:
         lab.containers.unfreeze("e1")
@@ -266,7 +266,7 @@ def test_a_node_that_freezes_under_a_statement_is_named_within_the_bound(noteboo
         return "pg_sleep" in cluster_lab.sql(lab, "pg-2", "select query from pg_stat_activity where usename = 'app'")
 
     message = notebook.start("%%sql pg-2 pg-3 --timeout 22\nselect pg_sleep(15)")
-    wait_until(asleep, what="the statement to run", timeout=40, every=0.1)
+    wait_until(asleep, goal="the statement to run", timeout=40, every=0.1)
     lab.containers.freeze("pg-2")
     try:
         output = notebook.finish(message, timeout=60)
@@ -379,7 +379,7 @@ def test_a_wrong_state_is_caught_by_its_check(lab: Lab, node: str, spoil: str, m
     finally:
         lab.nodes[node].run(mend)
     assert (key, node) in findings
-    wait_until(lambda: run_check(lab, check).passed, what=f"{check} to pass again", timeout=60, every=1)
+    wait_until(lambda: run_check(lab, check).passed, goal=f"{check} to pass again", timeout=60, every=1)
 
 
 def test_a_second_lab_that_is_half_gone_is_caught(lab: Lab) -> None:

@@ -69,7 +69,7 @@ def wait_for_commits(session: recording.Session, count: int = 20, since: float =
     name = session.clients[0].name
     wait_until(
         lambda: len(acknowledged(session, name, since)) >= count,
-        what=f"{count} commits of {name}",
+        goal=f"{count} commits of {name}",
         timeout=timeout,
         every=0.5,
     )
@@ -182,7 +182,7 @@ def test_patroni_killed_leaves_a_writable_node_that_is_seen(lab: Lab) -> None:
         incidents.inject(lab, "patroni-crash", leader)
         samples = wait_until(
             lambda: [s for s in session.recording.samples if s.member == leader and s.source == "postgres"],
-            what="PostgreSQL to be asked directly",
+            goal="PostgreSQL to be asked directly",
             timeout=30,
             every=0.5,
         )
@@ -202,7 +202,7 @@ def test_outage_of_a_leader_that_stops_counts_from_the_injection(lab: Lab, kind:
         wait_for_commits(session, since=injected_at)
         new = wait_until(
             lambda: [a for a in acknowledged(session, session.clients[0].name, injected_at) if a.node != leader],
-            what="a commit on the new leader",
+            goal="a commit on the new leader",
             timeout=60,
             every=0.5,
         )
@@ -239,7 +239,7 @@ def test_client_in_its_own_network_can_be_cut_off_alone(lab: Lab) -> None:
             begin = time.monotonic()
             wait_until(
                 lambda: [a for a in session.recording.attempts if a.at > begin and a.outcome == "refused"],
-                what="a refused attempt",
+                goal="a refused attempt",
                 timeout=30,
                 every=0.5,
             )
@@ -265,10 +265,10 @@ def test_clients_end_with_the_process_that_started_them(lab: Lab, tmp_path: Path
     )
     assert starter.stdout is not None
     path, pid = starter.stdout.readline().split()
-    wait_until(lambda: recording.Recording.load(path).attempts, what="a first attempt", timeout=20)
+    wait_until(lambda: recording.Recording.load(path).attempts, goal="a first attempt", timeout=20)
     starter.send_signal(signal.SIGKILL)
     starter.wait()
-    wait_until(lambda: not Path(f"/proc/{pid}").exists(), what="the client to end", timeout=15)
+    wait_until(lambda: not Path(f"/proc/{pid}").exists(), goal="the client to end", timeout=15)
     assert recording.Recording.load(path).samples, "nothing that was seen is lost"
     recording.Session(lab, "after", []).start().stop()
     assert command("true").returncode == 0
@@ -293,7 +293,7 @@ def test_an_independent_recount_agrees_on_every_recording_made_here(lab: Lab) ->
 def test_a_recording_ends_before_the_lab_is_put_elsewhere_and_calls_nothing_lost(lab: Lab) -> None:
     session = recording.Session(lab, "moved").start()
     client = session.clients[0].name
-    wait_until(lambda: len(acknowledged(session, client)) > 5, what="some commits", timeout=30)
+    wait_until(lambda: len(acknowledged(session, client)) > 5, goal="some commits", timeout=30)
 
     end_recording(lab.paths.recordings, "goto")
 

@@ -73,8 +73,8 @@ def test_in_the_background_an_estimate_comes_first() -> None:
     foresight = BackgroundPredictor()
     assert foresight.so_far(question) is None
     foresight.want([question])
-    assert wait_until(lambda: foresight.so_far(question), what="an estimate", timeout=300, every=0.01).all_runs == 1
-    assert wait_until(lambda: cached_prediction(question), what="all runs", timeout=300).all_runs == RUNS
+    assert wait_until(lambda: foresight.so_far(question), goal="an estimate", timeout=300, every=0.01).all_runs == 1
+    assert wait_until(lambda: cached_prediction(question), goal="all runs", timeout=300).all_runs == RUNS
 
 
 @pytest.mark.parametrize("name", ["primary-frozen", "postgres-hung", "dcs-lost"])

@@ -40,7 +40,7 @@ def lab(course: CourseLab) -> Iterator[Lab]:
     """The cluster that the chapters have built."""
     with closing(open_lab(course.name)) as lab:
         lab.patroni.patch_config(SHORT_LEASE)
-        wait_until(lambda: lab.patroni.config()["ttl"] == SHORT_LEASE["ttl"], what="the short lease", timeout=30)
+        wait_until(lambda: lab.patroni.config()["ttl"] == SHORT_LEASE["ttl"], goal="the short lease", timeout=30)
         yield lab
 
 
@@ -65,11 +65,11 @@ def test_frozen_primary_is_replaced_and_recorded(lab: Lab) -> None:
             attempts = session.recording.attempts
             return sum(attempt.outcome == "acknowledged" and attempt.finished > start for attempt in attempts)
 
-        wait_until(lambda: commits_since(0) >= 20, what="commits before the incident", timeout=30)
+        wait_until(lambda: commits_since(0) >= 20, goal="commits before the incident", timeout=30)
         incidents.inject(lab, "primary-frozen")
         frozen_at = time.monotonic()
         assert cluster_lab.lxc_state(lab, old_leader) == "FROZEN"
-        wait_until(lambda: commits_since(frozen_at) >= 20, what="commits on a new leader", timeout=90)
+        wait_until(lambda: commits_since(frozen_at) >= 20, goal="commits on a new leader", timeout=90)
     outage, [account] = session.outage(), session.account()
     assert outage and outage.old_leader == old_leader and outage.new_leader
     assert cluster_lab.sql(lab, outage.new_leader, IS_PRIMARY) == "t"
@@ -92,7 +92,7 @@ def test_partition_moves_the_leader_to_the_majority_and_is_healed(lab: Lab) -> N
     assert not cluster_lab.reaches(lab, old_leader, replicas[0], 5432)
     wait_until(
         lambda: any(cluster_lab.sql(lab, replica, IS_PRIMARY) == "t" for replica in replicas),
-        what="a promotion in the majority",
+        goal="a promotion in the majority",
         timeout=90,
         every=1,
     )

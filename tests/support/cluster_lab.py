@@ -119,7 +119,7 @@ def ensure_app(lab: Lab) -> None:
         sql = f"create role app login password '{password}'; grant pg_monitor to app"
         lab.nodes[leader].run(f'psql -qc "{sql}" && createdb -O app app', user="postgres")
     for node in lab.topology.postgres:
-        wait_until(partial(_lets_app_in, lab, node), what=f"the role app to be let in on {node}", timeout=90)
+        wait_until(partial(_lets_app_in, lab, node), goal=f"the role app to be let in on {node}", timeout=90)
 
 
 def _ensure_rewind(lab: Lab) -> None:
@@ -132,7 +132,7 @@ def _ensure_rewind(lab: Lab) -> None:
     uncomment = f"sed -i '/^# *rewind:/,/password:/ s/^#//' {topology.patroni_config}"
     lab.nodes.run(topology.postgres, f"{uncomment} && systemctl reload {topology.patroni_unit}")
     logs_in = f"PGPASSWORD=rewind-pass psql -h {leader} -U rewind -d postgres -c 'select 1'"
-    wait_until(lambda: lab.nodes[leader].try_run(logs_in).ok, what="the role rewind to be let in", timeout=60)
+    wait_until(lambda: lab.nodes[leader].try_run(logs_in).ok, goal="the role rewind to be let in", timeout=60)
 
 
 def _lets_app_in(lab: Lab, node: str) -> bool:

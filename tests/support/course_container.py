@@ -38,7 +38,7 @@ class CourseContainer:
             f"--env=WORKSHOP_SLOWNESS={timeout_factor():g}",
         )
         self.podman.run("--detach", f"--name={NAME}", *run_options, *options, IMAGE)
-        wait_until(self.address, what="the course's address", timeout=90, every=0.2, seen=self.log)
+        wait_until(self.address, goal="the course's address", timeout=90, every=0.2, last_state=self.log)
         return time.monotonic() - began
 
     def stop(self) -> float:
@@ -86,4 +86,4 @@ class CourseContainer:
             states = sorted(member["state"] for member in members)
             return states == ["running", "streaming", "streaming"] and not status["incidents"]
 
-        wait_until(is_healthy, what="a healthy cluster", timeout=60, every=1, seen=lambda: str(self.status()))
+        wait_until(is_healthy, goal="a healthy cluster", timeout=60, every=1, last_state=lambda: str(self.status()))

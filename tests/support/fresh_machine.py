@@ -76,7 +76,7 @@ class FreshMachine:
         config = CONFIG.format(name=self.name, root=self.root, bridge=BRIDGE, network=NETWORK, address=self.address)
         (self.directory / "config").write_text(config)
         _run(["lxc-start", "-P", str(WHERE), "-n", self.name])
-        wait_until(lambda: self._state() in ("running", "degraded"), what="systemd in the fresh machine", timeout=60)
+        wait_until(lambda: self._state() in ("running", "degraded"), goal="systemd in the fresh machine", timeout=60)
         return self
 
     def __exit__(

@@ -114,7 +114,7 @@ def serving(directory: Path, lab: str, *options: str) -> Iterator[JupyterLab]:
         server = subprocess.Popen([*argv, *options], stdout=log, stderr=log, env=environment, cwd=course)
     jupyterlab = JupyterLab(f"http://localhost:{port}", token, course / "notebooks")
     try:
-        wait_until(jupyterlab.answers, what="JupyterLab", timeout=90, every=0.3)
+        wait_until(jupyterlab.answers, goal="JupyterLab", timeout=90, every=0.3)
         yield jupyterlab
     finally:
         server.terminate()
@@ -209,7 +209,7 @@ def await_in_cell(page: Page, text: str, selector: str) -> None:
         element = cell_with(page, text).locator(selector).first
         return holds(lambda: expect(element).to_be_visible(timeout=SETTLING_SECONDS * 1000 * timeout_factor()))
 
-    wait_until(is_visible, what=f"{selector} in the cell with {text}", timeout=60)
+    wait_until(is_visible, goal=f"{selector} in the cell with {text}", timeout=60)
 
 
 def standing_still(look: Callable[[], T]) -> T:
@@ -220,7 +220,7 @@ def standing_still(look: Callable[[], T]) -> T:
         values.append(look())
         return values[-1] == values[-2]
 
-    wait_until(is_still, what="the page to stand still", timeout=30, every=1.0)
+    wait_until(is_still, goal="the page to stand still", timeout=30, every=1.0)
     return values[-1]
 
 
@@ -288,7 +288,7 @@ def settled(read: Callable[[], T], wanted: object) -> T:
         return values[-1] == wanted
 
     with suppress(WaitTimeoutError):
-        wait_until(is_wanted, what="the page", timeout=SETTLING_SECONDS)
+        wait_until(is_wanted, goal="the page", timeout=SETTLING_SECONDS)
     return values[-1]
 
 

@@ -97,7 +97,7 @@ def test_what_was_acknowledged_is_there_after_a_snapshot_and_the_return(lab: Lab
 
     client = threading.Thread(target=write)
     client.start()
-    wait_until(lambda: len(acknowledged) > 100, what="a hundred rows", timeout=60)
+    wait_until(lambda: len(acknowledged) > 100, goal="a hundred rows", timeout=60)
     arrival = start_states.goto(lab, "03")
     client.join(timeout=120)
     assert not client.is_alive()
@@ -107,7 +107,7 @@ def test_what_was_acknowledged_is_there_after_a_snapshot_and_the_return(lab: Lab
     assert lab.patroni.wait_for_leader() == leader
     wait_until(
         lambda: all(set(acknowledged) <= rows_on(lab, node) for node in lab.topology.postgres),
-        what="all acknowledged rows on every node",
+        goal="all acknowledged rows on every node",
         timeout=30,
     )
     print(f"{len(acknowledged)} rows acknowledged, all there on every node")
@@ -210,7 +210,7 @@ def kill_goto(lab: Lab, target: Snapshot, *, switched: bool) -> None:
         position = read_position(lab.paths)
         return position is not None and not position.settled and position.leaving != switched
 
-    wait_until(has_come_there, what="the moment to kill it", timeout=120, every=0.005)
+    wait_until(has_come_there, goal="the moment to kill it", timeout=120, every=0.005)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
     assert is_cut_off(lab.paths)

@@ -188,7 +188,9 @@ def arrive(lab: Lab, chapter: str) -> str:
 
     try:
         start_states.goto(lab, chapter, keep=False)
-        wait_until(holds, what=f"the start of chapter {chapter}", timeout=60, every=1, seen=lambda: "; ".join(findings))
+        wait_until(
+            holds, goal=f"the start of chapter {chapter}", timeout=60, every=1, last_state=lambda: "; ".join(findings)
+        )
     except LabError as error:
         return f"goto {chapter}: {error}"
     finally:

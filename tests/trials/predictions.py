@@ -96,7 +96,7 @@ def run_trial(lab: Lab, trial: Trial) -> Result:
     with settings(lab, SETTINGS[trial.settings]):
         old = lab.patroni.wait_for_leader(timeout=60)
         with Writers(lab) as writers:
-            wait_until(lambda: old in writers.writing(time.monotonic()), what=f"commits on {old}", timeout=30)
+            wait_until(lambda: old in writers.writing(time.monotonic()), goal=f"commits on {old}", timeout=30)
             injected_incidents = [_copy(lab) if kind == COPY else incidents.inject(lab, kind) for kind in trial.faults]
             fault = injected_incidents[-1].acted_monotonic or injected_incidents[-1].since_monotonic
             prediction = injected_incidents[-1].prediction
@@ -111,7 +111,7 @@ def _copy(lab: Lab) -> incidents.Incident:
     lab.patroni.reinitialize(*incident.nodes)
     wait_until(
         lambda: any(member.state == "creating replica" for member in lab.patroni.cluster().members),
-        what="the copy to begin",
+        goal="the copy to begin",
         timeout=60,
         every=0.5,
     )
@@ -149,7 +149,7 @@ def settings(lab: Lab, config: Mapping[str, Any]) -> Iterator[None]:
     finally:
         incidents.heal(lab, wait=False)
         changes = {name: QUICK.ttl if name == "ttl" else None for name in _dynamic_config(config)}
-        wait_until(lambda: _patched(lab, changes), what="the settings to be taken back", timeout=90)
+        wait_until(lambda: _patched(lab, changes), goal="the settings to be taken back", timeout=90)
         _tag(lab, {node: {} for node in tags})
         report = incidents.heal(lab)
         if not report.ok:
@@ -162,7 +162,7 @@ def put_in_force(lab: Lab, config: Mapping[str, Any], tags: Mapping[str, Mapping
     tagged = {node for node, own in tags.items() if own}
     wait_until(  # or the leader would choose a standby that is about to get the tag nosync
         lambda: {member.name for member in lab.patroni.cluster().members if member.tags} == tagged,
-        what="the tags to be in the DCS",
+        goal="the tags to be in the DCS",
         timeout=60,
         every=0.5,
     )
@@ -184,7 +184,7 @@ def wait_until_in_force(lab: Lab, config: Mapping[str, Any]) -> None:
         is_active = bool(json.loads(lab.etcd.get(lab.etcd.patroni_key("sync")) or "{}").get("leader"))
         return is_chosen and (is_active or standby is None)
 
-    wait_until(in_force, what=f"{dict(config)} to be in force", timeout=60, every=0.5)
+    wait_until(in_force, goal=f"{dict(config)} to be in force", timeout=60, every=0.5)
     lab.patroni.wait_for_healthy(timeout=60)
 
 

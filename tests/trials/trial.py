@@ -127,7 +127,7 @@ def _carry_out(lab: Lab, outcome: Outcome, held: bool) -> None:
     try:
         watch = WriteWatch(lab, time.monotonic()) if held else None
         if watch is not None:
-            watch._since = wait_until(lambda: _acted_at(lab), what="the injection", timeout=30)
+            watch._since = wait_until(lambda: _acted_at(lab), goal="the injection", timeout=30)
             [incident] = incidents.active(lab)
             if incident.prediction.mechanism in TO_BE_HELD:
                 _hold(watch)
@@ -138,14 +138,14 @@ def _carry_out(lab: Lab, outcome: Outcome, held: bool) -> None:
         else:
             deadline = time.monotonic() + outcome.moment_seconds
             wait_until(
-                lambda: time.monotonic() >= deadline, what="the moment", timeout=outcome.moment_seconds + 5, every=0.01
+                lambda: time.monotonic() >= deadline, goal="the moment", timeout=outcome.moment_seconds + 5, every=0.01
             )
         outcome.nodes = tuple(node for incident in incidents.active(lab) for node in incident.nodes)
         struck_at = time.monotonic()
         _strike(lab, outcome.blow, terminal, process)
         # A node that shuts down in order is let finish before it is started again.
         undo_timeout = AUTO_UNDO_TIMEOUT_SECONDS + (POWEROFF_SECONDS if outcome.kind == "primary-shutdown" else 0)
-        wait_until(lambda: not incidents.active(lab), what="the healing", timeout=undo_timeout)
+        wait_until(lambda: not incidents.active(lab), goal="the healing", timeout=undo_timeout)
         healed_at = time.monotonic()
         outcome.healed_seconds = healed_at - struck_at
         wait_until_clean(lab)
@@ -165,7 +165,9 @@ def wait_until_clean(lab: Lab) -> None:
         left[:] = left_behind(lab)
         return not left
 
-    wait_until(is_well, what="a healthy lab", timeout=CLEAN_TIMEOUT_SECONDS, every=0.5, seen=lambda: "; ".join(left))
+    wait_until(
+        is_well, goal="a healthy lab", timeout=CLEAN_TIMEOUT_SECONDS, every=0.5, last_state=lambda: "; ".join(left)
+    )
 
 
 def _acted_at(lab: Lab) -> float | None:
@@ -180,12 +182,14 @@ def _require_predicted(lab: Lab, prediction: Prediction, before: str | None) -> 
         leader = lab.patroni.known_leader()
         return leader in prediction.leaders and (leader != before) == prediction.another_leader
 
-    wait_until(is_as_predicted, what=prediction.short(), timeout=15, seen=lambda: f"{lab.patroni.known_leader()} leads")
+    wait_until(
+        is_as_predicted, goal=prediction.short(), timeout=15, last_state=lambda: f"{lab.patroni.known_leader()} leads"
+    )
 
 
 def _hold(watch: WriteWatch) -> None:
     try:
-        wait_until(lambda: watch.served_at is not None, what="writes", timeout=HELD_SECONDS)
+        wait_until(lambda: watch.served_at is not None, goal="writes", timeout=HELD_SECONDS)
     except LabError:
         return
 

@@ -332,7 +332,7 @@ def test_change_waits_until_the_browser_has_drawn_the_one_before(tmp_path: Path)
         assert not live.drawing.is_drawn
         assert live.chart_data.begin is None
         live.drawing.drawn = 0  # as a browser reports it
-        wait_until(lambda: live.drawing.figure["number"] == 1, what="the first change", timeout=10)
+        wait_until(lambda: live.drawing.figure["number"] == 1, goal="the first change", timeout=10)
         assert not live.drawing.is_drawn
         assert live.drawing.figure["layout"]["title"]["text"]
     finally:
@@ -351,7 +351,7 @@ def test_chart_that_cannot_be_drawn_says_so_until_it_can(tmp_path: Path) -> None
     live.drawing.drawn = 0  # as a browser reports it
     live.start()
     try:
-        wait_until(lambda: live.drawing.figure["number"] == 1, what="the title", timeout=10)
+        wait_until(lambda: live.drawing.figure["number"] == 1, goal="the title", timeout=10)
     finally:
         live.stop()
     title = live.drawing.figure["layout"]["title"]["text"].replace("<br>", " ")

@@ -35,7 +35,7 @@ def test_option_refuses_a_time_that_never_ends(text: str) -> None:
 @pytest.mark.parametrize("seconds", [math.nan, math.inf, -math.inf])
 def test_wait_without_a_bound_is_refused(seconds: float) -> None:
     with pytest.raises(UsageError, match="finite"):
-        wait_until(lambda: False, what="never", timeout=seconds)
+        wait_until(lambda: False, goal="never", timeout=seconds)
     assert bounded(-1) == -1
 
 

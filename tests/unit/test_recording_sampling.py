@@ -33,7 +33,7 @@ def test_stop_before_the_thread_has_begun_is_heard() -> None:
     sampler = Sampler(load_topology("test"), "17-main", lambda _: None, states=dict, may_send=lambda: False)
     sampler.stop()
     sampler.start()
-    wait_until(lambda: not sampler.running, what="the sampler's end", timeout=10)
+    wait_until(lambda: not sampler.running, goal="the sampler's end", timeout=10)
     assert sampler.error is None
 
 

@@ -113,7 +113,7 @@ def attempts(log: Path) -> list[Attempt]:
 def test_refused_number_is_tried_again_under_the_same_number(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     _, log = client
     logged_attempts = wait_until(
-        lambda: attempts(log) if len(attempts(log)) >= 3 else None, what="three attempts", timeout=20
+        lambda: attempts(log) if len(attempts(log)) >= 3 else None, goal="three attempts", timeout=20
     )
     assert {attempt.outcome for attempt in logged_attempts} == {"refused"}
     assert {attempt.sequence for attempt in logged_attempts} == {1}
@@ -122,7 +122,7 @@ def test_refused_number_is_tried_again_under_the_same_number(client: tuple[subpr
 
 def test_client_ends_when_its_standard_input_closes(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     process, log = client
-    wait_until(lambda: attempts(log), what="a first attempt", timeout=20)
+    wait_until(lambda: attempts(log), goal="a first attempt", timeout=20)
     assert process.stdin is not None
     process.stdin.close()
     assert process.wait(10) == 0
@@ -130,19 +130,19 @@ def test_client_ends_when_its_standard_input_closes(client: tuple[subprocess.Pop
 
 def test_client_that_was_suspended_tells_when_it_did_not_run(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     process, log = client
-    wait_until(lambda: "awake" in log.read_text(), what="a first word", timeout=20)
+    wait_until(lambda: "awake" in log.read_text(), goal="a first word", timeout=20)
     with log.open("a", encoding="utf-8") as file:
         file.write(to_json(scenes.header()) + "\n")
     process.send_signal(signal.SIGSTOP)
     stopped_at = time.monotonic()
-    wait_until(lambda: time.monotonic() > stopped_at + 1.5, what="a while", timeout=5)
+    wait_until(lambda: time.monotonic() > stopped_at + 1.5, goal="a while", timeout=5)
     process.send_signal(signal.SIGCONT)
 
     def is_told() -> bool:
         stalls = Recording.load(log).stalls.of("app-1", until=stopped_at)
         return any(stall.begin < stopped_at + 0.5 and stopped_at + 1.5 <= stall.end for stall in stalls)
 
-    wait_until(is_told, what="the standstill", timeout=20)
+    wait_until(is_told, goal="the standstill", timeout=20)
 
 
 @pytest.mark.parametrize("answered", [True, False])
@@ -161,5 +161,5 @@ def test_answer_that_came_while_the_client_was_suspended_is_read(answered: bool)
 def test_attempts_are_on_this_machines_monotonic_clock(client: tuple[subprocess.Popen[bytes], Path]) -> None:
     begin = time.monotonic()
     _, log = client
-    first = wait_until(lambda: attempts(log), what="a first attempt", timeout=20)[0]
+    first = wait_until(lambda: attempts(log), goal="a first attempt", timeout=20)[0]
     assert begin - 5 <= first.at <= first.finished <= time.monotonic()

@@ -12,4 +12,4 @@ from labhelpers.common.waiting import wait_until
 def test_slowness_that_is_no_number_is_said(given: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("WORKSHOP_SLOWNESS", given)
     with pytest.raises(UsageError, match="WORKSHOP_SLOWNESS"):
-        wait_until(lambda: True, what="nothing", timeout=1)
+        wait_until(lambda: True, goal="nothing", timeout=1)

@@ -184,7 +184,7 @@ def test_a_click_moves_a_node_to_the_next_side() -> None:
     for node, clicks in (("pg-1", 1), ("e1", 2), ("e2", 2), ("e3", 4)):
         for _ in range(clicks):
             map_widget._buttons[node].click()
-    wait_until(lambda: "Writes go on." in map_widget._message.value, what="the prediction", timeout=10)
+    wait_until(lambda: "Writes go on." in map_widget._message.value, goal="the prediction", timeout=10)
     assert map_widget.sides == ["pg-1", "e1,e2"] and (("pg-1", "e1,e2"), False) in explorer.asked
     assert map_widget._buttons["e1"].description == "e1 · B" and not map_widget._run_button.disabled
     assert "Writes go on." in map_widget._message.value and "Leader: pg-2" in map_widget._leader.value

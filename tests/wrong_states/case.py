@@ -136,7 +136,7 @@ def restarted(role: str = "any") -> Callable[[Lab], object]:
 
     def restart(lab: Lab) -> None:
         lab.patroni.wait_for_healthy(timeout=90)
-        wait_until(lambda: flagged(lab), what="pending restarts", timeout=60, every=1.0)
+        wait_until(lambda: flagged(lab), goal="pending restarts", timeout=60, every=1.0)
         command = f"patronictl restart {lab.topology.scope} --role {role} --force"
         lab.nodes.run(_names(lab, "leader"), command, user="postgres", timeout=180)
         lab.patroni.wait_for_healthy(timeout=90)

@@ -56,7 +56,7 @@ def is_done(lab: Lab, chapter: str) -> bool:
         return all(run_check(lab, check.name).passed for check in checks_of(chapter))
 
     try:
-        return wait_until(holds, what=f"chapter {chapter}", timeout=SETTLED_SECONDS, every=1)
+        return wait_until(holds, goal=f"chapter {chapter}", timeout=SETTLED_SECONDS, every=1)
     except WaitTimeoutError:
         return False
 

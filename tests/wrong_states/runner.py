@@ -73,7 +73,7 @@ def try_case(lab: Lab, case: Case) -> Outcome:
         for step in case.steps:
             applied_steps.append(step)
             step.do(lab)
-        wait_until(lambda: caught_by(case, look()), what=case.name, timeout=DETECTION_TIMEOUT_SECONDS, every=1.0)
+        wait_until(lambda: caught_by(case, look()), goal=case.name, timeout=DETECTION_TIMEOUT_SECONDS, every=1.0)
         caught = True
     except LabError as error:
         reason = _short(error)
@@ -93,7 +93,7 @@ def try_case(lab: Lab, case: Case) -> Outcome:
 
 
 def _await_passing(look: Callable[[], CheckResult], timeout: float) -> None:
-    wait_until(lambda: look().passed, what="the check passes", timeout=timeout, every=1.0)
+    wait_until(lambda: look().passed, goal="the check passes", timeout=timeout, every=1.0)
 
 
 def _short(error: LabError) -> str:

@@ -132,7 +132,7 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
         LabError: The cluster does not become ready, or cannot be healed.
     """
     roles = wait_until(
-        lambda: _roles(lab), what=tr("the settings to take effect"), timeout=READY_TIMEOUT_SECONDS, every=1.0
+        lambda: _roles(lab), goal=tr("the settings to take effect"), timeout=READY_TIMEOUT_SECONDS, every=1.0
     )
     proxy = (lab.topology.backup[0], case_study.proxy_port) if case_study.proxy_port else None
     client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
@@ -190,7 +190,7 @@ def _await_renewal(lab: Lab) -> None:
     before = last_cycle()
     wait_until(
         lambda: last_cycle() != before,
-        what=tr("the leader's next HA loop cycle"),
+        goal=tr("the leader's next HA loop cycle"),
         timeout=READY_TIMEOUT_SECONDS,
         every=0.2,
     )
@@ -209,5 +209,5 @@ def _longest_outage(session: Session, trial: AcceptanceTest) -> float:
         return is_trial_over(trial, pauses, fault_at, now)
 
     timeout = trial.shows_within + trial.longest_seconds + READY_TIMEOUT_SECONDS
-    wait_until(is_decided, what=tr("a commit after the fault"), timeout=timeout, every=0.5)
+    wait_until(is_decided, goal=tr("a commit after the fault"), timeout=timeout, every=0.5)
     return longest

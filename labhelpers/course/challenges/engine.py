@@ -155,13 +155,13 @@ def _persistent_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
         return failure is None or failure.findings[0].key in NODE_AWAY
 
     with suppress_and_log(WaitTimeoutError):
-        wait_until(is_decided, what=challenge.name, timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0)
+        wait_until(is_decided, goal=challenge.name, timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0)
     return failure
 
 
 def _await_effect(lab: Lab, challenge: Challenge) -> None:
     try:
-        wait_until(lambda: first_wrong(lab, challenge), what=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
+        wait_until(lambda: first_wrong(lab, challenge), goal=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
     except WaitTimeoutError:
         raise LabError(
             tr(

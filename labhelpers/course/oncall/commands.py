@@ -122,7 +122,7 @@ def begin(
     description = tr("the shift to begin")
     wait_until(
         lambda: state.read(lab.paths).began or not waiter.is_alive(),
-        what=description,
+        goal=description,
         timeout=2 * ANSWER_TIMEOUT_SECONDS,
     )
     _require_not_interrupted(lab.paths)
@@ -292,7 +292,7 @@ def hint(paths: LabPaths) -> str:
         call = state.read(paths).calls[len(book.calls) - 1]
         return call.hint if call.hints_given == call.hints else ""
 
-    return wait_until(answered_hint, what=tr("a hint"), timeout=ANSWER_TIMEOUT_SECONDS, every=0.5)
+    return wait_until(answered_hint, goal=tr("a hint"), timeout=ANSWER_TIMEOUT_SECONDS, every=0.5)
 
 
 def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreResult:
@@ -312,7 +312,7 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
     if (holder := exam_mode.holder(lab.paths)) and holder.process.alive:
         os.kill(holder.process.pid, signal.SIGTERM)
         wait_until(
-            lambda: not exam_mode.holder(lab.paths), what=tr("the shift to end"), timeout=2 * ANSWER_TIMEOUT_SECONDS
+            lambda: not exam_mode.holder(lab.paths), goal=tr("the shift to end"), timeout=2 * ANSWER_TIMEOUT_SECONDS
         )
     state.path_of(lab.paths).unlink()
     # Without its process the shift may be long over, and the lab may hold newer work.

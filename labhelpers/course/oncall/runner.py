@@ -146,7 +146,7 @@ class ShiftRunner:
             values = challenge.draw(self._book.seed, lab.topology, lab.patroni.known_leader())
             carry_out(lab, challenge.wrong, values)
             finding = wait_until(
-                lambda: self._first_finding(scenario), what=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
+                lambda: self._first_finding(scenario), goal=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
             )
             return values, tr("seen from {node}: {message}", node=finding.node, message=finding.found)
         incident = incidents.inject(lab, scenario.name, minutes=LONGEST_MINUTES)
@@ -180,7 +180,7 @@ class ShiftRunner:
         try:
             wait_until(
                 lambda: not self._first_finding(scenario),
-                what=scenario.name,
+                goal=scenario.name,
                 timeout=EFFECT_TIMEOUT_SECONDS,
                 every=POLL_SECONDS,
             )

@@ -80,7 +80,7 @@ def start_state(lab: Any, chapter: str) -> list[CheckResult]:
         return any(finding.key in PERSISTENT_FINDINGS for finding in results[-1].findings)
 
     with suppress_and_log(WaitTimeoutError):
-        wait_until(is_settled, what=chapter, timeout=SETTLE_SECONDS, every=1.0)
+        wait_until(is_settled, goal=chapter, timeout=SETTLE_SECONDS, every=1.0)
     return results
 
 

@@ -390,7 +390,7 @@ def _wait_for_effect(session: Session, prediction: Prediction) -> Outage:
         return outage if outage is not None and is_certain(outage, watch_for_seconds) else None
 
     return wait_until(
-        effect, what=tr("the effect of the network partition"), timeout=watch_for_seconds + SLACK_SECONDS, every=0.5
+        effect, goal=tr("the effect of the network partition"), timeout=watch_for_seconds + SLACK_SECONDS, every=0.5
     )
 
 

@@ -298,7 +298,7 @@ class Patroni:
             return True
 
         description = tr("Patroni to accept a switchover to {candidate}", candidate=candidate)
-        wait_until(request_switchover, what=description, timeout=timeout, every=1.0, seen=lambda: last_refusal)
+        wait_until(request_switchover, goal=description, timeout=timeout, every=1.0, last_state=lambda: last_refusal)
         self.wait_for_leader(candidate, timeout=timeout)
 
     def reinitialize(self, node: str) -> None:
@@ -376,7 +376,7 @@ class Patroni:
             last_state = str(cluster)
             return condition(cluster)
 
-        return wait_until(poll, what=description, timeout=timeout, seen=lambda: last_state)
+        return wait_until(poll, goal=description, timeout=timeout, last_state=lambda: last_state)
 
     def _get_any(self, path: str, via: tuple[str, ...], read: Callable[[Any], T]) -> T:
         """Return the answer to a GET request, from a node that is up to date.

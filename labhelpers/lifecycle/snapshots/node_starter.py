@@ -85,7 +85,11 @@ class NodeStarter:
             return condition()
 
         wait_until(
-            start_and_check, what=description, timeout=READY_SECONDS, every=POLL_SECONDS, seen=lambda: self._last_error
+            start_and_check,
+            goal=description,
+            timeout=READY_SECONDS,
+            every=POLL_SECONDS,
+            last_state=lambda: self._last_error,
         )
 
     def start_until_ssh_answers(self) -> None:

@@ -313,7 +313,7 @@ class Transition:
             description = tr("{wanted} replicas that the leader sees streaming", wanted=replicas)
             with self._timed("streaming"):
                 wait_until(
-                    lambda: _streaming(lab) >= replicas, what=description, timeout=READY_SECONDS, every=POLL_SECONDS
+                    lambda: _streaming(lab) >= replicas, goal=description, timeout=READY_SECONDS, every=POLL_SECONDS
                 )
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
                 lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=replicas)

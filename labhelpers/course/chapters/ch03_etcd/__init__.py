@@ -353,7 +353,7 @@ def _each_etcd_member_restarts(lab: Lab) -> None:
 
     for node in lab.topology.etcd:
         lab.nodes[node].run("systemctl restart etcd", timeout=WELL_SECONDS)
-        wait_until(one_cluster, what=tr("{node} back in the cluster", node=node), timeout=WELL_SECONDS, every=1.0)
+        wait_until(one_cluster, goal=tr("{node} back in the cluster", node=node), timeout=WELL_SECONDS, every=1.0)
 
 
 RESTARTS = Proof(LazyText("each etcd member restarts"), _each_etcd_member_restarts)

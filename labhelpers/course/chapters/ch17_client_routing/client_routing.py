@@ -126,7 +126,7 @@ class RoutingExperiment:
             WaitTimeoutError: A client does not commit again in time, or HAProxy does not route to the leader.
         """
         experiment.wait_for_writes(self.session)
-        wait_until(self._all_clients_write, what=tr("a commit on every way"), timeout=WRITES_TIMEOUT_SECONDS, every=0.5)
+        wait_until(self._all_clients_write, goal=tr("a commit on every way"), timeout=WRITES_TIMEOUT_SECONDS, every=0.5)
         _wait_for_haproxy(self.lab)
         with ThreadPoolExecutor(len(self._idle)) as pool:
             futures = {name: pool.submit(writer.attempt, 1) for name, writer in self._idle.items()}
@@ -265,7 +265,7 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
 def _wait_for_haproxy(lab: Lab) -> None:
     """Wait until HAProxy routes only to the leader. Until then, it also connects to the former leader."""
     description = tr("HAProxy to lead to the leader only (%check 17.haproxy)")
-    wait_until(lambda: haproxy.run(lab).passed, what=description, timeout=HAPROXY_TIMEOUT_SECONDS, every=1.0)
+    wait_until(lambda: haproxy.run(lab).passed, goal=description, timeout=HAPROXY_TIMEOUT_SECONDS, every=1.0)
 
 
 def state_of(answer: Attempt) -> IdleState:

@@ -77,7 +77,7 @@ def drill(lab: Lab, incident: str, *, seconds: float) -> Drill:
         return " ".join(monitor.run(_FOR_EACH_ALERT.format(script=_PRINT_IF_FIRING)).stdout.split())
 
     description = tr("all alerts in /etc/alarms to stop firing")
-    wait_until(lambda: not firing(), what=description, timeout=QUIET_TIMEOUT_SECONDS, every=1.0, seen=firing)
+    wait_until(lambda: not firing(), goal=description, timeout=QUIET_TIMEOUT_SECONDS, every=1.0, last_state=firing)
     with recording.Session(lab, f"23-{incident}", [recording.ClientSpec(own_network=True)]).start() as session:
         await_commit(session)
         with incidents.incident(lab, incident) as injection:

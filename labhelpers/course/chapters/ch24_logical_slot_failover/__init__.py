@@ -114,7 +114,7 @@ def _wait_for_slot_copies(lab: Lab) -> None:
             replicas
         )
 
-    wait_until(copied, what=title, timeout=WELL_SECONDS, every=2.0)
+    wait_until(copied, goal=title, timeout=WELL_SECONDS, every=2.0)
 
 
 SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)

@@ -70,7 +70,7 @@ def count(session: Session) -> Delivery:
     def await_row(number: int) -> None:
         description = tr("the consumer to catch up")
         wait_until(
-            lambda: max(received(), default=0) >= number, what=description, timeout=CATCH_UP_TIMEOUT_SECONDS, every=1.0
+            lambda: max(received(), default=0) >= number, goal=description, timeout=CATCH_UP_TIMEOUT_SECONDS, every=1.0
         )
 
     if not session.stopped:
