@@ -29,7 +29,7 @@ from typing import Any
 from benchmarks.progress import say
 from labhelpers.simulation import Fault, InitialState, SimulatedCluster, Trace, simulate
 from labhelpers.simulation.engine.world import SimulationError
-from labhelpers.simulation.model import Kind
+from labhelpers.simulation.model import FaultKind
 
 MEMBERS, ETCD_MEMBERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 BATCH = 200
@@ -52,7 +52,7 @@ SETTINGS: Mapping[str, Sequence[Any]] = {
 }
 """None: as Patroni has it by default."""
 TAGS: Sequence[Mapping[str, Any]] = ({}, {}, {}, {}, {"nofailover": True}, {"nosync": True}, {"failover_priority": 2})
-KINDS: Sequence[Kind] = (
+KINDS: Sequence[FaultKind] = (
     "freeze",
     "freeze",
     "power-cut",
@@ -147,7 +147,7 @@ def broken(scenario: Scenario) -> list[str]:
     outcome, last = trace.outcome, {state.member: state for state in trace.states}.values()
     all_follow = all(state.role for state in last) and len({state.timeline for state in last}) == 1
     holds = {
-        "one-writer": not outcome.twice_seconds,
+        "one-writer": not outcome.two_writers_seconds,
         "nothing-lost": not (scenario.settings.get("synchronous_mode") and outcome.lost),
         "somebody-leads": bool(trace.keys[-1].holder or outcome.writers or not trace.could_lead),
         "all-well": not scenario.is_healed or (len(outcome.writers) == 1 and all_follow),
@@ -201,7 +201,7 @@ def tell(seed: int) -> None:
     invariants = broken(drawn(seed))
     scenario = reduced(seed, invariants[0]) if invariants else drawn(seed)
     print(scenario, *invariants)
-    for line in scenario.trace().told:
+    for line in scenario.trace().log:
         print(f"{line.at:7.2f} s  {line.member}  {line.source:18} {line.text}")
 
 

@@ -205,7 +205,7 @@ def print_trace(spec: ClusterSpec, result: ScenarioResult) -> None:
     """
     sheet = Sheet(spec)
     sheet.line((f"{result.scenario.name}{tr(':')} {result.scenario.title}", "bold"))
-    lines = result.told
+    lines = result.log
     member_width, source_width = (
         max((len(getattr(line, part)) for line in lines), default=0) for part in ("member", "source")
     )
@@ -251,7 +251,7 @@ def print_document(
     elif with_trace:
         document["told"] = [
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
-            for line in results[0].told
+            for line in results[0].log
         ]
     json_schemas.print_document(document)
     return results
@@ -276,5 +276,5 @@ def _outcome_document(effect: OutcomeSummary) -> json_schemas.OutcomeSummaryJson
         "writers": list(effect.writers),
         "outage_seconds": None if effect.outage is None else [round(seconds, 1) for seconds in effect.outage],
         "lost_seconds": round(effect.lost_seconds, 1),
-        "two_writers_seconds": round(effect.twice_seconds, 1),
+        "two_writers_seconds": round(effect.two_writers_seconds, 1),
     }

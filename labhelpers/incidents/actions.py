@@ -27,7 +27,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation import Fault
-from labhelpers.simulation.model import Kind
+from labhelpers.simulation.model import FaultKind
 
 REACH_SECONDS = 30.0
 """The longest time until a started node answers (measured: 3.5 s for seven)."""
@@ -152,7 +152,7 @@ class _NodeAction(_Action, frozen=True):
     @property
     def fault(self) -> Fault:
         """The equivalent fault in the simulation."""
-        return Fault(cast(Kind, self.__struct_config__.tag), self.nodes)
+        return Fault(cast(FaultKind, self.__struct_config__.tag), self.nodes)
 
 
 class Freeze(_Action, frozen=True, tag="freeze"):
@@ -557,7 +557,7 @@ class Partition(_Action, frozen=True, tag="partition"):
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Add the nftables rules, with ``tag`` as their comment."""
-        driver.network.cut(tag, sorted(self.fault.cuts))
+        driver.network.cut(tag, sorted(self.fault.blocked_pairs))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Remove the nftables rules that have ``tag`` as their comment."""

@@ -28,7 +28,7 @@ from labhelpers.recording.record_types import Mark
 from labhelpers.recording.recording_file import Recording
 from labhelpers.recording.session import Session
 from labhelpers.recording.workload_process import RATE, ClientSpec
-from labhelpers.simulation.model import Fault, Kind
+from labhelpers.simulation.model import Fault, FaultKind
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -177,7 +177,7 @@ def _all_write_on(node: str | None, recording: Recording) -> bool:
     )
 
 
-def predict(lab: Lab, work: Kind, *nodes: str) -> None:
+def predict(lab: Lab, work: FaultKind, *nodes: str) -> None:
     """Print the simulator's prediction for a planned operation on the cluster in its current state.
 
         experiment.predict(lab, "switchover", "pg-2")

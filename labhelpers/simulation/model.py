@@ -28,7 +28,7 @@ COMMIT_EVERY_SECONDS = 0.25
 SLOW_BYTES_PER_SECOND = 32_000
 """256 kbit/s, as on the lab's slow link."""
 
-Kind: TypeAlias = Literal[
+FaultKind: TypeAlias = Literal[
     "freeze", "power-cut", "shutdown", "crash-postgres", "hang-postgres", "crash-patroni", "stop-patroni",
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
     "switchover", "restart-patroni", "empty-etcd",
@@ -135,7 +135,7 @@ class InitialState:
     etcd_leader: str = ""
 
     @property
-    def began_with(self) -> str | None:
+    def first_leader(self) -> str | None:
         """The leader before the past faults."""
         return self.led_before or self.leader
 
@@ -145,7 +145,7 @@ class Fault:
     """One fault, with the times at which it is injected and healed.
 
     Attributes:
-        kind: The kind of fault; see ``Kind``.
+        kind: The kind of fault; see ``FaultKind``.
         nodes: The nodes that it affects.
         groups: The sides of a network partition.
         one_way: Whether a partition drops only the packets from a group to the groups after it.
@@ -156,7 +156,7 @@ class Fault:
         UsageError: The kind is unknown.
     """
 
-    kind: Kind
+    kind: FaultKind
     nodes: tuple[str, ...] = ()
     groups: tuple[tuple[str, ...], ...] = ()
     one_way: bool = False
@@ -164,24 +164,28 @@ class Fault:
     until: float | None = None
 
     def __post_init__(self) -> None:
-        if self.kind not in get_args(Kind):
+        if self.kind not in get_args(FaultKind):
             raise UsageError(
-                tr("There is no fault {kind!r}. They are: {kinds}.", kind=self.kind, kinds=", ".join(get_args(Kind)))
+                tr(
+                    "There is no fault {kind!r}. They are: {kinds}.",
+                    kind=self.kind,
+                    kinds=", ".join(get_args(FaultKind)),
+                )
             )
 
     @property
-    def struck(self) -> tuple[str, ...]:
+    def named_nodes(self) -> tuple[str, ...]:
         """All nodes that the fault names, in ``nodes`` or in ``groups``."""
         return (*self.nodes, *(node for group in self.groups for node in group))
 
     @property
-    def cuts(self) -> frozenset[tuple[str, str]]:
+    def blocked_pairs(self) -> frozenset[tuple[str, str]]:
         """The (source, destination) pairs between which packets are dropped."""
         pairs = {pair for first, second in combinations(self.groups, 2) for pair in product(first, second)}
         return frozenset(pairs if self.one_way else pairs | {(second, first) for first, second in pairs})
 
 
-def refuse_unknown(cluster: SimulatedCluster, state: InitialState, faults: Sequence[Fault]) -> None:
+def validate(cluster: SimulatedCluster, state: InitialState, faults: Sequence[Fault]) -> None:
     """Check that the initial state and the faults can be simulated on this cluster.
 
     Args:
@@ -193,25 +197,23 @@ def refuse_unknown(cluster: SimulatedCluster, state: InitialState, faults: Seque
         UnknownNodeError: A name is not in the cluster, or is not a member where a member is required.
         NotSimulatedError: ``write-wal`` and ``small-disk`` affect the same node.
     """
-    fault_nodes = [name for fault in faults for name in fault.struck]
-    _refuse_others(fault_nodes, (*cluster.machines, CLIENT))
+    fault_nodes = [name for fault in faults for name in fault.named_nodes]
+    _require_among(fault_nodes, (*cluster.machines, CLIENT))
     only_members = [name for fault in faults if fault.kind not in _FOR_ANY_NODE for name in fault.nodes]
-    state_members = [state.leader, state.began_with, *state.synchronous, *state.lag_bytes, *state.stuck]
-    _refuse_others((*only_members, *(name for name in state_members if name)), cluster.members)
+    state_members = [state.leader, state.first_leader, *state.synchronous, *state.lag_bytes, *state.stuck]
+    _require_among((*only_members, *(name for name in state_members if name)), cluster.members)
     for disk_fault in (fault for fault in faults if fault.kind == "small-disk"):
         if any(fault.kind == "write-wal" and set(fault.nodes) & set(disk_fault.nodes) for fault in faults):
+            node = ", ".join(disk_fault.nodes)
             raise NotSimulatedError(
-                tr(
-                    "The simulation does not know when a full disk stops PostgreSQL on {node}.",
-                    node=", ".join(disk_fault.nodes),
-                )
+                tr("The simulation does not know when a full disk stops PostgreSQL on {node}.", node=node)
             )
 
 
 _FOR_ANY_NODE = ("freeze", "power-cut", "shutdown", "partition")
 
 
-def _refuse_others(names: Iterable[str], valid_names: Iterable[str]) -> None:
+def _require_among(names: Iterable[str], valid_names: Iterable[str]) -> None:
     valid_names = tuple(valid_names)
     for name in names:
         if name not in valid_names:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.simulation.model import CLIENT, Fault, Kind
+from labhelpers.simulation.model import CLIENT, Fault, FaultKind
 
 TargetKind: TypeAlias = Literal[
     "leader", "replica", "postgres", "etcd-all", "etcd-majority", "etcd-follower", "etcd-leader", "groups"
@@ -27,14 +27,14 @@ class NamedIncident:
         target: The nodes that it affects.
         kind: The kind of its fault.
         scenario_title: Its title in the report of ``workshop simulate``, or None if the report leaves it out.
-        cut_from: For a partition of the target alone, the other side.
+        other_side: For a partition of the target alone, the other side.
         one_way: Whether a partition drops only what the first side sends.
     """
 
     target: TargetKind
-    kind: Kind
+    kind: FaultKind
     scenario_title: LazyText | None = None
-    cut_from: Literal["etcd", "replicas", "cluster", "client"] | None = None
+    other_side: Literal["etcd", "replicas", "cluster", "client"] | None = None
     one_way: bool = False
 
     def fault(self, members: Sequence[str], etcd: Sequence[str], *groups: tuple[str, ...]) -> Fault:
@@ -47,10 +47,10 @@ class NamedIncident:
         """
         if self.kind != "partition":
             return Fault(self.kind, groups[0])
-        if self.cut_from == "client":
+        if self.other_side == "client":
             groups = ((CLIENT,), *groups)
-        elif self.cut_from:
-            peers = {"etcd": etcd, "replicas": members, "cluster": (*members, *etcd)}[self.cut_from]
+        elif self.other_side:
+            peers = {"etcd": etcd, "replicas": members, "cluster": (*members, *etcd)}[self.other_side]
             groups = (*groups, tuple(node for node in dict.fromkeys(peers) if node not in groups[0]))
         return Fault("partition", groups=groups, one_way=self.one_way)
 
@@ -64,15 +64,18 @@ NAMED_INCIDENTS: Mapping[str, NamedIncident] = {
     "patroni-crash": NamedIncident("postgres", "crash-patroni", LazyText("The leader's Patroni dies.")),
     "patroni-frozen": NamedIncident("postgres", "stop-patroni", LazyText("The leader's Patroni hangs.")),
     "primary-cut-from-etcd": NamedIncident(
-        "leader", "partition", LazyText("The leader no longer reaches etcd."), cut_from="etcd"
+        "leader", "partition", LazyText("The leader no longer reaches etcd."), other_side="etcd"
     ),
     "primary-cut-from-replicas": NamedIncident(
-        "leader", "partition", LazyText("The leader no longer reaches the replicas."), cut_from="replicas"
+        "leader", "partition", LazyText("The leader no longer reaches the replicas."), other_side="replicas"
     ),
     "primary-isolated": NamedIncident(
-        "leader", "partition", LazyText("The leader reaches no other machine, but its clients do."), cut_from="cluster"
+        "leader",
+        "partition",
+        LazyText("The leader reaches no other machine, but its clients do."),
+        other_side="cluster",
     ),
-    "primary-cut-from-client": NamedIncident("leader", "partition", cut_from="client"),
+    "primary-cut-from-client": NamedIncident("leader", "partition", other_side="client"),
     "small-disk": NamedIncident("leader", "small-disk"),
     "wal-writer": NamedIncident("leader", "write-wal"),
     "replica-frozen": NamedIncident("replica", "freeze", LazyText("A replica's machine freezes.")),

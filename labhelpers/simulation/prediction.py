@@ -8,7 +8,7 @@ from typing import Literal, TypeAlias
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.i18n import seconds as seconds_text
-from labhelpers.simulation.trace import Line, Mechanism
+from labhelpers.simulation.trace import LogLine, Mechanism
 
 UNNOTICED_SECONDS = 1.0
 """The shortest pause of a client, in seconds, that counts as an outage."""
@@ -17,36 +17,36 @@ Measure: TypeAlias = Literal["pause", "first commit", "last commit", "promotion"
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class MechanismSpec:
     """The description of one mechanism in ``MECHANISMS``.
 
     Attributes:
-        words: The sentence that says what happens to writes.
+        sentence: The sentence that says what happens to writes.
         measure: The event that a recording compares with the prediction, if any.
         another_leader: Whether the leader changes.
     """
 
-    words: LazyText
+    sentence: LazyText
     measure: Measure | None = None
     another_leader: bool = False
 
 
-MECHANISMS: Mapping[Mechanism, Row] = {
-    "none": Row(LazyText("Writes go on."), "pause"),
-    "failover": Row(LazyText("{leaders} leads after {after}. {lost}"), "first commit", another_leader=True),
-    "restart": Row(LazyText("{leaders} writes again after {after}."), "first commit"),
-    "standby": Row(LazyText("Commits wait {after} for the lost standby."), "first commit"),
-    "read-only": Row(LazyText("Read-only after {after}; nobody takes over."), "last commit"),
-    "two-leaders": Row(
+MECHANISMS: Mapping[Mechanism, MechanismSpec] = {
+    "none": MechanismSpec(LazyText("Writes go on."), "pause"),
+    "failover": MechanismSpec(LazyText("{leaders} leads after {after}. {lost}"), "first commit", another_leader=True),
+    "restart": MechanismSpec(LazyText("{leaders} writes again after {after}."), "first commit"),
+    "standby": MechanismSpec(LazyText("Commits wait {after} for the lost standby."), "first commit"),
+    "read-only": MechanismSpec(LazyText("Read-only after {after}; nobody takes over."), "last commit"),
+    "two-leaders": MechanismSpec(
         LazyText("{old} still writes. After {after} {leaders} leads too: from then on, what {old} writes is lost."),
         "promotion",
         another_leader=True,
     ),
-    "orphan-waits": Row(
+    "orphan-waits": MechanismSpec(
         LazyText("{leaders} leads after {after}; from then on commits on {old} wait."), "promotion", another_leader=True
     ),
-    "until-healed": Row(LazyText("Nobody can write until it is healed.")),
-    "unknown": Row(LazyText("The outcome can't be predicted.")),
+    "until-healed": MechanismSpec(LazyText("Nobody can write until it is healed.")),
+    "unknown": MechanismSpec(LazyText("The outcome can't be predicted.")),
 }
 
 
@@ -76,7 +76,7 @@ class Prediction:
     leaders: tuple[str, ...] = ()
     loses: bool = False
     old_leader: str = ""
-    reason: Line | None = None
+    reason: LogLine | None = None
     url: str = ""
     runs: int = 0
     simulated: tuple[float, ...] = ()
@@ -124,7 +124,7 @@ class Prediction:
 
     def short(self) -> str:
         """Return the outcome in a few words that fit on a card."""
-        sentence = MECHANISMS[self.mechanism].words.translate(
+        sentence = MECHANISMS[self.mechanism].sentence.translate(
             leaders=tr(" or ").join(sorted(self.leaders)),
             after=self.interval,
             old=self.old_leader,
@@ -154,14 +154,8 @@ class Prediction:
         if self.failure:
             sentences.append(tr("The simulation itself failed. Please report it: {failure}", failure=self.failure))
         if line := self.reason:
-            sentences.append(
-                tr(
-                    "In the simulation, {member} says: “{said}” ({source}).",
-                    member=line.member,
-                    said=line.text,
-                    source=line.source,
-                )
-            )
+            fields = {"member": line.member, "said": line.text, "source": line.source}
+            sentences.append(tr("In the simulation, {member} says: “{said}” ({source}).", **fields))
         return " ".join(sentences)
 
     def verdict(self, seconds: float) -> str:

@@ -15,10 +15,10 @@ from labhelpers.simulation.model import (
     ImpossibleStateError,
     InitialState,
     SimulatedCluster,
-    refuse_unknown,
+    validate,
 )
 from labhelpers.simulation.summary import SimulationSummary
-from labhelpers.simulation.trace import Key, Line, Outcome, State, Trace, judge, place_of
+from labhelpers.simulation.trace import LeaderKeyChange, LogLine, MemberState, Outcome, Trace, outcome_of, source_of
 
 ATTEMPTS = 20
 """The number of tries to reach the initial state, since past faults may by chance lead to another one."""
@@ -28,7 +28,7 @@ SETTLED_SECONDS = 120.0
 """The time after which a past fault has no further effect, unless the lease is longer than usual."""
 
 
-class _OtherPastError(Exception):
+class _UnexpectedLeaderError(Exception):
     """By chance, the past faults have led to another leader than the one in the initial state."""
 
 
@@ -57,12 +57,12 @@ def simulate(
         ImpossibleStateError: No run reaches the given state.
         SimulationError: The simulation itself has a bug.
     """
-    refuse_unknown(cluster, initial_state, faults)
+    validate(cluster, initial_state, faults)
     for attempt in range(ATTEMPTS):
         world = World(cluster, initial_state, seed + attempt * 1_000_003)
         try:
             return _Run(world, faults).trace(seed, watch_seconds)
-        except _OtherPastError:
+        except _UnexpectedLeaderError:
             continue
         finally:
             world.close()
@@ -98,9 +98,9 @@ class _Run:
 
     def __init__(self, world: World, faults: Sequence[Fault]) -> None:
         self._world, self._faults, self._active_faults = world, faults, Faults(world)
-        self._since = world.kernel.now
-        self._states: dict[str, State] = {}
-        self._state_changes: list[State] = []
+        self._since = world.scheduler.now
+        self._states: dict[str, MemberState] = {}
+        self._state_changes: list[MemberState] = []
 
     def trace(self, seed: int, watch_seconds: float | None) -> Trace:
         """Run the simulation and return its trace; the arguments are those of ``simulate``."""
@@ -108,13 +108,13 @@ class _Run:
         self._replay_past_faults()
         leader = world.initial_state.leader
         if world.leader != leader:
-            raise _OtherPastError
-        world.watchers.append(self._record_states)
+            raise _UnexpectedLeaderError
+        world.observers.append(self._record_states)
         for fault in self._faults:
             if fault.at >= 0:
-                world.kernel.push(world.begun + fault.at, partial(self._active_faults.strike, fault))
+                world.scheduler.push(world.origin + fault.at, partial(self._active_faults.inject, fault))
             if fault.until is not None and fault.until >= 0:
-                world.kernel.push(world.begun + fault.until, partial(self._active_faults.heal, fault))
+                world.scheduler.push(world.origin + fault.until, partial(self._active_faults.heal, fault))
         self._record_states()
         if watch_seconds is None:
             self._watch_until_certain()
@@ -152,13 +152,13 @@ class _Run:
 
     def _times(self) -> dict[str, tuple[float, ...]]:
         """Return the times at which each member acknowledged a commit."""
-        origin = self._world.begun
+        origin = self._world.origin
         return {name: tuple(at - origin for at in stamps) for name, stamps in self._world.acknowledged.items()}
 
     def _outcome(self) -> Outcome:
         world = self._world
         lost = {name: world.lost(name) for name in world.nodes}
-        return judge(self._times(), world.initial_state.leader, world.seconds, lost)
+        return outcome_of(self._times(), world.initial_state.leader, world.seconds, lost)
 
     def _replay_past_faults(self) -> None:
         """Replay the past faults, shortening each gap between them to the time that can have an effect."""
@@ -172,9 +172,9 @@ class _Run:
         if world.initial_state.led_before and world.initial_state.leader:
             world.reserve(world.initial_state.leader)
         for (at, begins, fault), next_at in zip(past, [*(event[0] for event in past), 0.0][1:], strict=True):
-            (self._active_faults.strike if begins else self._active_faults.heal)(fault)
+            (self._active_faults.inject if begins else self._active_faults.heal)(fault)
             world.run(min(next_at - at, longest_gap))
-        world.begin_to_count()
+        world.set_origin()
 
     def _record_states(self) -> None:
         """Record the state of each member whose state has changed."""
@@ -184,26 +184,31 @@ class _Run:
             role: Literal["primary", "replica"] | None = None
             if server.up:
                 role = "replica" if server.standby else "primary"
-            state = State(world.seconds, name, role, server.timeline, max(highest_lsn - server.lsn, 0))
+            state = MemberState(world.seconds, name, role, server.timeline, max(highest_lsn - server.lsn, 0))
             if name not in self._states or _differs(state, self._states[name]):
                 self._states[name] = state
                 self._state_changes.append(state)
 
-    def _keys(self) -> tuple[Key, ...]:
-        origin = self._world.begun
+    def _keys(self) -> tuple[LeaderKeyChange, ...]:
+        origin = self._world.origin
         changes = [(at, holder) for at, holder in self._world.holders() if at > origin]
-        return (Key(0.0, self._world.initial_state.leader), *(Key(at - origin, holder) for at, holder in changes))
+        return (
+            LeaderKeyChange(0.0, self._world.initial_state.leader),
+            *(LeaderKeyChange(at - origin, holder) for at, holder in changes),
+        )
 
-    def _lines(self) -> tuple[Line, ...]:
+    def _lines(self) -> tuple[LogLine, ...]:
         world = self._world
         return tuple(
-            Line(at - world.begun, member, text, (place_of(text) if place.startswith("__main__") else None) or place)
-            for at, member, text, place in world.kernel.log_lines
+            LogLine(
+                at - world.origin, member, text, (source_of(text) if place.startswith("__main__") else None) or place
+            )
+            for at, member, text, place in world.scheduler.log_lines
             if at >= self._since
         )
 
 
-def _differs(first: State, second: State) -> bool:
+def _differs(first: MemberState, second: MemberState) -> bool:
     """Return whether two states differ in role or timeline, or considerably in lag."""
     if (first.role, first.timeline) != (second.role, second.timeline):
         return True

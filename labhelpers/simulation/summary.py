@@ -56,7 +56,7 @@ class OutcomeSummary:
             until an operator intervenes.
         stops_after: Seconds until the last writer stopped, if the outage does not end and did not begin at once.
         lost_seconds: Seconds of acknowledged commits that were lost in the worst run.
-        twice_seconds: Seconds in which two members accepted writes in the worst run.
+        two_writers_seconds: Seconds in which two members accepted writes in the worst run.
     """
 
     kind: OutcomeKind
@@ -65,7 +65,7 @@ class OutcomeSummary:
     outage: Span | None
     stops_after: Span | None
     lost_seconds: float
-    twice_seconds: float
+    two_writers_seconds: float
 
     def is_bad(self, synchronous: bool) -> bool:
         """Return whether no member writes, two do, or more commits are lost than the replication mode allows.
@@ -74,7 +74,9 @@ class OutcomeSummary:
             synchronous: Whether the cluster is in synchronous mode, which allows no loss.
         """
         allowed_seconds = 0.0 if synchronous else UNNOTICED_SECONDS
-        return self.outage is None or self.twice_seconds >= UNNOTICED_SECONDS or self.lost_seconds > allowed_seconds
+        return (
+            self.outage is None or self.two_writers_seconds >= UNNOTICED_SECONDS or self.lost_seconds > allowed_seconds
+        )
 
 
 def effects(outcomes: Sequence[Outcome]) -> tuple[OutcomeSummary, ...]:
@@ -98,7 +100,7 @@ def _effect(outcomes: Sequence[Outcome], share: float) -> OutcomeSummary:
         outage=(0.0, 0.0) if outage and max(outages) < UNNOTICED_SECONDS else outage,
         stops_after=span(stops) if outage is None and stops and max(stops) >= UNNOTICED_SECONDS else None,
         lost_seconds=max(outcome.lost for outcome in outcomes) * COMMIT_EVERY_SECONDS,
-        twice_seconds=max(outcome.twice_seconds for outcome in outcomes),
+        two_writers_seconds=max(outcome.two_writers_seconds for outcome in outcomes),
     )
 
 

@@ -47,7 +47,7 @@ _USUAL_MECHANISM: Mapping[OutcomeKind, Mechanism] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
+class LogLine:
     """One line of a member's Patroni log.
 
     Attributes:
@@ -64,7 +64,7 @@ class Line:
 
 
 @dataclass(frozen=True, slots=True)
-class State:
+class MemberState:
     """The state of a member's PostgreSQL from a given time on.
 
     Attributes:
@@ -83,7 +83,7 @@ class State:
 
 
 @dataclass(frozen=True, slots=True)
-class Key:
+class LeaderKeyChange:
     """The holder of the leader key from a given time on.
 
     Attributes:
@@ -105,7 +105,7 @@ class Outcome:
         seconds: The time from the fault to the change, or None if there is no change.
         outage_seconds: The longest time without any commit, or None if the outage lasts until the end.
         lost: The number of acknowledged commits that the final writer does not have.
-        twice_seconds: The time during which two members both acknowledged commits.
+        two_writers_seconds: The time during which two members both acknowledged commits.
     """
 
     kind: OutcomeKind
@@ -113,7 +113,7 @@ class Outcome:
     seconds: float | None
     outage_seconds: float | None
     lost: int
-    twice_seconds: float
+    two_writers_seconds: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,9 +137,9 @@ class Trace:
     leader: str | None
     outcome: Outcome
     acknowledged: Mapping[str, tuple[float, ...]]
-    keys: tuple[Key, ...]
-    states: tuple[State, ...]
-    lines: tuple[Line, ...]
+    keys: tuple[LeaderKeyChange, ...]
+    states: tuple[MemberState, ...]
+    lines: tuple[LogLine, ...]
     could_lead: tuple[str, ...]
     seconds: float
 
@@ -176,7 +176,7 @@ class Trace:
         return _USUAL_MECHANISM[kind]
 
     @property
-    def told(self) -> list[Line]:
+    def log(self) -> list[LogLine]:
         """Patroni's log since the first fault, without ``Lock owner`` lines and a member's repeated lines."""
         last_texts: dict[str, str] = {}
         lines = []
@@ -187,12 +187,12 @@ class Trace:
         return lines
 
     @property
-    def decisions(self) -> list[Line]:
-        """The lines of ``told`` that the HA loop logged from time 0 on; the others concern single requests."""
-        return [line for line in self.told if line.at >= 0 and line.source.startswith("ha.py")]
+    def decisions(self) -> list[LogLine]:
+        """The lines of ``log`` that the HA loop logged from time 0 on; the others concern single requests."""
+        return [line for line in self.log if line.at >= 0 and line.source.startswith("ha.py")]
 
     @property
-    def reason(self) -> Line | None:
+    def reason(self) -> LogLine | None:
         """The log line with the decision behind the outcome, or None if Patroni had nothing to decide."""
         lines = [line for line in self.lines if line.at > 0]
         if self.outcome.kind in ("another", "both"):
@@ -233,7 +233,7 @@ def decision(kind: OutcomeKind, texts: Sequence[str]) -> str | None:
 
 
 @cache
-def place_of(text: str) -> str | None:
+def source_of(text: str) -> str | None:
     """Return where a message is written in Patroni's ``ha.py``, as ``ha.py:LINE``, or None if it is not there.
 
     Args:
@@ -257,7 +257,7 @@ def _message_patterns() -> tuple[tuple[re.Pattern[str], int], ...]:
     )
 
 
-def judge(
+def outcome_of(
     acknowledged: Mapping[str, Sequence[float]], leader: str | None, ends: float, lost: Mapping[str, int]
 ) -> Outcome:
     """Return the outcome of a run, given the commits that the clients saw.

@@ -7,7 +7,7 @@ from typing import get_args
 import pytest
 
 from labhelpers.simulation import Fault, InitialState, SimulatedCluster, simulate
-from labhelpers.simulation.model import Kind
+from labhelpers.simulation.model import FaultKind
 
 pytestmark = pytest.mark.fast
 
@@ -39,7 +39,7 @@ CASES: dict[str, tuple[list[Fault], str]] = {
 """By kind of fault: faults that show its effect, and the outcome."""
 
 
-@pytest.mark.parametrize("kind", get_args(Kind))
+@pytest.mark.parametrize("kind", get_args(FaultKind))
 def test_fault_has_its_effect(kind: str) -> None:
     faults, outcome = CASES[kind]
     assert simulate(CLUSTER, faults, InitialState("pg-1"), seed=0).outcome.kind == outcome

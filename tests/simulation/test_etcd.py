@@ -37,14 +37,14 @@ class Bench:
 
     def __init__(self, size: int) -> None:
         self.members = [f"e{number}" for number in range(1, size + 1)]
-        self.kernel = Scheduler(seed=1)
-        self.network = Network(self.kernel, [*self.members, CLIENT])
-        self.etcd = SimulatedEtcd(self.kernel, self.network, self.members, "e1", host)
+        self.scheduler = Scheduler(seed=1)
+        self.network = Network(self.scheduler, [*self.members, CLIENT])
+        self.etcd = SimulatedEtcd(self.scheduler, self.network, self.members, "e1", host)
         self.http = Http(self.etcd, CLIENT)
-        self.client = Process(self.kernel, CLIENT)
+        self.client = Process(self.scheduler, CLIENT)
 
     def advance(self, seconds: float) -> None:
-        self.kernel.run(self.kernel.now + seconds)
+        self.scheduler.run(self.scheduler.now + seconds)
 
     def request(self, path: str, body: dict[str, Any], member: str = "e1", timeout: Any = 5, **options: int) -> Any:
         """The HTTP response. The clock advances until it arrives; raises what the client raises."""
@@ -108,7 +108,9 @@ class Bench:
 
     def partition(self, *members: str) -> None:
         """Separate these members from the other members. The client reaches all."""
-        self.network.cuts = {(a, b) for a in self.members for b in self.members if (a in members) != (b in members)}
+        self.network.blocked_pairs = {
+            (a, b) for a in self.members for b in self.members if (a in members) != (b in members)
+        }
         self.etcd.changed()
 
 
@@ -125,8 +127,8 @@ def bench_of() -> Iterator[BenchFactory]:
 
     yield create
     for bench in benches:
-        bench.kernel.close()
-        assert not bench.kernel.problems
+        bench.scheduler.close()
+        assert not bench.scheduler.errors
 
 
 @pytest.fixture
@@ -157,7 +159,7 @@ def test_only_the_larger_side_of_a_partition_has_a_majority(
 
 
 def test_member_that_reaches_both_sides_keeps_all_in_the_majority(bench: Bench) -> None:
-    bench.network.cuts = {("e1", "e3")}
+    bench.network.blocked_pairs = {("e1", "e3")}
     bench.etcd.changed()
     assert bench.etcd.majority == {"e1", "e2", "e3"}
 
@@ -218,12 +220,12 @@ def test_minority_still_reports_its_version_and_the_members(bench: Bench) -> Non
 def test_only_the_loss_of_the_leader_costs_an_election(bench: Bench, lost_member: str, elections: int) -> None:
     term = int(bench.call("kv/put", pair("/key", "old"))["header"]["raft_term"])
     bench.freeze(lost_member)
-    lost_at = bench.kernel.now
+    lost_at = bench.scheduler.now
     header = bench.call("kv/put", pair("/key", "new"), "e2")["header"]
     assert int(header["raft_term"]) == term + elections
     assert bench.etcd.leader in ({"e2", "e3"} if elections else {"e1"})
     shortest, longest = (1, LONGEST_ELECTION_SECONDS) if elections else (0, 0.1)
-    assert shortest <= bench.kernel.now - lost_at <= longest
+    assert shortest <= bench.scheduler.now - lost_at <= longest
 
 
 def test_waiting_write_is_served_when_the_majority_returns(bench: Bench) -> None:
@@ -403,7 +405,7 @@ def test_watch_delivers_each_change_once_from_its_start_revision(bench: Bench) -
 @pytest.mark.parametrize("cuts", [{("e3", "e1"), ("e3", "e2")}, {("e3", CLIENT)}], ids=["minority", "client cut off"])
 def test_watch_is_silent_during_a_partition_and_catches_up(bench: Bench, cuts: set[tuple[str, str]]) -> None:
     _, events = bench.watch(revision=1, member="e3")
-    bench.network.cuts = cuts
+    bench.network.blocked_pairs = cuts
     bench.etcd.changed()
     bench.etcd.put("/key", "value")
     bench.advance(10)
@@ -450,14 +452,14 @@ def test_request_to_an_unreachable_member_times_out(
     if connection == "closed":
         bench.http.clear()
     bench.network.off.add("e1")
-    sent_at = bench.kernel.now
+    sent_at = bench.scheduler.now
     with pytest.raises(HTTPError):
         bench.request("/v3/kv/range", {"key": encode("/key")}, timeout=timeout, retries=retries)
-    assert bench.kernel.now - sent_at == pytest.approx(seconds, abs=0.1)
+    assert bench.scheduler.now - sent_at == pytest.approx(seconds, abs=0.1)
 
 
 def test_partition_between_client_and_member_affects_only_that_member(bench: Bench) -> None:
-    bench.network.cuts = {(CLIENT, "e1")}
+    bench.network.blocked_pairs = {(CLIENT, "e1")}
     with pytest.raises(HTTPError):
         bench.read("/key", "e1")
     assert bench.read("/key", "e2") == []
@@ -465,7 +467,7 @@ def test_partition_between_client_and_member_affects_only_that_member(bench: Ben
 
 def test_watch_of_a_frozen_member_fails_after_the_connect_timeout_without_a_retry(bench: Bench) -> None:
     bench.freeze("e3")
-    sent_at = bench.kernel.now
+    sent_at = bench.scheduler.now
     with pytest.raises(HTTPError):
         bench.request("/v3/watch", {"create_request": {"start_revision": 1}}, "e3", Timeout(connect=1, total=30))
-    assert bench.kernel.now - sent_at == pytest.approx(1, abs=0.1)
+    assert bench.scheduler.now - sent_at == pytest.approx(1, abs=0.1)

@@ -29,26 +29,26 @@ DERIVED = [
 ]
 
 
-@pytest.mark.parametrize("stand_in", DERIVED, ids=lambda each: each.__name__)
-def test_what_a_stand_in_overrides_is_there(stand_in: type) -> None:
-    base = stand_in.__mro__[1]
+@pytest.mark.parametrize("stub", DERIVED, ids=lambda each: each.__name__)
+def test_what_a_stand_in_overrides_is_there(stub: type) -> None:
+    base = stub.__mro__[1]
     real = of_patroni(base.__module__.partition(".")[2], base.__name__)
-    methods = {name for name, value in vars(stand_in).items() if callable(value) and name != "__init__"}
+    methods = {name for name, value in vars(stub).items() if callable(value) and name != "__init__"}
     assert {name for name in methods if not hasattr(real, name)} == set()
 
 
 @pytest.mark.parametrize(
-    ("stand_in", "place"),
+    ("stub", "place"),
     [
         (patroni_stubs._Settings, "postgresql.config.ConfigHandler"),
         (patroni_stubs._Slots, "postgresql.slots.SlotsHandler"),
         (patroni_stubs._Logger, "log.PatroniLogger"),
     ],
 )
-def test_what_a_stand_in_ignores_is_there(stand_in: type[patroni_stubs._Quiet], place: str) -> None:
+def test_what_a_stand_in_ignores_is_there(stub: type[patroni_stubs._Quiet], place: str) -> None:
     module, _, name = place.rpartition(".")
     real = of_patroni(module, name)
-    assert {part for part in stand_in.parts if not hasattr(real, part)} <= patroni_stubs.PARTS_SINCE_4_1
+    assert {part for part in stub.parts if not hasattr(real, part)} <= patroni_stubs.PARTS_SINCE_4_1
 
 
 def test_a_part_that_is_gone_is_named() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from labhelpers.incidents.prediction import Prediction, Timing
-from labhelpers.simulation.trace import Line
+from labhelpers.simulation.trace import LogLine
 from tests.support.scenes import predict
 
 
@@ -24,7 +24,9 @@ def test_verdict_says_inside_or_outside(monkeypatch: pytest.MonkeyPatch) -> None
 
 def test_sentence_quotes_patroni_and_names_the_rarer_outcome(english: None) -> None:
     rarer = Prediction("until-healed", runs=3)
-    prediction = Prediction("none", runs=13, otherwise=(rarer,), reason=Line(9, "pg-1", "continue to run", "ha.py:7"))
+    prediction = Prediction(
+        "none", runs=13, otherwise=(rarer,), reason=LogLine(9, "pg-1", "continue to run", "ha.py:7")
+    )
     assert prediction.sentence() == (
         "Writes go on. But in 3 of 16 runs: Nobody can write until it is healed. "
         "In the simulation, pg-1 says: “continue to run” (ha.py:7)."

@@ -17,14 +17,18 @@ from labhelpers.simulation.report.compare_results import (
     surprises,
 )
 from labhelpers.simulation.report.scenarios import Scenario
-from labhelpers.simulation.trace import Line, Outcome, Trace
+from labhelpers.simulation.trace import LogLine, Outcome, Trace
 
 pytestmark = pytest.mark.usefixtures("english")
 
-FAILOVER = OutcomeSummary("another", 1.0, ("pg-2",), outage=(25, 35), stops_after=None, lost_seconds=0, twice_seconds=0)
-READ_ONLY = OutcomeSummary("read-only", 1.0, (), outage=None, stops_after=(10, 20), lost_seconds=0, twice_seconds=0)
-FAILOVER_RUN = Outcome("another", ("pg-2",), seconds=30.2, outage_seconds=30.2, lost=0, twice_seconds=0)
-READ_ONLY_RUN = Outcome("read-only", (), seconds=12.2, outage_seconds=None, lost=0, twice_seconds=0)
+FAILOVER = OutcomeSummary(
+    "another", 1.0, ("pg-2",), outage=(25, 35), stops_after=None, lost_seconds=0, two_writers_seconds=0
+)
+READ_ONLY = OutcomeSummary(
+    "read-only", 1.0, (), outage=None, stops_after=(10, 20), lost_seconds=0, two_writers_seconds=0
+)
+FAILOVER_RUN = Outcome("another", ("pg-2",), seconds=30.2, outage_seconds=30.2, lost=0, two_writers_seconds=0)
+READ_ONLY_RUN = Outcome("read-only", (), seconds=12.2, outage_seconds=None, lost=0, two_writers_seconds=0)
 
 
 @pytest.mark.parametrize(("lost_seconds", "is_bad"), [(0, False), (0.25, True), (1, True)])
@@ -40,8 +44,8 @@ def test_asynchronous_cluster_may_lose_one_second_of_commits(lost_seconds: float
 @pytest.mark.parametrize("synchronous", [False, True])
 def test_endless_outage_and_split_brain_are_bad_in_every_mode(synchronous: bool) -> None:
     assert READ_ONLY.is_bad(synchronous)
-    assert replace(FAILOVER, twice_seconds=1).is_bad(synchronous)
-    assert not replace(FAILOVER, twice_seconds=0.75).is_bad(synchronous)
+    assert replace(FAILOVER, two_writers_seconds=1).is_bad(synchronous)
+    assert not replace(FAILOVER, two_writers_seconds=0.75).is_bad(synchronous)
 
 
 def test_runs_are_summed_up_by_kind_with_the_worst_loss() -> None:
@@ -49,14 +53,14 @@ def test_runs_are_summed_up_by_kind_with_the_worst_loss() -> None:
     outcomes = [
         READ_ONLY_RUN,
         replace(FAILOVER_RUN, outage_seconds=25.4, lost=8),
-        replace(FAILOVER_RUN, writers=("pg-3",), twice_seconds=3),
+        replace(FAILOVER_RUN, writers=("pg-3",), two_writers_seconds=3),
         replace(FAILOVER_RUN, writers=("pg-3",), lost=2),
     ]
     assert effects(outcomes) == (
         OutcomeSummary(
-            "another", 0.75, ("pg-3", "pg-2"), outage=(25, 31), stops_after=None, lost_seconds=2, twice_seconds=3
+            "another", 0.75, ("pg-3", "pg-2"), outage=(25, 31), stops_after=None, lost_seconds=2, two_writers_seconds=3
         ),
-        OutcomeSummary("read-only", 0.25, (), outage=None, stops_after=(12, 13), lost_seconds=0, twice_seconds=0),
+        OutcomeSummary("read-only", 0.25, (), outage=None, stops_after=(12, 13), lost_seconds=0, two_writers_seconds=0),
     )
 
 
@@ -93,7 +97,7 @@ def test_writes_that_stop_at_once_have_no_delay(seconds: float | None, interval:
         (FAILOVER, {"lost_seconds": 0.25}, True),
         (replace(FAILOVER, lost_seconds=0.25), {"lost_seconds": 2}, False),
         (replace(FAILOVER, lost_seconds=0.25), {"lost_seconds": 2.25}, True),
-        (FAILOVER, {"twice_seconds": 2}, True),
+        (FAILOVER, {"two_writers_seconds": 2}, True),
         (READ_ONLY, {"stops_after": (11, 21)}, False),
         (READ_ONLY, {"stops_after": (8, 20)}, True),
     ],
@@ -116,7 +120,7 @@ def test_expected_results_are_no_surprise() -> None:
     results = [
         result_of("one-loss", READ_ONLY),
         result_of("two-losses", FAILOVER, fault_count=2),
-        result_of("asynchronous-loss", replace(FAILOVER, lost_seconds=1, twice_seconds=0.75)),
+        result_of("asynchronous-loss", replace(FAILOVER, lost_seconds=1, two_writers_seconds=0.75)),
         result_of("simulation-failed"),
     ]
     assert list(surprises(results, synchronous=False)) == []
@@ -126,7 +130,7 @@ def test_expected_results_are_no_surprise() -> None:
 def test_split_brain_and_synchronous_loss_name_their_scenarios() -> None:
     results = [
         result_of("harmless", FAILOVER),
-        result_of("split", FAILOVER, replace(FAILOVER, twice_seconds=1)),
+        result_of("split", FAILOVER, replace(FAILOVER, two_writers_seconds=1)),
         result_of("loss", FAILOVER, replace(FAILOVER, lost_seconds=0.25)),
     ]
     assert list(surprises(results, synchronous=True)) == [
@@ -141,9 +145,9 @@ def test_split_brain_and_synchronous_loss_name_their_scenarios() -> None:
 
 @pytest.mark.parametrize("has_trace", [False, True])
 def test_no_leader_after_two_losses_is_a_surprise_with_patronis_reason(has_trace: bool) -> None:
-    line = Line(40, "pg-3", "following a different leader because i am not the healthiest node", "ha.py:1")
+    line = LogLine(40, "pg-3", "following a different leader because i am not the healthiest node", "ha.py:1")
     trace = Trace(0, "pg-1", replace(READ_ONLY_RUN, kind="nobody"), {}, (), (), (line,), (), 90)
     result = result_of("two-losses", FAILOVER, READ_ONLY, fault_count=2, trace=trace if has_trace else None)
     text = "Nobody leads after two losses." + (f" pg-3 says: “{line.text}”" if has_trace else "")
     assert list(surprises([result], synchronous=False)) == [Surprise("nobody-leads", text, ("two-losses",))]
-    assert result.told == ([line] if has_trace else [])
+    assert result.log == ([line] if has_trace else [])

@@ -9,25 +9,25 @@ from labhelpers.simulation.prediction import Prediction
 from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import SimulationSummary, prediction_from
-from labhelpers.simulation.trace import Key, Line, Outcome, Trace
+from labhelpers.simulation.trace import LeaderKeyChange, LogLine, Outcome, Trace
 
 PROMOTION = "promoted self to leader by acquiring session lock"
 
 
-def run(seed: int, outcome: Outcome, *lines: Line, leader: str | None = "pg-1") -> Trace:
-    return Trace(seed, leader, outcome, {}, (Key(0, None),), (), lines, (), 120)
+def run(seed: int, outcome: Outcome, *lines: LogLine, leader: str | None = "pg-1") -> Trace:
+    return Trace(seed, leader, outcome, {}, (LeaderKeyChange(0, None),), (), lines, (), 120)
 
 
 def failover(seed: int, seconds: float, new_leader: str = "pg-2", lost: int = 0, source: str = "ha.py:1331") -> Trace:
-    outcome = Outcome("another", (new_leader,), seconds, seconds, lost, twice_seconds=0)
-    return run(seed, outcome, Line(seconds - 0.52, new_leader, PROMOTION, source))
+    outcome = Outcome("another", (new_leader,), seconds, seconds, lost, two_writers_seconds=0)
+    return run(seed, outcome, LogLine(seconds - 0.52, new_leader, PROMOTION, source))
 
 
 def steady(seed: int, leader: str | None = "pg-1") -> Trace:
-    return run(seed, Outcome("steady", ("pg-1",), None, 0.25, lost=0, twice_seconds=0), leader=leader)
+    return run(seed, Outcome("steady", ("pg-1",), None, 0.25, lost=0, two_writers_seconds=0), leader=leader)
 
 
-READ_ONLY = run(9, Outcome("read-only", (), 12.0, None, lost=0, twice_seconds=0))
+READ_ONLY = run(9, Outcome("read-only", (), 12.0, None, lost=0, two_writers_seconds=0))
 MOSTLY_FAILOVERS = [READ_ONLY, failover(1, 33.72, "pg-3"), failover(2, 24.31, lost=1), failover(3, 28.24)]
 
 
@@ -73,7 +73,7 @@ def test_prediction_is_the_most_frequent_mechanism_and_names_the_others() -> Non
         leaders=("pg-2", "pg-3"),
         loses=True,
         old_leader="pg-1",
-        reason=Line(27.7, "pg-2", PROMOTION, "ha.py:1331"),
+        reason=LogLine(27.7, "pg-2", PROMOTION, "ha.py:1331"),
         url=f"https://github.com/patroni/patroni/blob/v{__version__}/patroni/ha.py#L1331",
         runs=3,
         simulated=(24.3, 28.2, 33.7),

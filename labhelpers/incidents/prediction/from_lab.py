@@ -90,7 +90,7 @@ class PredictionInput:
     @property
     def _faulty_nodes(self) -> set[str]:
         """The nodes whose state follows from the present faults. A slow link's effect depends on the traffic."""
-        return {node for fault in self.present if fault.kind != "slow-link" for node in fault.struck}
+        return {node for fault in self.present if fault.kind != "slow-link" for node in fault.named_nodes}
 
     def _unexplained_faults(self) -> Iterator[Fault]:
         """Yield a fault for each replica whose PostgreSQL is down although no present fault explains it.

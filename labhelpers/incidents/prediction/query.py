@@ -42,7 +42,7 @@ class SimQuery:
 
         def role(name: str) -> tuple[object, ...]:
             return (
-                name != initial_state.began_with,
+                name != initial_state.first_leader,
                 name != initial_state.leader,
                 name not in initial_state.synchronous,
                 name != initial_state.etcd_leader,

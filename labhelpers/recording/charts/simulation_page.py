@@ -19,7 +19,7 @@ from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
 from labhelpers.simulation.report.scenarios import Scenario
-from labhelpers.simulation.trace import State
+from labhelpers.simulation.trace import MemberState
 
 BEGIN = "<!doctype html>"
 STRIP_WIDTH = 180
@@ -132,7 +132,7 @@ def recording_of(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> list[Re
             if begin <= at <= end
         ]
     for number, fault in enumerate(scenario.faults):
-        title = scenario.title.rstrip(".") if fault is scenario.faults[-1] else ", ".join(fault.struck)
+        title = scenario.title.rstrip(".") if fault is scenario.faults[-1] else ", ".join(fault.named_nodes)
         records.append(Mark(fault.at, str(number), scenario.name, fault.nodes, title, title))
     return records
 
@@ -153,7 +153,7 @@ def _samples(trace: Trace, scenario: Scenario, member: str, begin: float, end: f
 _SILENT: dict[str, NodeState] = {"freeze": "frozen", "power-cut": "stopped"}
 
 
-def _sample(state: State, at: float) -> MemberSample:
+def _sample(state: MemberState, at: float) -> MemberSample:
     role = _ROLES[state.role]
     return MemberSample(
         at,

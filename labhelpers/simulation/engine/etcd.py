@@ -62,7 +62,7 @@ class SimulatedEtcd:
     """An etcd cluster.
 
     Args:
-        kernel: The scheduler of the run.
+        scheduler: The scheduler of the run.
         network: The network that decides which nodes form the majority.
         nodes: The names of the etcd nodes.
         leader: The first leader of etcd.
@@ -74,10 +74,10 @@ class SimulatedEtcd:
     """
 
     def __init__(
-        self, kernel: Scheduler, network: Network, nodes: Sequence[str], leader: str, name: Callable[[str], str]
+        self, scheduler: Scheduler, network: Network, nodes: Sequence[str], leader: str, name: Callable[[str], str]
     ) -> None:
-        self.kernel, self.network, self.nodes = kernel, network, tuple(nodes)
-        self.processes = {node: Process(kernel, node) for node in nodes}
+        self.scheduler, self.network, self.nodes = scheduler, network, tuple(nodes)
+        self.processes = {node: Process(scheduler, node) for node in nodes}
         self.leader, self._name = leader, name
         self.majority = frozenset(nodes)
         self.reserved: tuple[str, str] | None = None
@@ -101,7 +101,7 @@ class SimulatedEtcd:
         Args:
             node: The node whose machine has been powered on.
         """
-        self.processes[node] = Process(self.kernel, node)
+        self.processes[node] = Process(self.scheduler, node)
 
     def recreate(self) -> None:
         """Restart all nodes without their data. The cluster ID stays, because it is derived from their addresses."""
@@ -115,7 +115,7 @@ class SimulatedEtcd:
     def changed(self) -> None:
         """Recompute the majority, and elect a leader if necessary. Call this after each fault."""
         alive = [node for node in self.nodes if self.processes[node].runs and node not in self.network.off]
-        groups = [frozenset(b for b in alive if self.network.hears(a, b)) for a in alive]
+        groups = [frozenset(b for b in alive if self.network.connects(a, b)) for a in alive]
         majority = max((group for group in groups if 2 * len(group) > len(self.nodes)), key=len, default=frozenset())
         for node in self.nodes:
             if node in self.majority and node not in majority:
@@ -126,7 +126,7 @@ class SimulatedEtcd:
         for stream in self._streams:
             stream.deliver()
         if majority and self.leader not in majority:
-            self.leader = self.kernel.random.choice(sorted(majority))
+            self.leader = self.scheduler.random.choice(sorted(majority))
             self._term += 1
             self._elect()
             for name, (ttl, _) in self._state.leases.items():  # a new leader renews all leases
@@ -135,20 +135,20 @@ class SimulatedEtcd:
             self._elect()
 
     def _elect(self) -> None:
-        self._leads_from = self.kernel.now + self.kernel.random.uniform(*ELECTION_SECONDS)
+        self._leads_from = self.scheduler.now + self.scheduler.random.uniform(*ELECTION_SECONDS)
 
     @property
     def _serves(self) -> bool:
-        return bool(self.majority) and self.kernel.now >= self._leads_from
+        return bool(self.majority) and self.scheduler.now >= self._leads_from
 
     def _end_leases(self) -> None:
         if self._serves:
             for name, (_, expires_at) in list(self._state.leases.items()):
-                if expires_at <= self.kernel.now:
+                if expires_at <= self.scheduler.now:
                     del self._state.leases[name]
                     for key in [key for key, kv in self._state.keys.items() if kv.get("lease") == name]:
                         self._delete(key)
-        self.kernel.later(LEASES_EVERY_SECONDS, self._end_leases)
+        self.scheduler.later(LEASES_EVERY_SECONDS, self._end_leases)
 
     # Keys, for the simulation itself
 
@@ -194,7 +194,7 @@ class SimulatedEtcd:
         if call == "kv/range" and body.get("serializable") and node not in self.majority:
             return self._range(self._stale.get(node, self._state), body)
         while not (node in self.majority and self._serves):
-            self.kernel.sleep(0.1)
+            self.scheduler.sleep(0.1)
         return getattr(self, "_" + call.replace("/", "_"))(body)
 
     def _reply(self, **fields: Any) -> dict[str, Any]:
@@ -217,13 +217,9 @@ class SimulatedEtcd:
             raise EtcdRequestError(404, {"error": "etcdserver: requested lease not found", "code": 5})
         key = _bytes(body["key"])
         self._state.revision += 1
-        revision, old = str(self._state.revision), self._state.keys.get(key)
-        kv = {
-            "key": body["key"],
-            "value": body["value"],
-            "mod_revision": revision,
-            "create_revision": old["create_revision"] if old else revision,
-        }
+        revision = str(self._state.revision)
+        created_at = self._state.keys.get(key, {}).get("create_revision", revision)
+        kv = {"key": body["key"], "value": body["value"], "mod_revision": revision, "create_revision": created_at}
         if lease:
             kv["lease"] = lease
         self._state.keys[key] = kv
@@ -244,9 +240,7 @@ class SimulatedEtcd:
     def _kv_txn(self, body: dict[str, Any]) -> dict[str, Any]:
         is_success = all(self._holds(compare) for compare in body["compare"]) and not self._is_reserved(body)
         responses = [self._operation(operation) for operation in body.get("success" if is_success else "failure", ())]
-        return (
-            self._reply(succeeded=is_success, responses=responses) if is_success else self._reply(responses=responses)
-        )
+        return self._reply(succeeded=True, responses=responses) if is_success else self._reply(responses=responses)
 
     def _is_reserved(self, body: dict[str, Any]) -> bool:
         """Return whether a transaction would create the reserved key with another value than the reserved one."""
@@ -267,21 +261,21 @@ class SimulatedEtcd:
         return str(kv.get(name, "0")) == str(compare[name])
 
     def _lease_grant(self, body: dict[str, Any]) -> dict[str, Any]:
-        name = str(self.kernel.random.randrange(1, 10**18))
-        self._state.leases[name] = int(body["TTL"]), self.kernel.now + int(body["TTL"])
+        name = str(self.scheduler.random.randrange(1, 10**18))
+        self._state.leases[name] = int(body["TTL"]), self.scheduler.now + int(body["TTL"])
         return self._reply(ID=name, TTL=str(body["TTL"]))
 
     def _lease_keepalive(self, body: dict[str, Any]) -> dict[str, Any]:
         ttl, expires_at = self._state.leases.get(body["ID"], (0, 0.0))
-        if expires_at <= self.kernel.now:  # also if it has expired and is still listed
+        if expires_at <= self.scheduler.now:  # also if it has expired and is still listed
             return {"result": {"ID": body["ID"]}}
-        self._state.leases[body["ID"]] = ttl, self.kernel.now + ttl
+        self._state.leases[body["ID"]] = ttl, self.scheduler.now + ttl
         return {"result": {"ID": body["ID"], "TTL": str(ttl)}}
 
     # Watches
 
     def _publish(self, event: dict[str, Any]) -> None:
-        self.events.append((self.kernel.now, event))
+        self.events.append((self.scheduler.now, event))
         for stream in self._streams:
             stream.send(event)
 
@@ -354,7 +348,7 @@ class WatchStream(urllib3.response.HTTPResponse):
         self._etcd, self._client, self._node = etcd, client, node
         self._sent: list[bytes] = []
         self._chunks: deque[bytes] = deque()
-        self._news = Event(etcd.kernel)
+        self._new_chunks = Event(etcd.scheduler)
         self._broken = False
 
     def send(self, event: dict[str, Any]) -> None:
@@ -371,15 +365,15 @@ class WatchStream(urllib3.response.HTTPResponse):
         if self._sent and self._node in self._etcd.majority and self._etcd.network.arrives(self._node, self._client):
             self._chunks += self._sent
             self._sent.clear()
-            self._etcd.kernel.later(WATCH_SECONDS, self._news.set)
+            self._etcd.scheduler.later(WATCH_SECONDS, self._new_chunks.set)
 
     def read_chunked(self, *_: Any, **__: Any) -> Generator[bytes, None, None]:
         """Stand in for ``HTTPResponse.read_chunked``."""
         while True:
             while self._chunks:
                 yield self._chunks.popleft()
-            self._news.clear()
-            self._news.wait()
+            self._new_chunks.clear()
+            self._new_chunks.wait()
             if self._broken:
                 raise TimeoutError("closed")
 
@@ -392,7 +386,7 @@ class WatchStream(urllib3.response.HTTPResponse):
         """Stand in for ``socket.shutdown``."""
         self._broken = True
         self._etcd.forget(self)
-        self._news.set()
+        self._new_chunks.set()
 
     def close(self) -> None:
         """Stand in for ``HTTPResponse.close``; there is nothing to close."""

@@ -25,11 +25,20 @@ from typing import Any
 import urllib3
 from greenlet import GreenletExit, getcurrent
 
-from labhelpers.simulation.engine.postgres import DATA, CommandResult, ConnectionLostError
-from labhelpers.simulation.engine.scheduler import INTERNAL_ERRORS, START, Condition, Event, Fiber, Lock, Process
+from labhelpers.simulation.engine.postgres import DATA, CommandResult, ConnectionLostError, Server
+from labhelpers.simulation.engine.scheduler import (
+    INTERNAL_ERRORS,
+    START,
+    Condition,
+    Event,
+    Fiber,
+    Lock,
+    Process,
+    Scheduler,
+)
 
 
-def here() -> Process:
+def current_process() -> Process:
     """Return the simulated process of the running fiber.
 
     Raises:
@@ -39,6 +48,15 @@ def here() -> Process:
     if process is None:
         raise RuntimeError("Patroni's code runs in fibers only")
     return process
+
+
+def local_server() -> Server:
+    """Return the PostgreSQL on the node of the running fiber."""
+    return current_process().context["postgres"]
+
+
+def _scheduler() -> Scheduler:
+    return current_process().scheduler
 
 
 def patched_module(module: types.ModuleType, **names: Any) -> types.ModuleType:
@@ -57,7 +75,7 @@ def patched_module(module: types.ModuleType, **names: Any) -> types.ModuleType:
 
 
 def _scheduler_factory(kind: Any, **options: Any) -> Callable[[], Any]:
-    return lambda: kind(here().kernel, **options)
+    return lambda: kind(_scheduler(), **options)
 
 
 class _Thread:
@@ -72,7 +90,7 @@ class _Thread:
         self._work()
 
     def start(self) -> None:
-        here().spawn(self.run)
+        current_process().spawn(self.run)
 
 
 class _Future:
@@ -80,7 +98,7 @@ class _Future:
 
     def __init__(self, call: Callable[..., Any], arguments: Iterable[Any]) -> None:
         self._result: Any = None
-        self._fiber = here().spawn(self._work, call, arguments)
+        self._fiber = current_process().spawn(self._work, call, arguments)
 
     def _work(self, call: Callable[..., Any], arguments: Iterable[Any]) -> None:
         self._result = call(*arguments)
@@ -115,7 +133,7 @@ class _Random:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_") or not hasattr(random, name):
             raise AttributeError(name)
-        return lambda *arguments: getattr(here().kernel.random, name)(*arguments)
+        return lambda *arguments: getattr(_scheduler().random, name)(*arguments)
 
 
 # Log
@@ -136,7 +154,9 @@ class _Log:
         if process is not None:
             message = str(text) % arguments if arguments else str(text)
             file = frame.f_code.co_filename.rpartition(f"{os.sep}patroni{os.sep}")[2].replace(os.sep, "/")
-            process.kernel.log_lines.append((process.kernel.now, process.name, message, f"{file}:{frame.f_lineno}"))
+            process.scheduler.log_lines.append(
+                (process.scheduler.now, process.name, message, f"{file}:{frame.f_lineno}")
+            )
 
     info = warning = error = critical = fatal = _record
 
@@ -151,7 +171,7 @@ class _Log:
         error = sys.exc_info()[1]
         self._record(f"{text} (%r)", *arguments, error, depth=2)
         if error is not None and (isinstance(error, INTERNAL_ERRORS) or "nexpected exception" in str(text)):
-            here().kernel.note(error)
+            _scheduler().record_error(error)
 
 
 # Files and processes
@@ -222,14 +242,14 @@ class _Os(_NoFiles):
 
 def open_file(path: str, mode: str = "r", **_: Any) -> io.StringIO:
     """Stand in for ``open``; whatever is written is discarded."""
-    text = "" if "r" not in mode else here().context["postgres"].file(path)
+    text = "" if "r" not in mode else local_server().file(path)
     if text is None:
         raise FileNotFoundError(path)
     return io.StringIO(text)
 
 
 def _run(command: Sequence[str]) -> CommandResult:
-    return here().context["postgres"].command(command)
+    return local_server().command(command)
 
 
 class _Command:
@@ -237,7 +257,7 @@ class _Command:
 
     def __init__(self, command: Sequence[str], **_: Any) -> None:
         self._result: CommandResult = (-15, "", "")
-        self._fiber: Fiber = here().spawn(self._work, command)
+        self._fiber: Fiber = current_process().spawn(self._work, command)
 
     def _work(self, command: Sequence[str]) -> None:
         self._result = _run(command)
@@ -254,7 +274,7 @@ class _Command:
         return not self._fiber.done.is_set()
 
     def terminate(self) -> None:
-        here().kernel.signal(self._fiber, GreenletExit())
+        _scheduler().signal(self._fiber, GreenletExit())
 
     kill = terminate
 
@@ -298,13 +318,13 @@ MODULES: dict[str, Any] = {
     ),
     "psycopg": types.SimpleNamespace(
         Error=ConnectionLostError, DatabaseError=ConnectionLostError, OperationalError=ConnectionLostError,
-        ProgrammingError=ConnectionLostError, connect=lambda _, **params: here().context["postgres"].connect(**params),
+        ProgrammingError=ConnectionLostError, connect=lambda _, **params: local_server().connect(**params),
         sql=types.SimpleNamespace(Identifier=_identifier),
     ),
     "psycopg.conninfo": types.SimpleNamespace(conninfo_to_dict=None),
     "psycopg2": None,
     "random": _Random(),
-    "shutil": types.SimpleNamespace(move=nothing, rmtree=lambda _: here().context["postgres"].wipe()),
+    "shutil": types.SimpleNamespace(move=nothing, rmtree=lambda _: local_server().wipe()),
     "signal": types.SimpleNamespace(SIGHUP=1, SIGTERM=15, signal=nothing),
     "socket": patched_module(socket, getaddrinfo=_NoFiles._refuse),
     "subprocess": types.SimpleNamespace(
@@ -318,7 +338,7 @@ MODULES: dict[str, Any] = {
         RLock=_scheduler_factory(Lock, reentrant=True), Condition=_scheduler_factory(Condition), stack_size=nothing,
         current_thread=lambda: types.SimpleNamespace(ident=id(getcurrent())),
     ),
-    "time": patched_module(time, time=lambda: here().kernel.now, sleep=lambda seconds: here().kernel.sleep(seconds)),
+    "time": patched_module(time, time=lambda: _scheduler().now, sleep=lambda seconds: _scheduler().sleep(seconds)),
     "urllib3": patched_module(urllib3, util=types.SimpleNamespace(connection=types.SimpleNamespace())),
 }  # fmt: skip
 """The stub for each module name that Patroni imports. None makes the module appear not to be installed.

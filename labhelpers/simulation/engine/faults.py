@@ -11,7 +11,7 @@ from functools import partial
 from labhelpers.simulation.engine.member import SimulatedNode
 from labhelpers.simulation.engine.scheduler import Process
 from labhelpers.simulation.engine.world import World
-from labhelpers.simulation.model import SLOW_BYTES_PER_SECOND, Fault, Kind
+from labhelpers.simulation.model import SLOW_BYTES_PER_SECOND, Fault, FaultKind
 
 WAL_BYTES_PER_SECOND = 16_000_000
 """The rate at which the fault ``write-wal`` writes WAL."""
@@ -31,7 +31,7 @@ class Faults:
     def __init__(self, world: World) -> None:
         self._world, self._active = world, list[Fault]()
 
-    def strike(self, fault: Fault) -> None:
+    def inject(self, fault: Fault) -> None:
         """Inject a fault now, at the worst moment: just after a commit was acknowledged.
 
         Args:
@@ -62,7 +62,7 @@ class Faults:
             elif fault.kind == "small-disk" and node is not None:
                 self._change_disk(node)
 
-    def _affected_nodes(self, *kinds: Kind) -> set[str]:
+    def _affected_nodes(self, *kinds: FaultKind) -> set[str]:
         return {name for fault in self._active if fault.kind in kinds for name in fault.nodes}
 
     def _apply(self) -> None:
@@ -79,7 +79,7 @@ class Faults:
             node.server.copy_may_end = name not in self._affected_nodes("copy")
             node.server.bytes_per_second = SLOW_BYTES_PER_SECOND if name in slow else None
             node.server.writes_per_second = WAL_BYTES_PER_SECOND if name in self._affected_nodes("write-wal") else 0
-        world.network.cuts = {pair for fault in self._active for pair in fault.cuts}
+        world.network.blocked_pairs = {pair for fault in self._active for pair in fault.blocked_pairs}
         world.etcd.changed()
 
     def _trigger(self, fault: Fault, name: str) -> None:
@@ -88,7 +88,9 @@ class Faults:
         if fault.kind == "power-cut":
             world.power_off(name)
         elif fault.kind == "shutdown":
-            world.kernel.later(world.kernel.random.uniform(*POWEROFF_SECONDS), partial(self._shut_down, fault, name))
+            world.scheduler.later(
+                world.scheduler.random.uniform(*POWEROFF_SECONDS), partial(self._shut_down, fault, name)
+            )
         elif node is None:
             return
         elif fault.kind == "crash-postgres":
@@ -98,7 +100,7 @@ class Faults:
         elif fault.kind == "small-disk":
             self._change_disk(node)
         elif fault.kind == "switchover":
-            world.ask_for_switchover(name)
+            world.request_switchover(name)
         elif fault.kind == "restart-patroni":
             node.restart()
         elif fault.kind == "copy":
@@ -112,7 +114,7 @@ class Faults:
 
         def turn_off() -> None:
             if fault in self._active and node is not None and not node.patroni.dead:
-                self._world.kernel.later(0.2, turn_off)
+                self._world.scheduler.later(0.2, turn_off)
             elif fault in self._active:
                 self._world.power_off(name)
 
@@ -122,7 +124,7 @@ class Faults:
         """Stop PostgreSQL for a change of disk, and suspend Patroni meanwhile so that it does not restart it."""
         node.patroni.freeze()
         node.server.stop("fast")
-        self._world.kernel.later(self._world.kernel.random.uniform(*DISK_SECONDS), self._apply)
+        self._world.scheduler.later(self._world.scheduler.random.uniform(*DISK_SECONDS), self._apply)
 
 
 def _suspend(process: Process, should_freeze: bool) -> None:

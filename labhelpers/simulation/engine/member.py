@@ -40,13 +40,13 @@ class SimulatedNode:
     """
 
     def __init__(self, etcd: SimulatedEtcd, name: str, local_config: Mapping[str, Any], device: bool = False) -> None:
-        self.kernel: Scheduler = etcd.kernel
+        self.scheduler: Scheduler = etcd.scheduler
         self.network: Network = etcd.network
         self.name, self.device = name, device
         self.nodes: Mapping[str, SimulatedNode] = {}
-        self.postgres = Process(self.kernel, name)
-        self.server = Server(self.kernel, self.network, name, self.postgres)
-        self.patroni = Process(self.kernel, name)
+        self.postgres = Process(self.scheduler, name)
+        self.server = Server(self.scheduler, self.network, name, self.postgres)
+        self.patroni = Process(self.scheduler, name)
         self.api: Any = None
         self._former_api: Any = None
         self._power_cuts = 0
@@ -57,7 +57,7 @@ class SimulatedNode:
     def start(self) -> None:
         """Start Patroni, like ``systemctl start patroni``."""
         self._former_api = self.api
-        self.patroni = Process(self.kernel, self.name)
+        self.patroni = Process(self.scheduler, self.name)
         self.patroni.context = {
             "node": self,
             "postgres": self.server,
@@ -71,19 +71,19 @@ class SimulatedNode:
             with suppress(SystemExit, PatroniFatalException):
                 abstract_main(Patroni, "")
         except EtcdConnectionFailed as error:  # a real Patroni also exits on this at start-up: docs/surprises.md
-            self.kernel.log_lines.append((self.kernel.now, self.name, repr(error), "dcs/etcd.py"))
+            self.scheduler.log_lines.append((self.scheduler.now, self.name, repr(error), "dcs/etcd.py"))
         self.patroni.kill()
 
     def stop(self) -> None:
         """Stop Patroni and its PostgreSQL, like ``systemctl stop patroni``."""
-        self.kernel.signal(self._main, SystemExit())
+        self.scheduler.signal(self._main, SystemExit())
 
     def restart(self) -> None:
         """Restart Patroni, like ``systemctl restart patroni``."""
 
         def start_once_stopped() -> None:
             if self.patroni.dead:
-                self.later(self.kernel.random.uniform(*LOAD_SECONDS), self.start)
+                self.later(self.scheduler.random.uniform(*LOAD_SECONDS), self.start)
             else:
                 self.later(0.1, start_once_stopped)
 
@@ -104,13 +104,13 @@ class SimulatedNode:
             call: The function to call.
         """
         power_cuts = self._power_cuts
-        self.kernel.later(seconds, lambda: self._power_cuts == power_cuts and call())
+        self.scheduler.later(seconds, lambda: self._power_cuts == power_cuts and call())
 
     def reset(self) -> None:
         """Reset the machine without warning, as a watchdog does."""
         self.power_off()
         self.network.off.add(self.name)
-        self.later(self.kernel.random.uniform(*RESET_SECONDS), self._boot_after_reset)
+        self.later(self.scheduler.random.uniform(*RESET_SECONDS), self._boot_after_reset)
 
     def _boot_after_reset(self) -> None:
         self.network.off.discard(self.name)
@@ -119,12 +119,12 @@ class SimulatedNode:
     def boot(self) -> None:
         """Boot the machine: Patroni starts, and then starts PostgreSQL."""
         self.server.crash()
-        self.postgres = self.server.process = Process(self.kernel, self.name)
+        self.postgres = self.server.process = Process(self.scheduler, self.name)
         self.start()
 
     # The REST API, as far as Patroni's members ask each other
 
-    def ask(
+    def request(
         self,
         member: str,
         method: str = "GET",
@@ -183,7 +183,7 @@ class SimulatedNode:
         try:
             getattr(request, name)()
         except INTERNAL_ERRORS as error:  # the caller would mistake it for an unreachable member
-            self.kernel.note(error)
+            self.scheduler.record_error(error)
             raise
         return request.reply
 

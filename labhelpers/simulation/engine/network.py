@@ -34,19 +34,19 @@ class Network:
     """The links between the simulated machines.
 
     Args:
-        kernel: The scheduler of the run.
+        scheduler: The scheduler of the run.
         nodes: The names of all machines.
 
     Attributes:
         names: The node behind each host name and each address.
-        cuts: The (source, destination) pairs between which packets are dropped.
+        blocked_pairs: The (source, destination) pairs between which packets are dropped.
         off: The nodes without power.
     """
 
-    def __init__(self, kernel: Scheduler, nodes: Iterable[str]) -> None:
-        self.kernel = kernel
+    def __init__(self, scheduler: Scheduler, nodes: Iterable[str]) -> None:
+        self.scheduler = scheduler
         self.names = {form: node for node in nodes for form in (host(node), address(node))}
-        self.cuts: set[tuple[str, str]] = set()
+        self.blocked_pairs: set[tuple[str, str]] = set()
         self.off: set[str] = set()
 
     def arrives(self, source: str, destination: str) -> bool:
@@ -56,7 +56,9 @@ class Network:
             source: The sending node.
             destination: The receiving node.
         """
-        return source == destination or not ({source, destination} & self.off or (source, destination) in self.cuts)
+        return source == destination or not (
+            {source, destination} & self.off or (source, destination) in self.blocked_pairs
+        )
 
     def only_arrives(self, source: str, destination: str) -> bool:
         """Return whether packets get through in one direction, but not back.
@@ -67,7 +69,7 @@ class Network:
         """
         return self.arrives(source, destination) and not self.arrives(destination, source)
 
-    def hears(self, node: str, peer: str) -> bool:
+    def connects(self, node: str, peer: str) -> bool:
         """Return whether packets get through in both directions.
 
         Args:
@@ -104,28 +106,28 @@ class Network:
             ConnectionRefusedError: The server's process is dead.
             TimeoutError: There is no response in time.
         """
-        started_at = self.kernel.now
-        if not self.hears(source, node):
+        started_at = self.scheduler.now
+        if not self.connects(source, node):
             if connected and self.arrives(source, node):  # it is executed, but the response is lost
                 server.spawn(answer)
-            self.kernel.sleep(total if connected else min(connect, total))
+            self.scheduler.sleep(total if connected else min(connect, total))
             raise TimeoutError("no answer" if connected else "no route")
-        self.kernel.sleep(self.kernel.random.uniform(*DELAY_SECONDS))
+        self.scheduler.sleep(self.scheduler.random.uniform(*DELAY_SECONDS))
         if server.dead:
             raise ConnectionRefusedError(f"{node} refused")
         result: list[tuple[bool, Any]] = []
-        response_event = Event(self.kernel)
+        response_event = Event(self.scheduler)
 
         def serve() -> None:
             try:
                 result.append((True, answer()))
             except Exception as error:
                 result.append((False, error))
-            if self.hears(source, node):
+            if self.connects(source, node):
                 response_event.set()
 
         server.spawn(serve)
-        if not response_event.wait(total - (self.kernel.now - started_at)):
+        if not response_event.wait(total - (self.scheduler.now - started_at)):
             raise TimeoutError("no answer")
         is_success, value = result[0]
         if not is_success:

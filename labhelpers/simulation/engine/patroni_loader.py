@@ -56,12 +56,8 @@ class _Finder(MetaPathFinder):
         real = PathFinder.find_spec("patroni" + name.removeprefix(NAME), path)
         if real is None or real.origin is None:
             return None
-        return spec_from_file_location(
-            name,
-            real.origin,
-            loader=_Loader(name, real.origin),
-            submodule_search_locations=real.submodule_search_locations,
-        )
+        loader, locations = _Loader(name, real.origin), real.submodule_search_locations
+        return spec_from_file_location(name, real.origin, loader=loader, submodule_search_locations=locations)
 
 
 def make_importable() -> None:

@@ -16,7 +16,7 @@ from simulated_patroni.postgresql.postmaster import PostmasterProcess
 from simulated_patroni.watchdog.base import NullWatchdog, WatchdogBase, WatchdogError
 
 from labhelpers.simulation.engine.etcd import Reply
-from labhelpers.simulation.engine.fake_stdlib import MODULES, here, nothing
+from labhelpers.simulation.engine.fake_stdlib import MODULES, current_process, local_server, nothing
 from labhelpers.simulation.engine.patroni_loader import NAME
 from labhelpers.simulation.engine.postgres import VERSION, Server
 
@@ -69,7 +69,7 @@ class _Settings(_Quiet):
 
     def __init__(self, postgresql: Any, config: dict[str, Any]) -> None:
         self._config = config
-        self._server: Server = here().context["postgres"]
+        self._server: Server = local_server()
         self._written_upstream: str | None = None
         postgresql.connection_string = f"postgres://{config['connect_address']}/postgres"
         postgresql.proxy_url = None
@@ -129,12 +129,12 @@ class _Postmaster(PostmasterProcess):
 
     @classmethod
     def from_pidfile(cls, _: str) -> _Postmaster | None:
-        server = here().context["postgres"]
+        server = local_server()
         return cls(server) if server.runs else None
 
     @classmethod
     def start(cls, *_: Any) -> _Postmaster:
-        server = here().context["postgres"]
+        server = local_server()
         server.start()
         return cls(server)
 
@@ -153,15 +153,15 @@ class _Postmaster(PostmasterProcess):
         return True
 
     def wait(self, timeout: float | None = None) -> None:
-        kernel = self._server.kernel
-        deadline = None if timeout is None else kernel.now + timeout
+        scheduler = self._server.scheduler
+        deadline = None if timeout is None else scheduler.now + timeout
         while self.is_running():
-            if deadline is not None and kernel.now >= deadline:
+            if deadline is not None and scheduler.now >= deadline:
                 raise MODULES["psutil"].TimeoutExpired(timeout)
-            kernel.sleep(0.05)
+            scheduler.sleep(0.05)
 
     def wait_for_user_backends_to_close(self, *_: Any) -> None:
-        self._server.kernel.sleep(0.01)
+        self._server.scheduler.sleep(0.01)
 
 
 _RealGlobalConfig: Any = type(global_config)
@@ -174,8 +174,8 @@ class _GlobalConfig(_RealGlobalConfig):
     """A ``global_config`` with separate state for each member; Patroni has one object for the whole process."""
 
     _GlobalConfig__config = property(
-        lambda _: here().context.setdefault("global_config", {}),
-        lambda _, value: here().context.update(global_config=value),
+        lambda _: current_process().context.setdefault("global_config", {}),
+        lambda _, value: current_process().context.update(global_config=value),
     )
 
 
@@ -185,7 +185,7 @@ class _Api(RestApiServer):
     def __init__(self, patroni: Any, config: dict[str, Any]) -> None:
         self.patroni = patroni
         self.connection_string = f"http://{config['connect_address']}/patroni"
-        here().context["node"].api = self
+        current_process().context["node"].api = self
 
     def start(self) -> None:
         """Do nothing: the API is reachable as soon as it exists."""
@@ -233,13 +233,13 @@ class _Request:
     """``PatroniRequest``: a member's requests to the others."""
 
     def __init__(self, *_: Any) -> None:
-        self._node = here().context["node"]
+        self._node = current_process().context["node"]
 
     def reload_config(self, _: Any) -> None:
         """Do nothing: the certificate does not change."""
 
     def __call__(self, member: Any, *arguments: Any, **options: Any) -> Reply:
-        return self._node.ask(member.name, *arguments, **options)
+        return self._node.request(member.name, *arguments, **options)
 
 
 class _Watchdog(WatchdogBase):
@@ -249,7 +249,7 @@ class _Watchdog(WatchdogBase):
     is_healthy = True
 
     def __init__(self) -> None:
-        self._node = here().context["node"]
+        self._node = current_process().context["node"]
         self._timeout, self._generation = 60, 0
 
     def open(self) -> None:
@@ -288,7 +288,7 @@ class _Set(set[Any]):
     """A ``set`` whose order depends on the seed. Patroni tries the etcd nodes in a set's arbitrary order."""
 
     def __iter__(self) -> Any:
-        return iter(getcurrent().process.kernel.random.sample(sorted(super().__iter__()), len(self)))
+        return iter(getcurrent().process.scheduler.random.sample(sorted(super().__iter__()), len(self)))
 
 
 REPLACED: dict[str, Any] = {
@@ -300,10 +300,12 @@ REPLACED: dict[str, Any] = {
     "postgresql.ConfigHandler": _Settings,
     "postgresql.SlotsHandler": _Slots,
     "global_config.__class__": _GlobalConfig,
-    "watchdog.base.WatchdogConfig.get_impl": lambda _: _Watchdog() if here().context["node"].device else _NoWatchdog(),
+    "watchdog.base.WatchdogConfig.get_impl": lambda _: (
+        _Watchdog() if current_process().context["node"].device else _NoWatchdog()
+    ),
     "dcs.etcd.set": _Set,
     "dcs.etcd.DnsCachingResolver.start": nothing,  # a node's name is its address
-    "dcs.etcd3.PatroniEtcd3Client.http": property(lambda _: here().context["http"], nothing),
+    "dcs.etcd3.PatroniEtcd3Client.http": property(lambda _: current_process().context["http"], nothing),
     "dcs.etcd3.PatroniEtcd3Client.__del__": nothing,
 }
 """The stubs, by the dotted name of what they replace in Patroni."""
@@ -322,14 +324,12 @@ def install() -> None:
     Raises:
         StubBrokenError: The installed Patroni lacks one of these parts.
     """
-    for path, stand_in in REPLACED.items():
-        _replace(path, stand_in)
-    if importlib.util.find_spec(f"{NAME}.thread_pool"):
-        for path, stand_in in SINCE_4_1.items():
-            _replace(path, stand_in)
+    newer_stubs = SINCE_4_1 if importlib.util.find_spec(f"{NAME}.thread_pool") else {}
+    for path, stub in (REPLACED | newer_stubs).items():
+        _replace(path, stub)
 
 
-def _replace(path: str, stand_in: Any) -> None:
+def _replace(path: str, stub: Any) -> None:
     *parts, name = path.split(".")
     owner = importlib.import_module(NAME)
     try:
@@ -341,4 +341,4 @@ def _replace(path: str, stand_in: Any) -> None:
             getattr(owner, name)
     except (AttributeError, ImportError) as error:
         raise StubBrokenError(f"this Patroni has no {path}") from error
-    setattr(owner, name, stand_in)
+    setattr(owner, name, stub)

@@ -40,7 +40,7 @@ RESPONSE_TIMEOUT_SECONDS = 3.0
 
 CommandResult = tuple[int, str, str]
 """A command's exit status, standard output and standard error."""
-Line = tuple[int, int, str]
+HistoryEntry = tuple[int, int, str]
 """One line of a timeline history file: the parent timeline, the LSN at which it ended, and the reason."""
 
 
@@ -54,7 +54,7 @@ class Server:
     """One data directory and its postmaster, if it runs.
 
     Args:
-        kernel: The scheduler of the run.
+        scheduler: The scheduler of the run.
         network: The network that carries replication and remote connections.
         name: The member's name.
         process: The simulated process in which the server runs.
@@ -63,8 +63,8 @@ class Server:
         lsn: The end of the server's WAL, in bytes.
     """
 
-    def __init__(self, kernel: Scheduler, network: Network, name: str, process: Process) -> None:
-        self.kernel, self.network, self.name, self.process = kernel, network, name, process
+    def __init__(self, scheduler: Scheduler, network: Network, name: str, process: Process) -> None:
+        self.scheduler, self.network, self.name, self.process = scheduler, network, name, process
         self.servers: Mapping[str, Server] = {}
         """All servers of the cluster, by member name."""
         self.runs = self.accepts = self.stops = self.empty = False
@@ -73,7 +73,7 @@ class Server:
         self.standby = True
         self.follows = ""
         self.timeline, self.lsn = 1, START_LSN
-        self.history: tuple[Line, ...] = ()
+        self.history: tuple[HistoryEntry, ...] = ()
         self.standby_names = ""
         self.senders: dict[str, tuple[int, float]] = {}
         """The last LSN that each standby confirmed, and the time of that confirmation."""
@@ -88,7 +88,7 @@ class Server:
         """The bytes of WAL per second that a primary writes in addition to its clients' commits."""
         self.replays = True
         self.copy_may_end = True
-        self.logs_in = True
+        self.can_log_in = True
         """True if this member can log in to the others, which Patroni needs for a rewind."""
         self._received_at = 0.0
 
@@ -122,7 +122,7 @@ class Server:
         start = self.starts
 
         def work() -> None:
-            self.kernel.sleep(seconds)
+            self.scheduler.sleep(seconds)
             if self.runs and self.starts == start:
                 call()
 
@@ -130,9 +130,9 @@ class Server:
 
     def start(self) -> None:
         """Start the postmaster, which accepts connections after a delay that includes any crash recovery."""
-        seconds = self.kernel.random.uniform(*START_SECONDS)
+        seconds = self.scheduler.random.uniform(*START_SECONDS)
         if self.state in ("in production", "in archive recovery"):
-            seconds += self.kernel.random.uniform(*RECOVERY_SECONDS)
+            seconds += self.scheduler.random.uniform(*RECOVERY_SECONDS)
         self.runs, self.accepts, self.stops, self.starts = True, False, False, self.starts + 1
         self._later(seconds, self._accept)
 
@@ -154,7 +154,7 @@ class Server:
             self._checkpoint_timeline = self.timeline
             self._deliver()
         self.state = "shut down in recovery" if self.standby else "shut down"
-        return self._later(self.kernel.random.uniform(*STOP_SECONDS) + 1, self._end)
+        return self._later(self.scheduler.random.uniform(*STOP_SECONDS) + 1, self._end)
 
     def _end(self) -> None:
         self._drop_lost()
@@ -196,7 +196,7 @@ class Server:
         return "" if name == "pg_control" else None
 
     def _history(self) -> str:
-        return "\n".join(f"{timeline}\t{_lsn_text(lsn)}\t{why}" for timeline, lsn, why in self.history)
+        return "\n".join(f"{timeline}\t{_lsn_text(lsn)}\t{reason}" for timeline, lsn, reason in self.history)
 
     def command(self, command: Sequence[str]) -> CommandResult:
         """Run one of PostgreSQL's programs. A user's own script succeeds at once and does nothing.
@@ -217,38 +217,31 @@ class Server:
         return handlers.get(name, lambda _: (0, "", ""))(arguments)
 
     def _unknown(self, request: str) -> None:
-        self.kernel.problems.append(f"the simulated PostgreSQL does not know: {request}")
+        self.scheduler.errors.append(f"the simulated PostgreSQL does not know: {request}")
 
     def _is_ready(self, _: Sequence[str]) -> CommandResult:
         if not self.process.runs:
-            self.kernel.sleep(RESPONSE_TIMEOUT_SECONDS)
+            self.scheduler.sleep(RESPONSE_TIMEOUT_SECONDS)
         return (0 if self.accepts else 1) if self.runs and self.process.runs else 2, "", ""
 
     def _control(self, arguments: Sequence[str]) -> CommandResult:
         if arguments[0] == "promote":
-            self._later(self.kernel.random.uniform(*PROMOTE_SECONDS), self.promote)
+            self._later(self.scheduler.random.uniform(*PROMOTE_SECONDS), self.promote)
         return 0, "", ""
 
     def _control_data(self, _: Sequence[str]) -> CommandResult:
-        checkpoint_lsn = self.lsn - RECORD_BYTES * (
-            self.state == "shut down"
-        )  # the shutdown checkpoint is the last record
-        location = _lsn_text(checkpoint_lsn)
-        return (
-            0,
-            "\n".join(
-                [
-                    f"Database system identifier: {SYSTEM}",
-                    f"Database cluster state: {self.state}",
-                    f"Latest checkpoint location: {location}",
-                    f"Latest checkpoint's TimeLineID: {self._checkpoint_timeline}",
-                    f"Minimum recovery ending location: {location}",
-                    f"Min recovery ending loc's timeline: {self.timeline}",
-                    "wal_log_hints setting: on",
-                ]
-            ),
-            "",
-        )
+        is_clean = self.state == "shut down"  # then the shutdown checkpoint is the last record
+        location = _lsn_text(self.lsn - RECORD_BYTES * is_clean)
+        lines = [
+            f"Database system identifier: {SYSTEM}",
+            f"Database cluster state: {self.state}",
+            f"Latest checkpoint location: {location}",
+            f"Latest checkpoint's TimeLineID: {self._checkpoint_timeline}",
+            f"Minimum recovery ending location: {location}",
+            f"Min recovery ending loc's timeline: {self.timeline}",
+            "wal_log_hints setting: on",
+        ]
+        return 0, "\n".join(lines), ""
 
     def _dump(self, arguments: Sequence[str]) -> CommandResult:
         """Imitate ``pg_waldump`` from the shutdown checkpoint, which is the last record."""
@@ -262,7 +255,7 @@ class Server:
 
     def _single(self, arguments: Sequence[str]) -> CommandResult:
         if "--single" in arguments:  # recovers and exits
-            self.kernel.sleep(self.kernel.random.uniform(*RECOVERY_SECONDS))
+            self.scheduler.sleep(self.scheduler.random.uniform(*RECOVERY_SECONDS))
             self.state, self._checkpoint_timeline = "shut down", self.timeline
         return 0, "", ""
 
@@ -277,22 +270,22 @@ class Server:
 
     def _copy(self, arguments: Sequence[str]) -> CommandResult:
         source = self._source(arguments)
-        while not self.copy_may_end and self._hears(source):
-            self.kernel.sleep(1.0)
+        while not self.copy_may_end and self._reaches(source):
+            self.scheduler.sleep(1.0)
         return self._copy_data_from(source, COPY_SECONDS)
 
-    def _hears(self, source: Server) -> bool:
-        return source.up and self.network.hears(self.name, source.name)
+    def _reaches(self, source: Server) -> bool:
+        return source.up and self.network.connects(self.name, source.name)
 
     def _copy_data_from(self, source: Server, seconds: float) -> CommandResult:
         """Copy the source's data, which takes ``seconds`` and fails if the connection is lost."""
-        finish_at = self.kernel.now + seconds
-        while self._hears(source):
-            if self.kernel.now >= finish_at:
+        finish_at = self.scheduler.now + seconds
+        while self._reaches(source):
+            if self.scheduler.now >= finish_at:
                 self.timeline, self.lsn, self.history = source.timeline, source.lsn, source.history
                 self.state, self.empty = "shut down in recovery", False
                 return 0, "", ""
-            self.kernel.sleep(min(1.0, finish_at - self.kernel.now))
+            self.scheduler.sleep(min(1.0, finish_at - self.scheduler.now))
         return 1, "", f"lost the connection to {source.name}"
 
     def wipe(self) -> None:
@@ -309,18 +302,18 @@ class Server:
             and self.standby
             and self.follows == source.name
             and sends
-            and self.network.hears(self.name, source.name)
+            and self.network.connects(self.name, source.name)
         ):
             return
         if self.diverged(source):
             return
-        elapsed, self._received_at = self.kernel.now - self._received_at, self.kernel.now
+        elapsed, self._received_at = self.scheduler.now - self._received_at, self.scheduler.now
         missing_bytes = max(source.lsn - self.bytes_behind - self.lsn, 0)
         if self.bytes_per_second is not None:
             missing_bytes = min(missing_bytes, int(elapsed * self.bytes_per_second))
         self.lsn += missing_bytes
         self.timeline, self.history = source.timeline, source.history
-        source.senders[self.name] = self.lsn, self.kernel.now
+        source.senders[self.name] = self.lsn, self.scheduler.now
 
     def diverged(self, source: Server) -> bool:
         """Return whether this server has WAL that another one does not have.
@@ -328,8 +321,12 @@ class Server:
         Args:
             source: The server to follow.
         """
-        ends = {timeline: lsn for timeline, lsn, _ in source.history} | {source.timeline: source.lsn}
-        return self.lsn > ends.get(self.timeline, 0)
+        return self.lsn > source.timeline_ends.get(self.timeline, 0)
+
+    @property
+    def timeline_ends(self) -> dict[int, int]:
+        """The last LSN that the server has on each timeline."""
+        return {timeline: lsn for timeline, lsn, _ in self.history} | {self.timeline: self.lsn}
 
     def _deliver(self) -> None:
         for other in self.servers.values():
@@ -347,10 +344,10 @@ class Server:
         for name, (_, confirmed_at) in list(self.senders.items()):
             standby = self.servers[name]
             is_gone = not standby.runs or standby.follows != self.name
-            overdue = self.kernel.now - confirmed_at - WAL_SENDER_TIMEOUT_SECONDS
+            overdue = self.scheduler.now - confirmed_at - WAL_SENDER_TIMEOUT_SECONDS
             if overdue > 0 and standby.up and self.network.only_arrives(name, self.name):
                 overdue -= self._last_report_seconds
-            if (is_gone and self.network.hears(self.name, name)) or overdue > 0:
+            if (is_gone and self.network.connects(self.name, name)) or overdue > 0:
                 del self.senders[name]
 
     @cached_property
@@ -359,7 +356,7 @@ class Server:
 
         One more status report gets through, unless TCP is already retransmitting the previous one.
         """
-        return self.kernel.random.choice((0.0, STATUS_SECONDS))
+        return self.scheduler.random.choice((0.0, STATUS_SECONDS))
 
     def commit(self) -> int:
         """Return the LSN of a new commit, or 0 if the server does not acknowledge it at once."""
@@ -401,7 +398,7 @@ class Server:
         if "pg_is_in_recovery() THEN 0" in sql:
             return [self._row(sql)]
         if sql == "CHECKPOINT":
-            self.kernel.sleep(CHECKPOINT_SECONDS)
+            self.scheduler.sleep(CHECKPOINT_SECONDS)
             self._checkpoint_timeline = self.timeline
         elif sql == "SELECT pg_catalog.pg_is_in_recovery()":
             return [(self.standby,)]
@@ -509,19 +506,19 @@ class Connection:
         self.autocommit = True
         self.pgconn = SimpleNamespace(server_version=VERSION)
         self._source, self._server = source, server
-        self._start = self._ask(self._accepted)
+        self._start = self._request(self._accepted)
 
     def _accepted(self) -> int:
         if self._server.stops:  # during shutdown, the connection is neither accepted nor refused
-            self._server.kernel.sleep(RESPONSE_TIMEOUT_SECONDS)
+            self._server.scheduler.sleep(RESPONSE_TIMEOUT_SECONDS)
             raise ConnectionLostError("timeout expired")
         if not self._server.accepts:
             raise ConnectionLostError("connection refused")
-        if self._server is not self._source and not self._source.logs_in:
+        if self._server is not self._source and not self._source.can_log_in:
             raise ConnectionLostError("no password supplied")
         return self._server.starts
 
-    def _ask(self, answer: Callable[[], Any]) -> Any:
+    def _request(self, answer: Callable[[], Any]) -> Any:
         source, server = self._source, self._server
         if server is source and server.process.runs:
             return answer()
@@ -540,8 +537,8 @@ class Connection:
     def execute(self, sql: str) -> list[tuple[Any, ...]]:
         """Stand in for ``psycopg.Connection.execute``, but return the rows."""
         while self._server is self._source and self._server.process.frozen:  # a local query hangs without timeout
-            self._server.kernel.sleep(0.1)
-        return self._ask(lambda: self._server.answer(sql, self._start))
+            self._server.scheduler.sleep(0.1)
+        return self._request(lambda: self._server.answer(sql, self._start))
 
     def close(self) -> None:
         """Stand in for ``psycopg.Connection.close``."""

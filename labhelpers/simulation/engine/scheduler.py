@@ -31,15 +31,15 @@ class Process:
     """A group of fibers that are frozen, thawed and killed together.
 
     Args:
-        kernel: The scheduler that runs the fibers.
+        scheduler: The scheduler that runs the fibers.
         name: The name of the process's node.
 
     Attributes:
         context: The values that its fibers use as process-wide globals.
     """
 
-    def __init__(self, kernel: Scheduler, name: str) -> None:
-        self.kernel, self.name = kernel, name
+    def __init__(self, scheduler: Scheduler, name: str) -> None:
+        self.scheduler, self.name = scheduler, name
         self.frozen = self.dead = False
         self.context: dict[str, Any] = {}
         self._parked: list[tuple[Fiber, int]] = []
@@ -57,7 +57,7 @@ class Process:
         """Resume the fibers that became due while the process was frozen."""
         self.frozen = False
         for fiber, ticket in self._parked:  # its threads resume in random order
-            self.kernel.push(self.kernel.now + self.kernel.random.uniform(0, 0.001), fiber, ticket)
+            self.scheduler.push(self.scheduler.now + self.scheduler.random.uniform(0, 0.001), fiber, ticket)
         self._parked.clear()
 
     def kill(self) -> None:
@@ -75,8 +75,8 @@ class Process:
             The new fiber.
         """
         fiber = Fiber(self, lambda: work(*args))
-        self.kernel.fibers.append(fiber)
-        self.kernel.push(self.kernel.now, fiber, fiber.ticket)
+        self.scheduler.fibers.append(fiber)
+        self.scheduler.push(self.scheduler.now, fiber, fiber.ticket)
         return fiber
 
     def park(self, fiber: Fiber, ticket: int) -> None:
@@ -103,11 +103,11 @@ class Fiber(greenlet):
     """
 
     def __init__(self, process: Process, work: Callable[[], Any]) -> None:
-        super().__init__(self._run, process.kernel.hub)
+        super().__init__(self._run, process.scheduler.hub)
         self.process, self.work = process, work
         self.ticket = 0
         self.interrupt: BaseException | None = None
-        self.done = Event(process.kernel)
+        self.done = Event(process.scheduler)
 
     def _run(self) -> None:
         """Run the function. An uncaught exception ends the thread and counts as an error of the simulation."""
@@ -115,7 +115,7 @@ class Fiber(greenlet):
             with suppress(GreenletExit, SystemExit):
                 self.work()
         except Exception as error:
-            self.process.kernel.note(error)
+            self.process.scheduler.record_error(error)
         self.done.set()
 
 
@@ -123,7 +123,7 @@ Waiter = tuple[Any, int]
 """A fiber, and the ticket with which it waits."""
 
 
-Message = tuple[float, str, str, str]
+LogRecord = tuple[float, str, str, str]
 """A line of a process's log: its time, the process's name, the text, and its place in the source."""
 
 
@@ -139,20 +139,20 @@ class Scheduler:
         self.random = random.Random(seed)
         self.hub = getcurrent()
         self.fibers: list[Fiber] = []
-        self.problems: list[str] = []
+        self.errors: list[str] = []
         """The errors of the simulation itself, which must not be mistaken for an outcome."""
-        self.log_lines: list[Message] = []
+        self.log_lines: list[LogRecord] = []
         self.closed = False
         self._queue: list[tuple[float, int, Any, int]] = []
         self._order = itertools.count()
 
-    def note(self, error: BaseException) -> None:
+    def record_error(self, error: BaseException) -> None:
         """Record an error of the simulation itself, which Patroni might otherwise hide.
 
         Args:
-            error: The exception, whose traceback is added to ``problems``.
+            error: The exception, whose traceback is added to ``errors``.
         """
-        self.problems.append("".join(traceback.format_exception(error)))
+        self.errors.append("".join(traceback.format_exception(error)))
 
     # For events
 
@@ -258,8 +258,8 @@ class Scheduler:
 class Event:
     """A stub for ``threading.Event`` on virtual time."""
 
-    def __init__(self, kernel: Scheduler) -> None:
-        self._kernel, self._set = kernel, False
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler, self._set = scheduler, False
         self._waiting: deque[Waiter] = deque()
 
     def is_set(self) -> bool:
@@ -270,7 +270,7 @@ class Event:
         """Stand in for ``threading.Event.set``."""
         self._set = True
         while self._waiting:
-            self._kernel.wake(self._waiting.popleft())
+            self._scheduler.wake(self._waiting.popleft())
 
     def clear(self) -> None:
         """Stand in for ``threading.Event.clear``."""
@@ -278,18 +278,18 @@ class Event:
 
     def wait(self, timeout: float | None = None) -> bool:
         """Stand in for ``threading.Event.wait``."""
-        deadline = None if timeout is None else self._kernel.now + timeout
-        while not self._set and (deadline is None or self._kernel.now < deadline):
-            self._waiting.append(self._kernel.waiter())
-            self._kernel.block(deadline)
+        deadline = None if timeout is None else self._scheduler.now + timeout
+        while not self._set and (deadline is None or self._scheduler.now < deadline):
+            self._waiting.append(self._scheduler.waiter())
+            self._scheduler.block(deadline)
         return self._set
 
 
 class Lock:
     """A stub for ``threading.Lock`` or, with ``reentrant``, for ``threading.RLock``."""
 
-    def __init__(self, kernel: Scheduler, reentrant: bool = False) -> None:
-        self._kernel, self._reentrant = kernel, reentrant
+    def __init__(self, scheduler: Scheduler, reentrant: bool = False) -> None:
+        self._scheduler, self._reentrant = scheduler, reentrant
         self._owner: Any = None
         self._depth = 0
         self._waiting: deque[Waiter] = deque()
@@ -300,8 +300,8 @@ class Lock:
         while self._owner is not None and not (self._reentrant and self._owner is fiber):
             if not blocking:
                 return False
-            self._waiting.append(self._kernel.waiter())
-            self._kernel.block()
+            self._waiting.append(self._scheduler.waiter())
+            self._scheduler.block()
         self._owner = fiber
         self._depth += 1
         return True
@@ -312,7 +312,7 @@ class Lock:
         if not self._depth:
             self._owner = None
             if self._waiting:
-                self._kernel.wake(self._waiting.popleft())
+                self._scheduler.wake(self._waiting.popleft())
 
     def __enter__(self) -> bool:
         return self.acquire()
@@ -324,8 +324,8 @@ class Lock:
 class Condition:
     """A stub for ``threading.Condition`` on virtual time."""
 
-    def __init__(self, kernel: Scheduler) -> None:
-        self._kernel, self._lock = kernel, Lock(kernel, reentrant=True)
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler, self._lock = scheduler, Lock(scheduler, reentrant=True)
         self._waiting: deque[Waiter] = deque()
 
     def __enter__(self) -> bool:
@@ -336,16 +336,16 @@ class Condition:
 
     def wait(self, timeout: float | None = None) -> None:
         """Stand in for ``threading.Condition.wait``."""
-        self._waiting.append(self._kernel.waiter())
+        self._waiting.append(self._scheduler.waiter())
         self._lock.release()
         try:
-            self._kernel.block(None if timeout is None else self._kernel.now + timeout)
+            self._scheduler.block(None if timeout is None else self._scheduler.now + timeout)
         finally:
-            if not self._kernel.closed:
+            if not self._scheduler.closed:
                 self._lock.acquire()
 
     def notify(self, n: int = 1) -> None:
         """Stand in for ``threading.Condition.notify``."""
         while n and self._waiting:
-            self._kernel.wake(self._waiting.popleft())
+            self._scheduler.wake(self._waiting.popleft())
             n -= 1

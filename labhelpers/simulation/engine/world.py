@@ -42,7 +42,7 @@ class World:
         seed: The seed for all random choices.
 
     Attributes:
-        begun: The virtual time that counts as 0, in seconds.
+        origin: The virtual time that counts as 0, in seconds.
 
     Raises:
         ImpossibleStateError: The first leader does not get the leader key with these settings.
@@ -50,11 +50,11 @@ class World:
 
     def __init__(self, cluster: SimulatedCluster, initial_state: InitialState, seed: int) -> None:
         self.cluster, self.initial_state = cluster, initial_state
-        self.kernel = Scheduler(seed)
-        self.network = Network(self.kernel, (*cluster.machines, CLIENT))
+        self.scheduler = Scheduler(seed)
+        self.network = Network(self.scheduler, (*cluster.machines, CLIENT))
         leader = initial_state.etcd_leader or cluster.etcd[seed % len(cluster.etcd)]
         name = address if cluster.etcd_has_two_names else host
-        self.etcd = SimulatedEtcd(self.kernel, self.network, cluster.etcd, leader, name)
+        self.etcd = SimulatedEtcd(self.scheduler, self.network, cluster.etcd, leader, name)
         self.nodes = {
             name: SimulatedNode(self.etcd, name, local_config, name in cluster.watchdogs)
             for name, local_config in cluster.members.items()
@@ -64,9 +64,9 @@ class World:
             node.nodes, node.server.servers = self.nodes, self.servers
         self.acknowledged: dict[str, list[float]] = {name: [] for name in self.nodes}
         """The virtual times at which each member acknowledged a commit to its client."""
-        self.watchers: list[Callable[[], None]] = []
+        self.observers: list[Callable[[], None]] = []
         """Functions that are called each time that the clients try to commit."""
-        self.begun = START
+        self.origin = START
         self._commits: list[tuple[int, int]] = []
         """The timeline and LSN of each acknowledged commit."""
         try:
@@ -76,21 +76,18 @@ class World:
             raise
 
     def _begin(self, seed: int) -> None:
-        first_leader = self.initial_state.began_with or next(iter(self.nodes))
-        timeline = max(1, self.initial_state.timeline - (self.initial_state.began_with != self.initial_state.leader))
-        for key, value in (
-            ("initialize", SYSTEM),
-            ("config", json.dumps(dict(self.cluster.settings))),
-            ("history", "[]"),
-        ):
-            self.etcd.put(self._key(key), value)
+        first_leader = self.initial_state.first_leader or next(iter(self.nodes))
+        timeline = max(1, self.initial_state.timeline - (self.initial_state.first_leader != self.initial_state.leader))
+        self.etcd.put(self._key("initialize"), SYSTEM)
+        self.etcd.put(self._key("config"), json.dumps(dict(self.cluster.settings)))
+        self.etcd.put(self._key("history"), "[]")
         for name, server in self.servers.items():
             server.runs = server.accepts = True
             server.standby, server.follows = name != first_leader, "" if name == first_leader else first_leader
             server.state = "in archive recovery" if server.standby else "in production"
             lag_bytes = self.initial_state.lag_bytes.get(name, 0)
             server.become(self.initial_state.stuck.get(name, timeline), of=timeline, bytes_behind=lag_bytes)
-            server.logs_in = self.cluster.lets_members_in and name not in self.initial_state.stuck
+            server.can_log_in = self.cluster.lets_members_in and name not in self.initial_state.stuck
         self._set_synchronous_standbys(first_leader)
         for name in self.nodes:
             self.etcd.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
@@ -100,11 +97,11 @@ class World:
         self.run(1)
         for node in self.nodes.values():
             if node.name != first_leader:
-                self.kernel.later(self.kernel.random.uniform(0, self.loop_wait), node.start)
+                self.scheduler.later(self.scheduler.random.uniform(0, self.loop_wait), node.start)
         phase = seed * GOLDEN % 1  # an outcome's time depends mostly on where in the HA loop cycle the fault falls
         self.run((CYCLES_TO_SETTLE + phase) * self.loop_wait)
         if self.leader != first_leader:
-            messages = [text for _, name, text, _ in self.kernel.log_lines if name == first_leader]
+            messages = [text for _, name, text, _ in self.scheduler.log_lines if name == first_leader]
             reason = decision("nobody", messages) or messages[-1]
             raise ImpossibleStateError(
                 tr("With these settings {name} does not become leader: {why}", name=first_leader, why=reason)
@@ -145,8 +142,8 @@ class World:
 
     @property
     def seconds(self) -> float:
-        """The virtual seconds since ``begun``."""
-        return self.kernel.now - self.begun
+        """The virtual seconds since ``origin``."""
+        return self.scheduler.now - self.origin
 
     def holders(self) -> Iterator[tuple[float, str | None]]:
         """Yield the virtual time and the new holder (or None) for each write or deletion of the leader key."""
@@ -155,14 +152,14 @@ class World:
                 yield at, decoded(event["kv"]["value"]) if "value" in event["kv"] else None
 
     def reserve(self, leader: str) -> None:
-        """Let only one member create the leader key, until ``begin_to_count`` is called.
+        """Let only one member create the leader key, until ``set_origin`` is called.
 
         Args:
             leader: The member that must win the leader race.
         """
         self.etcd.reserved = self._key("leader"), leader
 
-    def ask_for_switchover(self, candidate: str) -> None:
+    def request_switchover(self, candidate: str) -> None:
         """Request a switchover as the leader's REST API does: write the failover key, and wake the HA loop.
 
         Args:
@@ -170,11 +167,11 @@ class World:
         """
         if self.leader:
             self.etcd.put(self._key("failover"), json.dumps({"leader": self.leader, "member": candidate}))
-            self.kernel.later(DELAY_SECONDS[1], self.nodes[self.leader].api.patroni.ha.wakeup)  # etcd has answered
+            self.scheduler.later(DELAY_SECONDS[1], self.nodes[self.leader].api.patroni.ha.wakeup)  # etcd has answered
 
-    def begin_to_count(self) -> None:
+    def set_origin(self) -> None:
         """Make the present moment time 0, and end the reservation of the leader key."""
-        self.begun, self.etcd.reserved = self.kernel.now, None
+        self.origin, self.etcd.reserved = self.scheduler.now, None
 
     @property
     def certain_after_seconds(self) -> float:
@@ -192,13 +189,13 @@ class World:
         Raises:
             SimulationError: A stub has failed.
         """
-        self.kernel.run(self.kernel.now + seconds)
-        if self.kernel.problems:
-            raise SimulationError(self.kernel.problems[0])
+        self.scheduler.run(self.scheduler.now + seconds)
+        if self.scheduler.errors:
+            raise SimulationError(self.scheduler.errors[0])
 
     def close(self) -> None:
         """End all fibers of the run."""
-        self.kernel.close()
+        self.scheduler.close()
 
     # Clients
 
@@ -206,14 +203,14 @@ class World:
         for name, server in self.servers.items():
             if server.writable:
                 server.lsn += int(server.writes_per_second * COMMIT_EVERY_SECONDS)
-            if self.network.hears(CLIENT, name) and (position := server.commit()):
-                self.acknowledged[name].append(self.kernel.now)
+            if self.network.connects(CLIENT, name) and (position := server.commit()):
+                self.acknowledged[name].append(self.scheduler.now)
                 self._commits.append((server.timeline, position))
             elif server.up:
                 server.replicate()
-        for watcher in self.watchers:
-            watcher()
-        self.kernel.later(COMMIT_EVERY_SECONDS, self._write)
+        for observer in self.observers:
+            observer()
+        self.scheduler.later(COMMIT_EVERY_SECONDS, self._write)
 
     def commit_in_flight(self) -> None:
         """Let each asynchronous primary acknowledge one more commit, whose WAL has not been sent yet."""
@@ -228,8 +225,7 @@ class World:
         Args:
             member: The member's name.
         """
-        server = self.servers[member]
-        ends = {timeline: lsn for timeline, lsn, _ in server.history} | {server.timeline: server.lsn}
+        ends = self.servers[member].timeline_ends
         return sum(lsn > ends.get(timeline, 0) for timeline, lsn in self._commits)
 
     def could_lead(self) -> tuple[str, ...]:
@@ -241,7 +237,7 @@ class World:
             and node.server.up
             and not node.api.patroni.nofailover
             and not self.lost(name)
-            and any(self.network.hears(name, etcd_member) for etcd_member in self.etcd.majority)
+            and any(self.network.connects(name, etcd_member) for etcd_member in self.etcd.majority)
         )
 
     # Machines

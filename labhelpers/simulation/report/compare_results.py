@@ -9,7 +9,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import OutcomeSummary, SimulationSummary, effects
-from labhelpers.simulation.trace import Line, Outcome, Trace
+from labhelpers.simulation.trace import LogLine, Outcome, Trace
 
 DIFFERENT_SECONDS = 2.0
 
@@ -36,7 +36,7 @@ def _summaries_differ(first: OutcomeSummary, second: OutcomeSummary) -> bool:
         *zip(first.outage or (), second.outage or (), strict=False),
         *zip(first.stops_after or (), second.stops_after or (), strict=False),
         (first.lost_seconds, second.lost_seconds),
-        (first.twice_seconds, second.twice_seconds),
+        (first.two_writers_seconds, second.two_writers_seconds),
     ]
     return any(abs(before - after) >= DIFFERENT_SECONDS for before, after in times)
 
@@ -70,9 +70,9 @@ class ScenarioResult:
         return cls(scenario, summary.outcomes, effects(summary.outcomes), summary.typical)
 
     @property
-    def told(self) -> list[Line]:
+    def log(self) -> list[LogLine]:
         """Patroni's log of the typical run."""
-        return self.typical.told if self.typical else []
+        return self.typical.log if self.typical else []
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +105,7 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
             text += " " + tr("{member} says: “{said}”", member=reason.member, said=reason.text)
         yield Surprise("nobody-leads", text, (result.scenario.name,))
     overlaps = {
-        result.scenario.name: max((effect.twice_seconds for effect in result.effects), default=0.0)
+        result.scenario.name: max((effect.two_writers_seconds for effect in result.effects), default=0.0)
         for result in results
     }
     overlaps = {name: seconds for name, seconds in overlaps.items() if seconds >= UNNOTICED_SECONDS}

@@ -54,14 +54,8 @@ def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
     """
     scenarios = {scenario.name: scenario for scenario in scenarios_for(spec)}
     if name not in scenarios:
-        raise UsageError(
-            tr(
-                "This cluster has no fault {name!r}. They are: {listed}.",
-                name=name,
-                listed=", ".join(scenarios),
-            )
-            + did_you_mean(name, scenarios)
-        )
+        message = tr("This cluster has no fault {name!r}. They are: {listed}.", name=name, listed=", ".join(scenarios))
+        raise UsageError(message + did_you_mean(name, scenarios))
     return scenarios[name]
 
 
@@ -73,7 +67,7 @@ def _incidents(spec: ClusterSpec, targets: Mapping[TargetKind, tuple[str, ...]])
     applies = {"etcd": other_etcd, "replicas": replicas, "cluster": replicas and other_etcd and replicas != other_etcd}
     for name, incident in NAMED_INCIDENTS.items():
         nodes = targets.get(incident.target)
-        if incident.scenario_title and nodes and (incident.cut_from is None or applies[incident.cut_from]):
+        if incident.scenario_title and nodes and (incident.other_side is None or applies[incident.other_side]):
             yield Scenario(name, str(incident.scenario_title), (incident.fault(members, etcd, nodes),))
 
 
