@@ -27,7 +27,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation import Fault
-from labhelpers.simulation.model import Kind
+from labhelpers.simulation.model import FaultKind
 
 REACH_SECONDS = 30.0
 """The longest time until a started node answers (measured: 3.5 s for seven)."""
@@ -92,10 +92,10 @@ def wait_until_reachable(nodes: Nodes, *names: str) -> None:
     node_list = " ".join(names)
     wait_until(
         all_answer,
-        what=tr("{listed} to answer", listed=node_list),
+        goal=tr("{listed} to answer", listed=node_list),
         timeout=REACH_SECONDS,
         every=0.3,
-        seen=lambda: "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures),
+        last_state=lambda: "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures),
     )
 
 
@@ -152,7 +152,7 @@ class _NodeAction(_Action, frozen=True):
     @property
     def fault(self) -> Fault:
         """The equivalent fault in the simulation."""
-        return Fault(cast(Kind, self.__struct_config__.tag), self.nodes)
+        return Fault(cast(FaultKind, self.__struct_config__.tag), self.nodes)
 
 
 class Freeze(_Action, frozen=True, tag="freeze"):
@@ -226,7 +226,7 @@ class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
         if driver.containers.states().get(self.node) == "running" and self._going_down(driver):
             wait_until(
                 lambda: driver.containers.states().get(self.node) != "running",
-                what=tr("{node} to power off", node=self.node),
+                goal=tr("{node} to power off", node=self.node),
                 timeout=POWEROFF_SECONDS,
             )
         start_or_thaw(driver, self.nodes)
@@ -557,7 +557,7 @@ class Partition(_Action, frozen=True, tag="partition"):
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Add the nftables rules, with ``tag`` as their comment."""
-        driver.network.cut(tag, sorted(self.fault.cuts))
+        driver.network.cut(tag, sorted(self.fault.blocked_pairs))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Remove the nftables rules that have ``tag`` as their comment."""
