@@ -31,7 +31,9 @@ from labhelpers.simulation.engine.patroni_loader import make_importable
 from labhelpers.simulation.model import (
     CLIENT,
     DcsSettings,
+    Durations,
     Fault,
+    HealthCheck,
     ImpossibleStateError,
     InitialState,
     NotSimulatedError,
@@ -46,7 +48,9 @@ if TYPE_CHECKING:
 __all__ = [
     "CLIENT",
     "DcsSettings",
+    "Durations",
     "Fault",
+    "HealthCheck",
     "ImpossibleStateError",
     "InitialState",
     "NotSimulatedError",

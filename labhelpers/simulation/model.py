@@ -27,6 +27,14 @@ COMMIT_EVERY_SECONDS = 0.25
 """Seconds between two commits of a simulated client. Each member has one client."""
 SLOW_BYTES_PER_SECOND = 32_000
 """256 kbit/s, as on the lab's slow link."""
+SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_sender_timeout", "wal_receiver_timeout")
+"""The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
+the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
+
+Span: TypeAlias = tuple[float, float]
+"""The lower and the upper bound of a time, in seconds."""
+RestartPolicy: TypeAlias = Literal["no", "on-failure", "always"]
+"""``Restart=`` of Patroni's systemd unit. Unless it is ``no``, a Patroni that is killed or fails starts again."""
 
 DcsKind: TypeAlias = Literal["etcd", "consul", "kubernetes"]
 """The kinds of DCS that are simulated, each through Patroni's own client."""
@@ -93,13 +101,49 @@ class DcsSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class Durations:
+    """The times that PostgreSQL needs. They depend on the data and the machine, so no configuration gives them.
+
+    Each run draws a time from each range. The defaults were measured on the lab, whose database is nearly empty.
+
+    Attributes:
+        crash_recovery: Seconds that a start takes longer after a crash.
+        shutdown: Seconds for a fast shutdown, if no standby has to be awaited.
+        promotion: Seconds from ``pg_ctl promote`` to the first write, if all WAL has been replayed.
+    """
+
+    crash_recovery: Span = (1.0, 3.5)
+    shutdown: Span = (1.1, 1.4)
+    promotion: Span = (0.1, 0.5)
+
+
+@dataclass(frozen=True, slots=True)
+class HealthCheck:
+    """HAProxy's health check of ``/primary`` on each member's REST API, with the values of Patroni's ``haproxy.cfg``.
+
+    Clients write only to a server that is up, as with ``on-marked-down shutdown-sessions``.
+
+    Attributes:
+        interval_seconds: ``inter``, the time between two checks. It is also the timeout for connecting.
+        fall: The number of consecutive failures after which a server is down.
+        rise: The number of consecutive successes after which a server is up.
+        timeout_seconds: ``timeout check``, the time for which a response is awaited.
+    """
+
+    interval_seconds: float = 3.0
+    fall: int = 3
+    rise: int = 2
+    timeout_seconds: float = 5.0
+
+
+@dataclass(frozen=True, slots=True)
 class SimulatedCluster:
     """The nodes and settings of a cluster to simulate.
 
     A name that is both a member's and an etcd node's denotes one machine.
 
     Attributes:
-        members: Each member's local configuration, by member name.
+        members: Each member's local configuration, by member name. See also ``SIMULATED_PARAMETERS``.
         etcd: The names of the DCS's servers: etcd members, Consul servers or Kubernetes control plane nodes.
         settings: The dynamic configuration as stored in the DCS. Patroni casts and corrects it itself.
         watchdogs: The members whose machine has a watchdog device.
@@ -107,6 +151,10 @@ class SimulatedCluster:
             their addresses. Patroni then tries each node twice before it gives up.
         lets_members_in: Whether members can log in to each other's PostgreSQL, as Patroni does before a rewind.
         dcs: The kind of DCS, and its settings.
+        durations: The times that PostgreSQL needs to recover, stop and be promoted.
+        health_check: The health check of the HAProxy through which clients connect. If None, they connect directly
+            to any member that accepts writes, as with libpq's ``target_session_attrs=read-write``.
+        restart: ``Restart=`` of Patroni's systemd unit.
 
     Raises:
         UsageError: There are too few or too many nodes, or a name is repeated, empty or ``client``.
@@ -120,6 +168,9 @@ class SimulatedCluster:
     etcd_has_two_names: bool = False
     lets_members_in: bool = True
     dcs: DcsSettings = DcsSettings()
+    durations: Durations = Durations()
+    health_check: HealthCheck | None = None
+    restart: RestartPolicy = "no"
 
     def __post_init__(self) -> None:
         for names in (tuple(self.members), self.etcd):

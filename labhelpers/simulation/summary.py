@@ -12,9 +12,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
-from typing import TypeAlias, TypeVar
+from typing import TypeVar
 
-from labhelpers.simulation.model import COMMIT_EVERY_SECONDS
+from labhelpers.simulation.model import COMMIT_EVERY_SECONDS, Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS, Prediction
 from labhelpers.simulation.trace import Outcome, OutcomeKind, Trace
 
@@ -22,7 +22,6 @@ LATER_SECONDS = 0.5
 """Seconds that a real client's pace and login may add to a simulated time. ``BENCHMARKS.md`` says how often the lab's
 times were inside the interval."""
 
-Span: TypeAlias = tuple[float, float]
 _Run = TypeVar("_Run", Outcome, Trace)
 
 

@@ -30,8 +30,8 @@ PUBLIC_NAMES = {
         leftovers AutoUndoNotRunningError HealIncompleteError IncidentNotPossibleError JournalUnwritableError
     """,
     "labhelpers:simulation": """
-        CLIENT Fault InitialState Outcome SimulatedCluster SimulationSummary Trace predict simulate
-        ImpossibleStateError NotSimulatedError
+        CLIENT Durations Fault HealthCheck InitialState Outcome SimulatedCluster SimulationSummary Trace
+        predict simulate ImpossibleStateError NotSimulatedError
     """,
     "labhelpers:widgets": "nodemap panel partition quorum",
 }

@@ -12,9 +12,7 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 
-import msgspec
-
-from labhelpers.simulation import DcsSettings, Fault, InitialState, SimulatedCluster
+from labhelpers.simulation import DcsSettings, Durations, Fault, HealthCheck, InitialState, SimulatedCluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,8 +59,9 @@ class SimQuery:
             return tuple(sorted(nodes, key=lambda name: alias.get(name, name)))
 
         cluster_fields = {**asdict(cluster), "etcd": in_order(cluster.etcd), "watchdogs": in_order(cluster.watchdogs)}
-        if cluster.dcs == DcsSettings():  # the keys of stored predictions were made without this field
-            del cluster_fields["dcs"]
+        for name in ("dcs", "durations", "health_check", "restart"):  # stored predictions have keys without them
+            if getattr(cluster, name) == getattr(SimulatedCluster(cluster.members), name):
+                del cluster_fields[name]
         document = [
             cluster_fields,
             [
@@ -102,9 +101,8 @@ def parts_of(text: str) -> tuple[SimulatedCluster, list[Fault], InitialState]:
         The cluster, the faults and the initial state: the arguments of ``labhelpers.simulation.simulate``.
     """
     cluster, faults, initial_state = json.loads(text)
-    cluster["dcs"] = msgspec.convert(cluster.get("dcs", {}), DcsSettings)
-    return (
-        SimulatedCluster(**{**cluster, "etcd": tuple(cluster["etcd"]), "watchdogs": frozenset(cluster["watchdogs"])}),
-        [Fault(**fault) for fault in faults],
-        InitialState(**initial_state),
-    )
+    cluster |= {"etcd": tuple(cluster["etcd"]), "watchdogs": frozenset(cluster["watchdogs"])}
+    for name, field_type in (("dcs", DcsSettings), ("durations", Durations), ("health_check", HealthCheck)):
+        if cluster.get(name):
+            cluster[name] = field_type(**cluster[name])
+    return SimulatedCluster(**cluster), [Fault(**fault) for fault in faults], InitialState(**initial_state)

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from labhelpers.common.i18n import plural, tr
+from labhelpers.simulation.model import Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult
-from labhelpers.simulation.summary import OutcomeSummary, Span
+from labhelpers.simulation.summary import OutcomeSummary
 
 SHOWN_NAMES = 2
 
