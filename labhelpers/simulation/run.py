@@ -191,7 +191,7 @@ class _Run:
 
     def _keys(self) -> tuple[LeaderKeyChange, ...]:
         origin = self._world.origin
-        changes = [(at, holder) for at, holder in self._world.holders() if at > origin]
+        changes = [(at, holder) for at, holder in self._world.dcs.holders() if at > origin]
         return (
             LeaderKeyChange(0.0, self._world.initial_state.leader),
             *(LeaderKeyChange(at - origin, holder) for at, holder in changes),

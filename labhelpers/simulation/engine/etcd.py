@@ -10,15 +10,16 @@ import base64
 import copy
 import json
 from collections import deque
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlparse
 
 import urllib3
 
-from labhelpers.simulation.engine.network import Network
-from labhelpers.simulation.engine.scheduler import Event, Process, Scheduler
+from labhelpers.simulation.engine.dcs import KEY_PREFIX, Dcs
+from labhelpers.simulation.engine.network import Network, host
+from labhelpers.simulation.engine.scheduler import Event, Scheduler
 
 ELECTION_SECONDS = (1.0, 2.2)
 """The range of the time for an election.
@@ -58,7 +59,7 @@ class _State:
     """The TTL in seconds and the expiry time of each lease, by its ID."""
 
 
-class SimulatedEtcd:
+class SimulatedEtcd(Dcs):
     """An etcd cluster.
 
     Args:
@@ -67,21 +68,13 @@ class SimulatedEtcd:
         nodes: The names of the etcd nodes.
         leader: The first leader of etcd.
         name: A function that returns the host name that a node advertises.
-
-    Attributes:
-        processes: The etcd process of each node.
-        majority: The nodes that have quorum; empty if none do.
     """
 
     def __init__(
         self, scheduler: Scheduler, network: Network, nodes: Sequence[str], leader: str, name: Callable[[str], str]
     ) -> None:
-        self.scheduler, self.network, self.nodes = scheduler, network, tuple(nodes)
-        self.processes = {node: Process(scheduler, node) for node in nodes}
-        self.leader, self._name = leader, name
-        self.majority = frozenset(nodes)
-        self.reserved: tuple[str, str] | None = None
-        """A key, and the only value with which it may be created. This fixes the winner of a past leader race."""
+        super().__init__(scheduler, network, nodes, leader)
+        self._name = name
         self.events: list[tuple[float, dict[str, Any]]] = []
         """The virtual time and the watch event of each change of a key."""
         self._forgotten = 0
@@ -95,13 +88,13 @@ class SimulatedEtcd:
 
     # The cluster
 
-    def boot(self, node: str) -> None:
-        """Start a new etcd process on a node.
+    def patroni_section(self, member: str) -> dict[str, Any]:
+        """See ``Dcs.patroni_section``."""
+        return {"etcd3": {"hosts": [f"{host(node)}:2379" for node in self.nodes]}}
 
-        Args:
-            node: The node whose machine has been powered on.
-        """
-        self.processes[node] = Process(self.scheduler, node)
+    def http_client(self, member: str) -> Http:
+        """See ``Dcs.http_client``."""
+        return Http(self, member)
 
     def recreate(self) -> None:
         """Restart all nodes without their data. The cluster ID stays, because it is derived from their addresses."""
@@ -114,9 +107,7 @@ class SimulatedEtcd:
 
     def changed(self) -> None:
         """Recompute the majority, and elect a leader if necessary. Call this after each fault."""
-        alive = [node for node in self.nodes if self.processes[node].runs and node not in self.network.off]
-        groups = [frozenset(b for b in alive if self.network.connects(a, b)) for a in alive]
-        majority = max((group for group in groups if 2 * len(group) > len(self.nodes)), key=len, default=frozenset())
+        majority = self._quorum(self.nodes)
         for node in self.nodes:
             if node in self.majority and node not in majority:
                 self._stale[node] = copy.deepcopy(self._state)
@@ -153,22 +144,19 @@ class SimulatedEtcd:
     # Keys, for the simulation itself
 
     def get(self, key: str) -> str | None:
-        """Return a key's value as the majority has it, or None if the key does not exist.
-
-        Args:
-            key: The full path of the key.
-        """
+        """See ``Dcs.get``."""
         kv = self._state.keys.get(key.encode())
         return decoded(kv["value"]) if kv else None
 
     def put(self, key: str, value: str) -> None:
-        """Write a key without a lease, bypassing the network.
-
-        Args:
-            key: The full path of the key.
-            value: The value as plain text.
-        """
+        """See ``Dcs.put``."""
         self._kv_put({"key": _text(key.encode()), "value": _text(value.encode())})
+
+    def holders(self) -> Iterator[tuple[float, str | None]]:
+        """See ``Dcs.holders``."""
+        for at, event in self.events:
+            if decoded(event["kv"]["key"]) == f"{KEY_PREFIX}leader":
+                yield at, decoded(event["kv"]["value"]) if "value" in event["kv"] else None
 
     # Requests
 

@@ -40,7 +40,7 @@ class Faults:
         self._world.commit_in_flight()
         self._active.append(fault)
         if fault.kind == "empty-etcd":
-            self._world.etcd.recreate()
+            self._world.dcs.recreate()
         for name in fault.nodes:
             self._trigger(fault, name)
         self._apply()
@@ -70,7 +70,7 @@ class Faults:
         world = self._world
         frozen, hung = self._affected_nodes("freeze"), self._affected_nodes("freeze", "hang-postgres")
         suspended, slow = self._affected_nodes("freeze", "stop-patroni"), self._affected_nodes("slow-link")
-        for name, process in world.etcd.processes.items():
+        for name, process in world.dcs.processes.items():
             _suspend(process, name in frozen)
         for name, node in world.nodes.items():
             _suspend(node.patroni, name in suspended)
@@ -80,7 +80,7 @@ class Faults:
             node.server.bytes_per_second = SLOW_BYTES_PER_SECOND if name in slow else None
             node.server.writes_per_second = WAL_BYTES_PER_SECOND if name in self._affected_nodes("write-wal") else 0
         world.network.blocked_pairs = {pair for fault in self._active for pair in fault.blocked_pairs}
-        world.etcd.changed()
+        world.dcs.changed()
 
     def _trigger(self, fault: Fault, name: str) -> None:
         """Apply a fault's one-time effect on a node."""

@@ -15,12 +15,12 @@ from simulated_patroni.exceptions import PatroniFatalException
 from simulated_patroni.version import __version__
 
 from labhelpers.simulation.engine import patroni_stubs
-from labhelpers.simulation.engine.etcd import Http, Reply, SimulatedEtcd
+from labhelpers.simulation.engine.dcs import SCOPE, Dcs
+from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.postgres import DATA, Server
 from labhelpers.simulation.engine.scheduler import INTERNAL_ERRORS, Fiber, Process, Scheduler
 
-SCOPE = "simulated"
 RESET_SECONDS = (30.0, 90.0)
 """The range of the time from a watchdog reset until the machine's services start again."""
 LOAD_SECONDS = (0.5, 1.5)
@@ -33,15 +33,15 @@ class SimulatedNode:
     """One member's machine, with its Patroni and its PostgreSQL.
 
     Args:
-        etcd: The cluster's DCS, whose scheduler and network the node shares.
+        dcs: The cluster's DCS, whose scheduler and network the node shares.
         name: The member's name.
         local_config: The member's local configuration.
         device: Whether the machine has a watchdog device.
     """
 
-    def __init__(self, etcd: SimulatedEtcd, name: str, local_config: Mapping[str, Any], device: bool = False) -> None:
-        self.scheduler: Scheduler = etcd.scheduler
-        self.network: Network = etcd.network
+    def __init__(self, dcs: Dcs, name: str, local_config: Mapping[str, Any], device: bool = False) -> None:
+        self.scheduler: Scheduler = dcs.scheduler
+        self.network: Network = dcs.network
         self.name, self.device = name, device
         self.nodes: Mapping[str, SimulatedNode] = {}
         self.postgres = Process(self.scheduler, name)
@@ -50,8 +50,8 @@ class SimulatedNode:
         self.api: Any = None
         self._former_api: Any = None
         self._power_cuts = 0
-        self._http = Http(etcd, name)
-        self._config = _configuration(etcd, name, local_config)
+        self._dcs, self._http = dcs, dcs.http_client(name)
+        self._config = _configuration(dcs, name, local_config)
         self._main: Fiber
 
     def start(self) -> None:
@@ -110,11 +110,13 @@ class SimulatedNode:
         """Reset the machine without warning, as a watchdog does."""
         self.power_off()
         self.network.off.add(self.name)
+        self._dcs.power_off(self.name)
         self.later(self.scheduler.random.uniform(*RESET_SECONDS), self._boot_after_reset)
 
     def _boot_after_reset(self) -> None:
         self.network.off.discard(self.name)
         self.boot()
+        self._dcs.boot(self.name)
 
     def boot(self) -> None:
         """Boot the machine: Patroni starts, and then starts PostgreSQL."""
@@ -209,7 +211,7 @@ def member_data(name: str, leads: bool) -> dict[str, Any]:
     }  # fmt: skip
 
 
-def _configuration(etcd: SimulatedEtcd, name: str, local_config: Mapping[str, Any]) -> dict[str, Any]:
+def _configuration(dcs: Dcs, name: str, local_config: Mapping[str, Any]) -> dict[str, Any]:
     """Return a member's configuration with simulated addresses, and without the user's passwords, scripts and paths."""
     sections = {key: deepcopy(value) for key, value in local_config.items() if key in ("tags", "watchdog")}
     address = {"listen": f"{host(name)}:5432", "connect_address": f"{host(name)}:5432"}
@@ -222,6 +224,6 @@ def _configuration(etcd: SimulatedEtcd, name: str, local_config: Mapping[str, An
         "name": name,
         "scope": SCOPE,
         "restapi": rest,
-        "etcd3": {"hosts": [f"{host(node)}:2379" for node in etcd.nodes]},
+        **dcs.patroni_section(name),
         "postgresql": {**postgresql, **address, "data_dir": DATA, "authentication": {"superuser": {}}},
     }

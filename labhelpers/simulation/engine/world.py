@@ -1,16 +1,17 @@
-"""The whole simulated cluster of one run: its members, etcd, network and clients."""
+"""The whole simulated cluster of one run: its members, DCS, network and clients."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from simulated_patroni.postgresql.sync import quote_standby_name
 
 from labhelpers.common.i18n import tr
-from labhelpers.simulation.engine.etcd import SimulatedEtcd, decoded
-from labhelpers.simulation.engine.member import SCOPE, SimulatedNode, member_data
+from labhelpers.simulation.engine.dcs import KEY_PREFIX
+from labhelpers.simulation.engine.etcd import SimulatedEtcd
+from labhelpers.simulation.engine.member import SimulatedNode, member_data
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
 from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
 from labhelpers.simulation.engine.scheduler import START, Scheduler
@@ -54,9 +55,9 @@ class World:
         self.network = Network(self.scheduler, (*cluster.machines, CLIENT))
         leader = initial_state.etcd_leader or cluster.etcd[seed % len(cluster.etcd)]
         name = address if cluster.etcd_has_two_names else host
-        self.etcd = SimulatedEtcd(self.scheduler, self.network, cluster.etcd, leader, name)
+        self.dcs = SimulatedEtcd(self.scheduler, self.network, cluster.etcd, leader, name)
         self.nodes = {
-            name: SimulatedNode(self.etcd, name, local_config, name in cluster.watchdogs)
+            name: SimulatedNode(self.dcs, name, local_config, name in cluster.watchdogs)
             for name, local_config in cluster.members.items()
         }
         self.servers = {name: node.server for name, node in self.nodes.items()}
@@ -78,9 +79,9 @@ class World:
     def _begin(self, seed: int) -> None:
         first_leader = self.initial_state.first_leader or next(iter(self.nodes))
         timeline = max(1, self.initial_state.timeline - (self.initial_state.first_leader != self.initial_state.leader))
-        self.etcd.put(self._key("initialize"), SYSTEM)
-        self.etcd.put(self._key("config"), json.dumps(dict(self.cluster.settings)))
-        self.etcd.put(self._key("history"), "[]")
+        self.dcs.put(self._key("initialize"), SYSTEM)
+        self.dcs.put(self._key("config"), json.dumps(dict(self.cluster.settings)))
+        self.dcs.put(self._key("history"), "[]")
         for name, server in self.servers.items():
             server.runs = server.accepts = True
             server.standby, server.follows = name != first_leader, "" if name == first_leader else first_leader
@@ -90,7 +91,7 @@ class World:
             server.can_log_in = self.cluster.lets_members_in and name not in self.initial_state.stuck
         self._set_synchronous_standbys(first_leader)
         for name in self.nodes:
-            self.etcd.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
+            self.dcs.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
             self.servers[first_leader].replicate()
         self.nodes[first_leader].start()
         self._write()
@@ -111,7 +112,7 @@ class World:
         """Set up the synchronous standbys of the initial state, which Patroni then keeps."""
         standbys = self.initial_state.synchronous
         if standbys and str(self.cluster.settings.get("synchronous_mode")).lower() != "quorum":
-            self.etcd.put(self._key("sync"), json.dumps({"leader": leader, "sync_standby": ",".join(standbys)}))
+            self.dcs.put(self._key("sync"), json.dumps({"leader": leader, "sync_standby": ",".join(standbys)}))
             names = ",".join(quote_standby_name(name) for name in standbys)
             self.servers[leader].standby_names = names if len(standbys) == 1 else f"{len(standbys)} ({names})"
 
@@ -119,37 +120,31 @@ class World:
 
     @staticmethod
     def _key(name: str) -> str:
-        return f"/service/{SCOPE}/{name}"
+        return KEY_PREFIX + name
 
     @property
-    def _dcs(self) -> Any:
+    def _dcs_client(self) -> Any:
         return next(node.api.patroni.dcs for node in self.nodes.values() if node.api)
 
     @property
     def loop_wait(self) -> float:
         """The ``loop_wait`` that Patroni uses, in seconds."""
-        return self._dcs.loop_wait
+        return self._dcs_client.loop_wait
 
     @property
     def lease(self) -> float:
         """Patroni's ``ttl`` in seconds."""
-        return self._dcs.ttl
+        return self._dcs_client.ttl
 
     @property
     def leader(self) -> str | None:
         """The holder of the leader key, or None."""
-        return self.etcd.get(self._key("leader"))
+        return self.dcs.get(self._key("leader"))
 
     @property
     def seconds(self) -> float:
         """The virtual seconds since ``origin``."""
         return self.scheduler.now - self.origin
-
-    def holders(self) -> Iterator[tuple[float, str | None]]:
-        """Yield the virtual time and the new holder (or None) for each write or deletion of the leader key."""
-        for at, event in self.etcd.events:
-            if decoded(event["kv"]["key"]) == self._key("leader"):
-                yield at, decoded(event["kv"]["value"]) if "value" in event["kv"] else None
 
     def reserve(self, leader: str) -> None:
         """Let only one member create the leader key, until ``set_origin`` is called.
@@ -157,7 +152,7 @@ class World:
         Args:
             leader: The member that must win the leader race.
         """
-        self.etcd.reserved = self._key("leader"), leader
+        self.dcs.reserved = self._key("leader"), leader
 
     def request_switchover(self, candidate: str) -> None:
         """Request a switchover as the leader's REST API does: write the failover key, and wake the HA loop.
@@ -166,19 +161,19 @@ class World:
             candidate: The member to promote.
         """
         if self.leader:
-            self.etcd.put(self._key("failover"), json.dumps({"leader": self.leader, "member": candidate}))
+            self.dcs.put(self._key("failover"), json.dumps({"leader": self.leader, "member": candidate}))
             self.scheduler.later(DELAY_SECONDS[1], self.nodes[self.leader].api.patroni.ha.wakeup)  # etcd has answered
 
     def set_origin(self) -> None:
         """Make the present moment time 0, and end the reservation of the leader key."""
-        self.origin, self.etcd.reserved = self.scheduler.now, None
+        self.origin, self.dcs.reserved = self.scheduler.now, None
 
     @property
     def certain_after_seconds(self) -> float:
         """The time after a fault beyond which no member takes over, and commits neither block nor resume."""
-        synchronous = self.etcd.get(self._key("sync")) is not None
+        synchronous = self.dcs.get(self._key("sync")) is not None
         standby_wait = WAL_SENDER_TIMEOUT_SECONDS + STATUS_SECONDS + max(2 * self.loop_wait, 10) if synchronous else 0.0
-        return max(self.lease + self.loop_wait + 15, standby_wait)
+        return max(self.lease + self.loop_wait + 15, standby_wait) + self.dcs.extra_failover_seconds
 
     def run(self, seconds: float) -> None:
         """Advance virtual time.
@@ -229,7 +224,7 @@ class World:
         return sum(lsn > ends.get(timeline, 0) for timeline, lsn in self._commits)
 
     def could_lead(self) -> tuple[str, ...]:
-        """Return the members that run, reach etcd's majority, may be promoted and have every acknowledged commit."""
+        """Return the members that run, reach the DCS's majority, may be promoted and have every acknowledged commit."""
         return tuple(
             name
             for name, node in self.nodes.items()
@@ -237,7 +232,7 @@ class World:
             and node.server.up
             and not node.api.patroni.nofailover
             and not self.lost(name)
-            and any(self.network.connects(name, etcd_member) for etcd_member in self.etcd.majority)
+            and any(self.network.connects(name, server) for server in self.dcs.majority)
         )
 
     # Machines
@@ -251,9 +246,7 @@ class World:
         self.network.off.add(name)
         if name in self.nodes:
             self.nodes[name].power_off()
-        if name in self.etcd.processes:
-            self.etcd.processes[name].kill()
-        self.etcd.changed()
+        self.dcs.power_off(name)
 
     def power_on(self, name: str) -> None:
         """Boot a machine, powering it off first if it is on.
@@ -265,6 +258,4 @@ class World:
         self.network.off.discard(name)
         if name in self.nodes:
             self.nodes[name].boot()
-        if name in self.etcd.processes:
-            self.etcd.boot(name)
-        self.etcd.changed()
+        self.dcs.boot(name)
