@@ -91,7 +91,10 @@ class Sheet:
             prefix: The text that begins each line, such as the ``-`` or ``+`` of a comparison.
             show_name: Print the scenario's name on the first line.
         """
-        if not result.effects:
+        if result.limit:
+            name = result.scenario.name if show_name else ""
+            self.line(prefix, f"  {name:{NAME_WIDTH}}  ", formatting.limit_text(result.limit))
+        elif not result.effects:
             self.line(prefix, ("? ", BAD_STYLE), f"{result.scenario.name:{NAME_WIDTH}}  ", tr("not known"))
         for number, effect in enumerate(result.effects):
             style = BAD_STYLE if effect.is_bad(synchronous) else ""
@@ -160,7 +163,7 @@ def differing(result_stream: Iterator[ScenarioResult]) -> Iterator[tuple[Scenari
     return (
         (before, after)
         for before, after in zip(result_stream, result_stream, strict=True)
-        if differ(before.effects, after.effects)
+        if differ(before.effects, after.effects) or before.limit != after.limit
     )
 
 

@@ -23,10 +23,15 @@ MOST_NODES = 9
 """The limit for members and for etcd nodes. etcd recommends at most seven (https://etcd.io/docs/v3.5/faq/)."""
 CLIENT = "client"
 """The name of the clients' machine in a network partition."""
+STANDBY = "<standby>"
+"""In a fault's ``nodes``, the replica that commits wait for, or else one that may be promoted. It is chosen in each
+run, once the cluster has settled."""
 COMMIT_EVERY_SECONDS = 0.25
 """Seconds between two commits of a simulated client. Each member has one client."""
 SLOW_BYTES_PER_SECOND = 32_000
 """256 kbit/s, as on the lab's slow link."""
+SLOW_REPLAY_BYTES_PER_SECOND = 1_000_000
+"""The rate at which a replica replays WAL during the fault ``slow-replay``."""
 SIMULATED_PARAMETERS = ("synchronous_commit", "synchronous_standby_names", "wal_sender_timeout", "wal_receiver_timeout")
 """The PostgreSQL parameters that the simulation reads from ``postgresql.parameters``. A member's own value overrides
 the dynamic configuration's, as in Patroni. Values are written as in ``postgresql.conf``, such as ``5s``."""
@@ -42,7 +47,8 @@ DcsKind: TypeAlias = Literal["etcd", "consul", "kubernetes"]
 FaultKind: TypeAlias = Literal[
     "freeze", "power-cut", "shutdown", "crash-postgres", "hang-postgres", "crash-patroni", "stop-patroni",
     "pause-replay", "slow-link", "write-wal", "small-disk", "copy", "partition",
-    "switchover", "restart-patroni", "empty-etcd",
+    "switchover", "restart-patroni", "empty-etcd", "freeze-dcs", "leaderless-etcd",
+    "slow-replay", "fail-start", "hang-start", "hang-stop",
 ]  # fmt: skip
 """The kinds of fault. Most have the name of an action in ``labhelpers.incidents.actions``.
 
@@ -51,7 +57,7 @@ power-cut        the machine loses its power
 shutdown         ``systemctl poweroff``
 crash-postgres   SIGKILL of the postmaster; its Patroni starts it again
 hang-postgres    PostgreSQL stops responding, but does not exit
-crash-patroni    SIGKILL of Patroni, which nobody starts again before ``until``
+crash-patroni    SIGKILL of Patroni, which stays down until ``until`` unless its unit has ``Restart=``
 stop-patroni     SIGSTOP of Patroni
 pause-replay     a replica receives WAL and does not replay it
 slow-link        a replica receives only 256 kbit/s
@@ -62,6 +68,12 @@ partition        ``groups`` cannot reach each other; with ``one_way``, only pack
 switchover       ``patronictl switchover`` to that member
 restart-patroni  ``systemctl restart patroni``
 empty-etcd       etcd is bootstrapped again without its data, at the same addresses; it names no node
+freeze-dcs       only the DCS's process on a machine freezes
+leaderless-etcd  etcd rejects each request at once with "etcdserver: no leader"; it names no node
+slow-replay      a replica replays only 1 MB of WAL a second
+fail-start       PostgreSQL exits whenever it is started
+hang-start       a PostgreSQL that is started does not finish its recovery
+hang-stop        a PostgreSQL that is stopped does not finish its shutdown checkpoint
 """
 
 
@@ -280,11 +292,15 @@ def validate(cluster: SimulatedCluster, state: InitialState, faults: Sequence[Fa
         UnknownNodeError: A name is not in the cluster, or is not a member where a member is required.
         NotSimulatedError: ``write-wal`` and ``small-disk`` affect the same node.
     """
-    fault_nodes = [name for fault in faults for name in fault.named_nodes]
+    roles = (STANDBY,) if len(cluster.members) > 1 else ()
+    fault_nodes = [name for fault in faults for name in fault.named_nodes if name not in roles]
     _require_among(fault_nodes, (*cluster.machines, CLIENT))
     only_members = [name for fault in faults if fault.kind not in _FOR_ANY_NODE for name in fault.nodes]
+    only_members = [name for name in only_members if name not in roles]
     state_members = [state.leader, state.first_leader, *state.synchronous, *state.lag_bytes, *state.stuck]
     _require_among((*only_members, *(name for name in state_members if name)), cluster.members)
+    if cluster.dcs.kind != "etcd" and any(fault.kind == "leaderless-etcd" for fault in faults):
+        raise NotSimulatedError(tr("The fault leaderless-etcd is simulated for etcd only."))
     for disk_fault in (fault for fault in faults if fault.kind == "small-disk"):
         if any(fault.kind == "write-wal" and set(fault.nodes) & set(disk_fault.nodes) for fault in faults):
             node = ", ".join(disk_fault.nodes)
@@ -293,7 +309,7 @@ def validate(cluster: SimulatedCluster, state: InitialState, faults: Sequence[Fa
             )
 
 
-_FOR_ANY_NODE = ("freeze", "power-cut", "shutdown", "partition")
+_FOR_ANY_NODE = ("freeze", "power-cut", "shutdown", "partition", "freeze-dcs")
 
 
 def _require_among(names: Iterable[str], valid_names: Iterable[str]) -> None:

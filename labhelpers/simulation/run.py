@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
-from typing import Literal
+from typing import Literal, TypeVar
 
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.faults import Faults
 from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.model import (
     RUNS,
+    STANDBY,
     Fault,
     ImpossibleStateError,
     InitialState,
@@ -26,6 +28,12 @@ STEADY_SECONDS = 5.0
 """A new leader that has written for this long is assumed to continue."""
 SETTLED_SECONDS = 120.0
 """The time after which a past fault has no further effect, unless the lease is longer than usual."""
+LONGEST_SECONDS = 3600.0
+"""The longest time for which a run waits for a start, a shutdown or a promotion to end."""
+STEP_SECONDS = 1.0
+"""The interval at which a run checks whether its outcome is certain."""
+
+_Result = TypeVar("_Result")
 
 
 class _UnexpectedLeaderError(Exception):
@@ -57,11 +65,36 @@ def simulate(
         ImpossibleStateError: No run reaches the given state.
         SimulationError: The simulation itself has a bug.
     """
+    return _with_run(cluster, faults, initial_state, seed, lambda run: run.trace(seed, watch_seconds))
+
+
+def survives(cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState, seed: int) -> bool:
+    """Return whether the leader stays the only primary through one run, without a demotion, a restart or a reset.
+
+    It raises the same errors as ``simulate``.
+
+    Args:
+        cluster: The members, the etcd members and the settings.
+        faults: The faults, with times in seconds from now.
+        initial_state: The state of the cluster now, with a leader.
+        seed: The seed for all random choices.
+    """
+    return _with_run(cluster, faults, initial_state, seed, _Run.leader_survives)
+
+
+def _with_run(
+    cluster: SimulatedCluster,
+    faults: Sequence[Fault],
+    initial_state: InitialState,
+    seed: int,
+    observe: Callable[[_Run], _Result],
+) -> _Result:
+    """Bring a cluster to the initial state, and return what ``observe`` makes of the run from there on."""
     validate(cluster, initial_state, faults)
     for attempt in range(ATTEMPTS):
         world = World(cluster, initial_state, seed + attempt * 1_000_003)
         try:
-            return _Run(world, faults).trace(seed, watch_seconds)
+            return observe(_Run(world, faults))
         except _UnexpectedLeaderError:
             continue
         finally:
@@ -97,24 +130,28 @@ class _Run:
     """One run: injects and heals the faults at their times, and records what happens."""
 
     def __init__(self, world: World, faults: Sequence[Fault]) -> None:
-        self._world, self._faults, self._active_faults = world, faults, Faults(world)
+        self._world, self._active_faults = world, Faults(world)
+        self._faults = tuple(
+            replace(fault, nodes=tuple(world.standby if name == STANDBY else name for name in fault.nodes))
+            for fault in faults
+        )
+        self._last_event = max([0.0, *(moment for fault in faults for moment in (fault.at, fault.until or 0.0))])
         self._since = world.scheduler.now
         self._states: dict[str, MemberState] = {}
         self._state_changes: list[MemberState] = []
-
-    def trace(self, seed: int, watch_seconds: float | None) -> Trace:
-        """Run the simulation and return its trace; the arguments are those of ``simulate``."""
-        world = self._world
         self._replay_past_faults()
-        leader = world.initial_state.leader
-        if world.leader != leader:
+        if world.leader != world.initial_state.leader:
             raise _UnexpectedLeaderError
-        world.observers.append(self._record_states)
         for fault in self._faults:
             if fault.at >= 0:
                 world.scheduler.push(world.origin + fault.at, partial(self._active_faults.inject, fault))
             if fault.until is not None and fault.until >= 0:
                 world.scheduler.push(world.origin + fault.until, partial(self._active_faults.heal, fault))
+
+    def trace(self, seed: int, watch_seconds: float | None) -> Trace:
+        """Run the simulation and return its trace; the arguments are those of ``simulate``."""
+        world = self._world
+        world.observers.append(self._record_states)
         self._record_states()
         if watch_seconds is None:
             self._watch_until_certain()
@@ -122,7 +159,7 @@ class _Run:
             world.run(watch_seconds)
         return Trace(
             seed,
-            leader,
+            world.initial_state.leader,
             self._outcome(),
             self._times(),
             self._keys(),
@@ -130,25 +167,60 @@ class _Run:
             self._lines(),
             world.could_lead(),
             world.seconds,
+            self._faults,
         )
+
+    def leader_survives(self) -> bool:
+        """Run until the leader is no longer the only primary (False), or the cluster has recovered (True)."""
+        world = self._world
+        leader = world.servers[world.leader or ""]
+        starts, process = leader.starts, leader.process
+        while world.seconds < self._last_event + world.takeover_seconds and not self._has_recovered():
+            world.run(STEP_SECONDS)
+            has_rival = any(not server.standby for server in world.servers.values() if server is not leader)
+            if has_rival or process.dead or leader.starts != starts or not leader.accepts:
+                return False
+        return True
 
     def _watch_until_certain(self) -> None:
-        """Run until another member has taken over, or none can any more."""
-        last_event = max([0.0, *(moment for fault in self._faults for moment in (fault.at, fault.until or 0.0))])
-        self._world.run(last_event)
-        deadline = last_event + self._world.certain_after_seconds
-        while self._world.seconds < deadline and not self._is_taken_over(last_event):
-            self._world.run(min(STEADY_SECONDS, deadline - self._world.seconds))
+        """Run until the cluster has recovered, another member has taken over, or nothing can change any more."""
+        world, last_event = self._world, self._last_event
+        world.run(last_event)
+        deadline = last_event + world.takeover_seconds
+        while world.seconds < deadline:
+            world.run(min(STEADY_SECONDS, deadline - world.seconds))
+            if self._has_recovered() if self._active_faults.are_over else self._is_taken_over():
+                return
+            if not world.dcs.majority and all(server.standby for server in world.servers.values()):
+                return  # nobody is promoted without the DCS
+            if not world.writers and world.is_in_transition and world.seconds < last_event + LONGEST_SECONDS:
+                deadline = max(deadline, world.seconds + world.takeover_seconds)
+            elif not world.writers and any(server.writable for server in world.servers.values()):
+                deadline = max(deadline, last_event + world.standby_wait_seconds)
 
-    def _is_taken_over(self, last_event: float) -> bool:
+    def _has_recovered(self) -> bool:
+        """Return whether the leader writes, all replicas follow, and it has renewed its lease since the last event."""
+        world = self._world
+        if world.seconds <= self._last_event or world.writers != [world.leader] or self._stranded():
+            return False
+        latest_lines = (line for line in reversed(world.scheduler.log_lines) if line[1] == world.leader)
+        at, _, text, _ = next(latest_lines)
+        return at > world.origin + self._last_event + STEP_SECONDS and text.startswith("no action")
+
+    def _stranded(self) -> tuple[str, ...]:
+        """Return the replicas that should stream, and do not."""
+        world = self._world
+        replicas = (node for name, node in world.nodes.items() if name != world.leader)
+        return tuple(node.name for node in replicas if not node.server.streams and not node.api.patroni.nostream)
+
+    def _is_taken_over(self) -> bool:
         """Return whether another member holds the leader key and has been the only writer for a while."""
+        world = self._world
+        if world.leader == world.initial_state.leader or world.writers != [world.leader]:
+            return False
         outcome = self._outcome()
         since = outcome.seconds if outcome.kind == "another" else None
-        return (
-            since is not None
-            and outcome.writers == (self._world.leader,)
-            and self._world.seconds - max(since, last_event) >= STEADY_SECONDS
-        )
+        return since is not None and world.seconds - max(since, self._last_event) >= STEADY_SECONDS
 
     def _times(self) -> dict[str, tuple[float, ...]]:
         """Return the times at which each member acknowledged a commit."""
@@ -158,7 +230,8 @@ class _Run:
     def _outcome(self) -> Outcome:
         world = self._world
         lost = {name: world.lost(name) for name in world.nodes}
-        return outcome_of(self._times(), world.initial_state.leader, world.seconds, lost)
+        outcome = outcome_of(self._times(), world.initial_state.leader, world.seconds, lost)
+        return replace(outcome, stranded=self._stranded()) if self._active_faults.are_over and world.leader else outcome
 
     def _replay_past_faults(self) -> None:
         """Replay the past faults, shortening each gap between them to the time that can have an effect."""
@@ -184,10 +257,10 @@ class _Run:
             role: Literal["primary", "replica"] | None = None
             if server.up:
                 role = "replica" if server.standby else "primary"
-            state = MemberState(world.seconds, name, role, server.timeline, max(highest_lsn - server.lsn, 0))
-            if name not in self._states or _differs(state, self._states[name]):
-                self._states[name] = state
-                self._state_changes.append(state)
+            lag_bytes, last = max(highest_lsn - server.lsn, 0), self._states.get(name)
+            if not last or (last.role, last.timeline) != (role, server.timeline) or _differ(last.lag_bytes, lag_bytes):
+                self._states[name] = MemberState(world.seconds, name, role, server.timeline, lag_bytes)
+                self._state_changes.append(self._states[name])
 
     def _keys(self) -> tuple[LeaderKeyChange, ...]:
         origin = self._world.origin
@@ -208,9 +281,6 @@ class _Run:
         )
 
 
-def _differs(first: MemberState, second: MemberState) -> bool:
-    """Return whether two states differ in role or timeline, or considerably in lag."""
-    if (first.role, first.timeline) != (second.role, second.timeline):
-        return True
-    least, most = sorted((first.lag_bytes, second.lag_bytes))
-    return most > 1.2 * least + 1_000
+def _differ(first_lag: int, second_lag: int) -> bool:
+    """Return whether two lags, in bytes, differ considerably."""
+    return first_lag != second_lag and max(first_lag, second_lag) > 1.2 * min(first_lag, second_lag) + 1_000

@@ -56,6 +56,7 @@ class OutcomeSummary:
         stops_after: Seconds until the last writer stopped, if the outage does not end and did not begin at once.
         lost_seconds: Seconds of acknowledged commits that were lost in the worst run.
         two_writers_seconds: Seconds in which two members accepted writes in the worst run.
+        stranded: The members that, in some run, do not follow the leader again after the faults are over.
     """
 
     kind: OutcomeKind
@@ -65,6 +66,15 @@ class OutcomeSummary:
     stops_after: Span | None
     lost_seconds: float
     two_writers_seconds: float
+    stranded: tuple[str, ...] = ()
+
+    @property
+    def is_open_ended(self) -> bool:
+        """True if two members write until an operator intervenes.
+
+        ``lost_seconds`` and ``two_writers_seconds`` then only tell when the simulation stopped.
+        """
+        return self.kind == "both"
 
     def is_bad(self, synchronous: bool) -> bool:
         """Return whether no member writes, two do, or more commits are lost than the replication mode allows.
@@ -100,6 +110,7 @@ def _effect(outcomes: Sequence[Outcome], share: float) -> OutcomeSummary:
         stops_after=span(stops) if outage is None and stops and max(stops) >= UNNOTICED_SECONDS else None,
         lost_seconds=max(outcome.lost for outcome in outcomes) * COMMIT_EVERY_SECONDS,
         two_writers_seconds=max(outcome.two_writers_seconds for outcome in outcomes),
+        stranded=tuple(sorted({name for outcome in outcomes for name in outcome.stranded})),
     )
 
 

@@ -15,6 +15,10 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Literal, TypeAlias
 
+from labhelpers.simulation.model import Fault
+
+WATCHDOG_RESET = "the watchdog resets the machine"
+"""The one line of a trace that Patroni does not log itself."""
 PAUSE_SECONDS = 2.0
 """A member that acknowledges no commit for this long counts as not writing."""
 
@@ -106,6 +110,7 @@ class Outcome:
         outage_seconds: The longest time without any commit, or None if the outage lasts until the end.
         lost: The number of acknowledged commits that the final writer does not have.
         two_writers_seconds: The time during which two members both acknowledged commits.
+        stranded: The members that do not follow the leader at the end, although all faults are over.
     """
 
     kind: OutcomeKind
@@ -114,6 +119,7 @@ class Outcome:
     outage_seconds: float | None
     lost: int
     two_writers_seconds: float
+    stranded: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +137,7 @@ class Trace:
         could_lead: The members that, at the end, run, reach the majority of etcd, may be promoted and have every
             acknowledged commit.
         seconds: The time for which the run was observed.
+        faults: The faults, with the member's name in place of ``STANDBY``.
     """
 
     seed: int
@@ -142,6 +149,7 @@ class Trace:
     lines: tuple[LogLine, ...]
     could_lead: tuple[str, ...]
     seconds: float
+    faults: tuple[Fault, ...] = ()
 
     @property
     def change_seconds(self) -> float:
@@ -214,7 +222,7 @@ _DECISIONS: Mapping[OutcomeKind, tuple[str, ...]] = {
         "starting primary after failure", "Assigning synchronous standby status", "Setting synchronous replication",
         "Updating synchronous privilege", "starting as readonly",
     ),
-    "read-only": (*_WITHOUT_DCS, *_NOT_PROMOTED),
+    "read-only": (WATCHDOG_RESET, *_WITHOUT_DCS, *_NOT_PROMOTED),
     "nobody": (*_NOT_PROMOTED, *_WITHOUT_DCS, "DCS is not accessible"),
     "steady": ("failsafe mode is enabled", "PAUSE: ", *_NOT_PROMOTED),
 }  # fmt: skip
@@ -240,21 +248,28 @@ def source_of(text: str) -> str | None:
         text: The result of an HA loop cycle, which Patroni logs from another module.
     """
     message = text.removeprefix("PAUSE: ")
-    matches = [(len(pattern.pattern), -line) for pattern, line in _message_patterns() if pattern.fullmatch(message)]
+    matches = [(length, -line) for pattern, length, line in _message_patterns() if pattern.fullmatch(message)]
     return f"ha.py:{-max(matches)[1]}" if matches else None
 
 
 @cache
-def _message_patterns() -> tuple[tuple[re.Pattern[str], int], ...]:
-    """Return a pattern and a line number for each string in ``ha.py`` that contains a space."""
+def _message_patterns() -> tuple[tuple[re.Pattern[str], int, int], ...]:
+    """Return a pattern, the length of the fixed text and the line number for each message in ``ha.py``."""
     patroni = find_spec("patroni")
     assert patroni is not None and patroni.origin is not None
-    tree = ast.parse(Path(patroni.origin).with_name("ha.py").read_text(encoding="utf-8"))
-    return tuple(
-        (re.compile(re.sub(r"%[sdr]|\\{\d\\}", ".*", re.escape(node.value))), node.lineno)
-        for node in ast.walk(tree)
-        if isinstance(node, ast.Constant) and isinstance(node.value, str) and " " in node.value
-    )
+    nodes = list(ast.walk(ast.parse(Path(patroni.origin).with_name("ha.py").read_text(encoding="utf-8"))))
+    ignored = {part for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values}
+    ignored |= {node.value for node in nodes if isinstance(node, ast.Expr)}  # docstrings
+    patterns = []
+    for node in nodes:
+        if isinstance(node, ast.Constant | ast.JoinedStr) and node not in ignored:
+            parts = node.values if isinstance(node, ast.JoinedStr) else [node]
+            template = "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in parts)
+            fixed_texts = re.split(r"%[sdr]|\{\d?\}", template)
+            if re.search(r"\w \w", "".join(fixed_texts)):
+                pattern = re.compile(".*".join(map(re.escape, fixed_texts)))
+                patterns.append((pattern, sum(map(len, fixed_texts)), node.lineno))
+    return tuple(patterns)
 
 
 def outcome_of(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import get_args
 
 import pytest
@@ -35,6 +36,12 @@ CASES: dict[str, tuple[list[Fault], str]] = {
     "switchover": ([Fault("switchover", REPLICAS[:1])], "another"),
     "restart-patroni": ([Fault("restart-patroni", REPLICAS[:1])], "steady"),
     "empty-etcd": ([Fault("empty-etcd")], "read-only"),
+    "freeze-dcs": ([Fault("freeze-dcs", ETCD)], "read-only"),
+    "leaderless-etcd": ([Fault("leaderless-etcd")], "read-only"),
+    "slow-replay": ([Fault("slow-replay", REPLICAS, at=-3), replace(WRITES, at=-3, until=-2), FROZEN], "another"),
+    "fail-start": ([Fault("fail-start", LEADER), Fault("crash-postgres", LEADER)], "another"),
+    "hang-start": ([Fault("hang-start", LEADER), Fault("crash-postgres", LEADER)], "another"),
+    "hang-stop": ([Fault("hang-stop", LEADER, until=10), Fault("switchover", REPLICAS[:1])], "another"),
 }
 """By kind of fault: faults that show its effect, and the outcome."""
 

@@ -14,7 +14,8 @@ from labhelpers import simulation
 from labhelpers.incidents.prediction.query import SimQuery
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
-from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, own_settings_of, settings_of
+from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, chosen, own_settings_of, section, settings_of
+from labhelpers.simulation.model import SIMULATED_PARAMETERS
 from labhelpers.simulation.patroni_settings import Settings
 
 LONG_AGO_SECONDS = 120.0
@@ -150,9 +151,10 @@ def _dynamic(settings: Settings) -> dict[str, Any]:
     """Return the dynamic configuration, with one spelling for each value that Patroni has read already."""
     config, timing = settings_of(settings.written), settings.timing
     postgresql = {name: value for name, value in config.get("postgresql", {}).items() if name in OF_POSTGRESQL}
+    parameters = chosen(section(settings.written, "postgresql", "parameters"), SIMULATED_PARAMETERS)
     return {
         **config,
-        "postgresql": postgresql,
+        "postgresql": {**postgresql, "parameters": parameters} if parameters else postgresql,
         "ttl": timing.ttl_seconds,
         "loop_wait": timing.loop_wait_seconds,
         "retry_timeout": timing.retry_timeout_seconds,

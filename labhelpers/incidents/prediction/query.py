@@ -70,7 +70,8 @@ class SimQuery:
             ],
             asdict(replace(initial_state, synchronous=in_order(initial_state.synchronous))),
         ]
-        renamed = re.sub(r'"([\w.-]+)"', lambda word: f'"{alias.get(word[1], word[1])}"', json.dumps(document))
+        quoted_name = r'(?<=")[\w.-]+(?=\\?")'  # the quotes are escaped inside synchronous_standby_names
+        renamed = re.sub(quoted_name, lambda name: alias.get(name[0], name[0]), json.dumps(document))
         return cls(json.dumps(json.loads(renamed), sort_keys=True), names)
 
     @property

@@ -6,6 +6,7 @@ The page shows the outage of every run, and a chart of one typical run of each s
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -110,6 +111,7 @@ def recording_of(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> list[Re
     Returns:
         The records, with times in seconds since the last fault.
     """
+    scenario = replace(scenario, faults=trace.faults or scenario.faults)
     begin = min(0.0, *(fault.at for fault in scenario.faults)) - BEFORE_SECONDS
     event_times = [*(key.at for key in trace.keys), trace.outcome.seconds or 0.0]
     activity_times = [

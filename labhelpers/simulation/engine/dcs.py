@@ -30,6 +30,7 @@ class Dcs(ABC):
     Attributes:
         processes: The DCS's process on each machine that has one.
         majority: The servers that have quorum; empty if none do.
+        is_leaderless: Whether the fault ``leaderless-etcd`` is active.
         reserved: A key, and the only value with which it may be created. This fixes the winner of a past leader race.
     """
 
@@ -40,6 +41,7 @@ class Dcs(ABC):
         self.scheduler, self.network, self.nodes, self.leader = scheduler, network, tuple(nodes), leader
         self.processes = {node: Process(scheduler, node) for node in nodes}
         self.majority = frozenset(nodes)
+        self.is_leaderless = False
         self.reserved: tuple[str, str] | None = None
 
     @abstractmethod

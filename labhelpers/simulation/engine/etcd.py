@@ -107,7 +107,8 @@ class SimulatedEtcd(Dcs):
 
     def changed(self) -> None:
         """Recompute the majority, and elect a leader if necessary. Call this after each fault."""
-        majority = self._quorum(self.nodes)
+        majority = frozenset() if self.is_leaderless else self._quorum(self.nodes)
+        self.leader = "" if self.is_leaderless else self.leader
         for node in self.nodes:
             if node in self.majority and node not in majority:
                 self._stale[node] = copy.deepcopy(self._state)
@@ -181,6 +182,8 @@ class SimulatedEtcd(Dcs):
             return self._reply(members=[{"clientURLs": [f"http://{self._name(member)}:2379"]} for member in self.nodes])
         if call == "kv/range" and body.get("serializable") and node not in self.majority:
             return self._range(self._stale.get(node, self._state), body)
+        if self.is_leaderless:
+            raise EtcdRequestError(503, {"error": "etcdserver: no leader", "code": 14})
         while not (node in self.majority and self._serves):
             self.scheduler.sleep(0.1)
         return getattr(self, "_" + call.replace("/", "_"))(body)

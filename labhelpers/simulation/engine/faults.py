@@ -11,7 +11,7 @@ from functools import partial
 from labhelpers.simulation.engine.member import SimulatedNode
 from labhelpers.simulation.engine.scheduler import Process
 from labhelpers.simulation.engine.world import World
-from labhelpers.simulation.model import SLOW_BYTES_PER_SECOND, Fault, FaultKind
+from labhelpers.simulation.model import SLOW_BYTES_PER_SECOND, SLOW_REPLAY_BYTES_PER_SECOND, Fault, FaultKind
 
 WAL_BYTES_PER_SECOND = 16_000_000
 """The rate at which the fault ``write-wal`` writes WAL."""
@@ -62,13 +62,18 @@ class Faults:
             elif fault.kind == "small-disk" and node is not None:
                 self._change_disk(node)
 
+    @property
+    def are_over(self) -> bool:
+        """True if no fault with a lasting effect is active."""
+        return all(fault.kind in ("crash-postgres", "switchover") for fault in self._active)
+
     def _affected_nodes(self, *kinds: FaultKind) -> set[str]:
         return {name for fault in self._active if fault.kind in kinds for name in fault.nodes}
 
     def _apply(self) -> None:
         """Apply the lasting effects of all active faults."""
         world = self._world
-        frozen, hung = self._affected_nodes("freeze"), self._affected_nodes("freeze", "hang-postgres")
+        frozen, hung = self._affected_nodes("freeze", "freeze-dcs"), self._affected_nodes("freeze", "hang-postgres")
         suspended, slow = self._affected_nodes("freeze", "stop-patroni"), self._affected_nodes("slow-link")
         for name, process in world.dcs.processes.items():
             _suspend(process, name in frozen)
@@ -77,9 +82,15 @@ class Faults:
             _suspend(node.postgres, name in hung)
             node.server.replays = name not in self._affected_nodes("pause-replay")
             node.server.copy_may_end = name not in self._affected_nodes("copy")
+            node.server.can_start = name not in self._affected_nodes("fail-start")
+            node.server.start_may_end = name not in self._affected_nodes("hang-start")
+            node.server.stop_may_end = name not in self._affected_nodes("hang-stop")
+            replays_slowly = name in self._affected_nodes("slow-replay")
+            node.server.replay_bytes_per_second = SLOW_REPLAY_BYTES_PER_SECOND if replays_slowly else None
             node.server.bytes_per_second = SLOW_BYTES_PER_SECOND if name in slow else None
             node.server.writes_per_second = WAL_BYTES_PER_SECOND if name in self._affected_nodes("write-wal") else 0
         world.network.blocked_pairs = {pair for fault in self._active for pair in fault.blocked_pairs}
+        world.dcs.is_leaderless = any(fault.kind == "leaderless-etcd" for fault in self._active)
         world.dcs.changed()
 
     def _trigger(self, fault: Fault, name: str) -> None:
@@ -96,7 +107,7 @@ class Faults:
         elif fault.kind == "crash-postgres":
             node.server.crash()
         elif fault.kind == "crash-patroni":
-            node.patroni.kill()
+            node.crash_patroni()
         elif fault.kind == "small-disk":
             self._change_disk(node)
         elif fault.kind == "switchover":

@@ -20,6 +20,7 @@ from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.network import Network, host
 from labhelpers.simulation.engine.postgres import DATA, Server
 from labhelpers.simulation.engine.scheduler import INTERNAL_ERRORS, Fiber, Process, Scheduler
+from labhelpers.simulation.trace import WATCHDOG_RESET
 
 RESET_SECONDS = (30.0, 90.0)
 """The range of the time from a watchdog reset until the machine's services start again."""
@@ -49,7 +50,9 @@ class SimulatedNode:
         self.patroni = Process(self.scheduler, name)
         self.api: Any = None
         self._former_api: Any = None
-        self._power_cuts = 0
+        self.restarts = self.is_rebooting = False
+        """Whether systemd restarts a Patroni that has failed, and whether the watchdog has just reset the machine."""
+        self._power_cuts = self._keepalives = 0
         self._dcs, self._http = dcs, dcs.http_client(name)
         self._config = _configuration(dcs, name, local_config)
         self._main: Fiber
@@ -68,11 +71,20 @@ class SimulatedNode:
 
     def _run(self) -> None:
         try:
-            with suppress(SystemExit, PatroniFatalException):
+            with suppress(SystemExit):
                 abstract_main(Patroni, "")
+        except PatroniFatalException:
+            self.crash_patroni()
         except EtcdConnectionFailed as error:  # a real Patroni also exits on this at start-up: docs/surprises.md
             self.scheduler.log_lines.append((self.scheduler.now, self.name, repr(error), "dcs/etcd.py"))
+            self.crash_patroni()
         self.patroni.kill()
+
+    def crash_patroni(self) -> None:
+        """End Patroni as a failure. Its PostgreSQL continues to run, as with ``KillMode=process``."""
+        self.patroni.kill()
+        if self.restarts:
+            self.later(self.scheduler.random.uniform(*LOAD_SECONDS), lambda: self.patroni.dead and self.start())
 
     def stop(self) -> None:
         """Stop Patroni and its PostgreSQL, like ``systemctl stop patroni``."""
@@ -94,7 +106,19 @@ class SimulatedNode:
         """Kill all processes on the machine at once, and cancel its watchdog."""
         self._power_cuts += 1
         self.patroni.kill()
-        self.postgres.kill()
+        self.server.power_off()
+        self.is_rebooting = False
+
+    def set_watchdog(self, timeout: float | None) -> None:
+        """Restart the watchdog's timer, which outlives the Patroni that has set it.
+
+        Args:
+            timeout: Seconds after which the machine is reset, or None to disable the watchdog.
+        """
+        self._keepalives += 1
+        keepalives = self._keepalives
+        if timeout is not None:
+            self.later(timeout, lambda: self._keepalives == keepalives and self.reset())
 
     def later(self, seconds: float, call: Callable[[], object]) -> None:
         """Schedule a call, which is cancelled if the machine loses power first.
@@ -108,12 +132,15 @@ class SimulatedNode:
 
     def reset(self) -> None:
         """Reset the machine without warning, as a watchdog does."""
+        self.scheduler.log_lines.append((self.scheduler.now, self.name, WATCHDOG_RESET, "watchdog"))
         self.power_off()
+        self.is_rebooting = True
         self.network.off.add(self.name)
         self._dcs.power_off(self.name)
         self.later(self.scheduler.random.uniform(*RESET_SECONDS), self._boot_after_reset)
 
     def _boot_after_reset(self) -> None:
+        self.is_rebooting = False
         self.network.off.discard(self.name)
         self.boot()
         self._dcs.boot(self.name)
@@ -194,6 +221,7 @@ _POSTGRESQL_SETTINGS = (
     "use_pg_rewind",
     "remove_data_directory_on_rewind_failure",
     "remove_data_directory_on_diverged_timelines",
+    "parameters",
 )
 """The settings in the ``postgresql`` section that affect Patroni's decisions."""
 

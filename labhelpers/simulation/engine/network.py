@@ -76,7 +76,7 @@ class Network:
             node: One end of the link.
             peer: The other end.
         """
-        return self.arrives(node, peer) and self.arrives(peer, node)
+        return not (self.off or self.blocked_pairs) or (self.arrives(node, peer) and self.arrives(peer, node))
 
     def request(
         self,

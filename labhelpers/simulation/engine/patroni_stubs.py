@@ -7,11 +7,15 @@
 from __future__ import annotations
 
 import importlib
+import json
+from functools import cache
+from types import SimpleNamespace
 from typing import Any
 
 from greenlet import getcurrent
 from simulated_patroni import global_config
 from simulated_patroni.api import RestApiHandler, RestApiServer
+from simulated_patroni.dcs import dcs_modules
 from simulated_patroni.postgresql.postmaster import PostmasterProcess
 from simulated_patroni.watchdog.base import NullWatchdog, WatchdogBase, WatchdogError
 
@@ -19,6 +23,7 @@ from labhelpers.simulation.engine.etcd import Reply
 from labhelpers.simulation.engine.fake_stdlib import MODULES, current_process, local_server, nothing
 from labhelpers.simulation.engine.patroni_loader import NAME
 from labhelpers.simulation.engine.postgres import VERSION, Server
+from labhelpers.simulation.engine.replication_settings import ReplicationSettings
 
 
 class StubBrokenError(Exception):
@@ -70,6 +75,7 @@ class _Settings(_Quiet):
     def __init__(self, postgresql: Any, config: dict[str, Any]) -> None:
         self._config = config
         self._server: Server = local_server()
+        self._server.settings = ReplicationSettings.from_parameters(config.get("parameters") or {})
         self._written_upstream: str | None = None
         postgresql.connection_string = f"postgres://{config['connect_address']}/postgres"
         postgresql.proxy_url = None
@@ -84,7 +90,7 @@ class _Settings(_Quiet):
     @property
     def synchronous_standby_names(self) -> str | None:
         """The value that the user has configured, regardless of Patroni's synchronous mode."""
-        return (self.get("parameters") or {}).get("synchronous_standby_names")
+        return str((self.get("parameters") or {}).get("synchronous_standby_names") or "") or None
 
     def write_pgpass(self, _: Any) -> dict[str, str]:
         return {}
@@ -215,6 +221,7 @@ class ApiRequest(RestApiHandler):
 
     def __init__(self, server: RestApiServer, body: Any = None) -> None:
         self.server, self._body = server, body
+        self.path, self.path_query = "/primary", {}  # only do_GET reads them, for a health check
         self.reply = Reply(b"", 500)
 
     def _read_json_content(self, *_: Any, **__: Any) -> Any:
@@ -250,7 +257,7 @@ class _Watchdog(WatchdogBase):
 
     def __init__(self) -> None:
         self._node = current_process().context["node"]
-        self._timeout, self._generation = 60, 0
+        self._timeout = 60
 
     def open(self) -> None:
         self.is_running = True
@@ -258,12 +265,10 @@ class _Watchdog(WatchdogBase):
 
     def close(self) -> None:
         self.is_running = False
-        self._generation += 1
+        self._node.set_watchdog(None)
 
     def keepalive(self) -> None:
-        self._generation += 1
-        generation = self._generation
-        self._node.later(self._timeout, lambda: self._generation == generation and self._node.reset())
+        self._node.set_watchdog(self._timeout)
 
     def has_set_timeout(self) -> bool:
         return True
@@ -303,6 +308,8 @@ REPLACED: dict[str, Any] = {
     "watchdog.base.WatchdogConfig.get_impl": lambda _: (
         _Watchdog() if current_process().context["node"].device else _NoWatchdog()
     ),
+    "config.yaml": SimpleNamespace(safe_load=json.loads),  # the configuration is JSON, which is read much faster so
+    "dcs.dcs_modules": cache(dcs_modules),  # lists a directory at each start of Patroni
     "dcs.etcd.set": _Set,
     "dcs.etcd.DnsCachingResolver.start": nothing,  # a node's name is its address
     "dcs.etcd3.PatroniEtcd3Client.http": property(lambda _: current_process().context["http"], nothing),

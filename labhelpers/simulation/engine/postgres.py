@@ -6,15 +6,18 @@ where Patroni would survive it. There are no rows and no pages: the WAL is a pos
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache, cached_property
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 from labhelpers.simulation.engine.network import Network
+from labhelpers.simulation.engine.replication_settings import ReplicationSettings, parse_standby_names, sync_states
 from labhelpers.simulation.engine.scheduler import Process, Scheduler
+from labhelpers.simulation.model import Durations
 
 VERSION = 170000
 DATA = "/data"
@@ -23,16 +26,14 @@ SYSTEM = "7000000000000000001"
 RECORD_BYTES = 200
 """The amount of WAL that a commit or a checkpoint writes."""
 START_LSN = 1 << 40
-WAL_SENDER_TIMEOUT_SECONDS = 60.0
-"""https://www.postgresql.org/docs/17/runtime-config-replication.html"""
 STATUS_SECONDS = 10.0
-"""``wal_receiver_status_interval``, on the same page: the interval between an idle standby's reports."""
+"""The default ``wal_receiver_status_interval``: the interval between an idle standby's reports."""
+RECONNECT_SECONDS = (0.0, 5.0)
+"""The range of the time until a standby whose connection timed out tries again (``wal_retrieve_retry_interval``)."""
 START_SECONDS = (0.2, 0.8)
-RECOVERY_SECONDS = (1.0, 3.5)
-"""The range of the time for crash recovery, measured on the lab. It depends on the machine, not on Patroni."""
-STOP_SECONDS = (0.1, 0.4)
+EXIT_SECONDS = 1.4
+"""The last part of a shutdown, at most, which follows the shutdown checkpoint. Measured on the lab."""
 CHECKPOINT_SECONDS = 0.1
-PROMOTE_SECONDS = (0.1, 0.5)
 REWIND_SECONDS = 2.0
 COPY_SECONDS = 5.0
 RESPONSE_TIMEOUT_SECONDS = 3.0
@@ -50,6 +51,22 @@ class ConnectionLostError(Exception):
     diag = SimpleNamespace(sqlstate="08006")
 
 
+class WalSender(NamedTuple):
+    """A primary's knowledge of one connected standby.
+
+    Attributes:
+        slot: The index of the WAL sender in shared memory; a new one takes the lowest that is free.
+        received: The last LSN that the standby has confirmed as written and flushed.
+        replayed: The last LSN that it has confirmed as replayed.
+        confirmed_at: The virtual time of that confirmation.
+    """
+
+    slot: int
+    received: int
+    replayed: int
+    confirmed_at: float
+
+
 class Server:
     """One data directory and its postmaster, if it runs.
 
@@ -61,6 +78,8 @@ class Server:
 
     Attributes:
         lsn: The end of the server's WAL, in bytes.
+        replay_backlog: The bytes of WAL that a standby has received and not yet replayed.
+        unflushed_commits: The number of acknowledged commits that crashes have lost, with ``synchronous_commit = off``.
     """
 
     def __init__(self, scheduler: Scheduler, network: Network, name: str, process: Process) -> None:
@@ -75,8 +94,11 @@ class Server:
         self.timeline, self.lsn = 1, START_LSN
         self.history: tuple[HistoryEntry, ...] = ()
         self.standby_names = ""
-        self.senders: dict[str, tuple[int, float]] = {}
-        """The last LSN that each standby confirmed, and the time of that confirmation."""
+        self.senders: dict[str, WalSender] = {}
+        """The connected standbys by name, in the order of their slots."""
+        self.settings, self.durations = ReplicationSettings(), Durations()
+        self.replay_backlog = self.unflushed_commits = 0
+        self.is_promoting = False
         self.starts = 0
         self._checkpoint_timeline = 1
         # The effects of faults
@@ -87,10 +109,13 @@ class Server:
         self.writes_per_second = 0
         """The bytes of WAL per second that a primary writes in addition to its clients' commits."""
         self.replays = True
-        self.copy_may_end = True
+        self.replay_bytes_per_second: int | None = None
+        self.copy_may_end = self.start_may_end = self.stop_may_end = self.can_start = True
         self.can_log_in = True
         """True if this member can log in to the others, which Patroni needs for a rewind."""
-        self._received_at = 0.0
+        self._received_at = self._replayed_at = 0.0
+        self._upstream = ""
+        self._reconnects_at: float | None = None
 
     def become(self, timeline: int, of: int, bytes_behind: int = 0) -> None:
         """Set the server's initial timeline, history and position.
@@ -117,6 +142,11 @@ class Server:
         """True if the server is a primary that responds."""
         return self.up and not self.standby and self.state == "in production"
 
+    @property
+    def is_in_transition(self) -> bool:
+        """True while a start, a shutdown or a promotion is in progress."""
+        return self.runs and self.process.runs and (not self.accepts or (self.is_promoting and self.replays))
+
     def _later(self, seconds: float, call: Callable[[], None]) -> None:
         """Schedule a call, which is dropped if the server stops or restarts, and delayed while it is frozen."""
         start = self.starts
@@ -132,13 +162,16 @@ class Server:
         """Start the postmaster, which accepts connections after a delay that includes any crash recovery."""
         seconds = self.scheduler.random.uniform(*START_SECONDS)
         if self.state in ("in production", "in archive recovery"):
-            seconds += self.scheduler.random.uniform(*RECOVERY_SECONDS)
+            seconds += self.scheduler.random.uniform(*self.durations.crash_recovery)
         self.runs, self.accepts, self.stops, self.starts = True, False, False, self.starts + 1
-        self._later(seconds, self._accept)
+        self._later(*((seconds, self._accept) if self.can_start else (START_SECONDS[0], self.crash)))
 
     def _accept(self) -> None:
-        self.accepts = True
-        self.state = "in archive recovery" if self.standby else "in production"
+        if not self.start_may_end:
+            self._later(0.5, self._accept)
+        elif not self.stops:
+            self.accepts = True
+            self.state = "in archive recovery" if self.standby else "in production"
 
     def stop(self, mode: str) -> None:
         """Stop like ``pg_ctl stop``. A primary first sends its last WAL, and waits for unresponsive standbys.
@@ -149,28 +182,45 @@ class Server:
         self.accepts, self.stops = False, True
         if mode == "immediate":
             return self._later(0.05, self.crash)
+        seconds = self.scheduler.random.uniform(*self.durations.shutdown)
+        return self._finish_checkpoint(self.scheduler.now + seconds - EXIT_SECONDS, min(seconds, EXIT_SECONDS))
+
+    def _finish_checkpoint(self, not_before: float, exit_seconds: float) -> None:
+        if not self.stop_may_end or self.scheduler.now < not_before:
+            self._deliver()  # the WAL senders are the last processes to exit
+            return self._later(0.25, lambda: self._finish_checkpoint(not_before, exit_seconds))
         if not self.standby:
-            self.lsn += RECORD_BYTES  # the shutdown checkpoint
+            self.lsn += RECORD_BYTES
             self._checkpoint_timeline = self.timeline
             self._deliver()
         self.state = "shut down in recovery" if self.standby else "shut down"
-        return self._later(self.scheduler.random.uniform(*STOP_SECONDS) + 1, self._end)
+        return self._later(exit_seconds, self._end)
 
     def _end(self) -> None:
         self._drop_lost()
-        if any(confirmed < self.lsn for confirmed, _ in self.senders.values()):
+        if any(sender.received < self.lsn for sender in self.senders.values()):
             return self._later(0.5, self._end)
         return self.crash()
 
     def crash(self) -> None:
         """End the postmaster at once, like ``kill -9``: pg_control keeps its state."""
-        self.runs = self.accepts = self.stops = False
+        if self.accepts and not self.standby and self.settings.synchronous_commit == "off":
+            self.unflushed_commits += 1
+        self.runs = self.accepts = self.stops = self.is_promoting = False
         self.senders.clear()
 
+    def power_off(self) -> None:
+        """Kill the server's process, and lose the WAL that a standby has confirmed without flushing it."""
+        if self.up and self.standby and self.settings.synchronous_commit == "remote_write":
+            self.lsn -= RECORD_BYTES
+        self.process.kill()
+
     def promote(self) -> None:
-        """End recovery and switch to a new timeline, as soon as replay is not paused."""
-        if not self.replays:  # the process that would end the recovery is stopped
+        """End recovery and switch to a new timeline, as soon as all received WAL is replayed."""
+        self._replay()
+        if not self.replays or self.replay_backlog:
             return self._later(0.5, self.promote)
+        self.is_promoting = False
         if self.standby:
             self.history = (*self.history, (self.timeline, self.lsn, "no recovery target specified"))
             self.timeline += 1
@@ -226,7 +276,8 @@ class Server:
 
     def _control(self, arguments: Sequence[str]) -> CommandResult:
         if arguments[0] == "promote":
-            self._later(self.scheduler.random.uniform(*PROMOTE_SECONDS), self.promote)
+            self.is_promoting = True
+            self._later(self.scheduler.random.uniform(*self.durations.promotion), self.promote)
         return 0, "", ""
 
     def _control_data(self, _: Sequence[str]) -> CommandResult:
@@ -255,7 +306,7 @@ class Server:
 
     def _single(self, arguments: Sequence[str]) -> CommandResult:
         if "--single" in arguments:  # recovers and exits
-            self.scheduler.sleep(self.scheduler.random.uniform(*RECOVERY_SECONDS))
+            self.scheduler.sleep(self.scheduler.random.uniform(*self.durations.crash_recovery))
             self.state, self._checkpoint_timeline = "shut down", self.timeline
         return 0, "", ""
 
@@ -283,7 +334,7 @@ class Server:
         while self._reaches(source):
             if self.scheduler.now >= finish_at:
                 self.timeline, self.lsn, self.history = source.timeline, source.lsn, source.history
-                self.state, self.empty = "shut down in recovery", False
+                self.state, self.empty, self.replay_backlog = "shut down in recovery", False, 0
                 return 0, "", ""
             self.scheduler.sleep(min(1.0, finish_at - self.scheduler.now))
         return 1, "", f"lost the connection to {source.name}"
@@ -297,23 +348,46 @@ class Server:
     def _receive(self, source: Server, ends: bool = False) -> None:
         """Receive the missing WAL from the source, if possible. ``ends``: the source is sending its last WAL."""
         sends = source.runs and (source.accepts or ends) and source.process.runs
-        if not (
-            self.up
-            and self.standby
-            and self.follows == source.name
-            and sends
-            and self.network.connects(self.name, source.name)
-        ):
-            return
-        if self.diverged(source):
+        can_stream = sends and self.standby and self.up and self.network.connects(self.name, source.name)
+        if not can_stream or self.diverged(source) or self._waits_to_reconnect(source):
             return
         elapsed, self._received_at = self.scheduler.now - self._received_at, self.scheduler.now
         missing_bytes = max(source.lsn - self.bytes_behind - self.lsn, 0)
         if self.bytes_per_second is not None:
             missing_bytes = min(missing_bytes, int(elapsed * self.bytes_per_second))
         self.lsn += missing_bytes
-        self.timeline, self.history = source.timeline, source.history
-        source.senders[self.name] = self.lsn, self.scheduler.now
+        self.replay_backlog += missing_bytes
+        self._replay()
+        self.timeline, self.history, self._upstream = source.timeline, source.history, source.name
+        source._confirm(self)
+
+    def _waits_to_reconnect(self, source: Server) -> bool:
+        """Return whether the connection to the source has timed out at either end, and is not yet made again."""
+        timeout = min(self.settings.receiver_timeout_seconds, source.settings.sender_timeout_seconds)
+        if self._upstream != source.name or self.scheduler.now - self._received_at <= timeout:
+            self._reconnects_at = None
+            return False
+        if self._reconnects_at is None:
+            self._reconnects_at = self.scheduler.now + self.scheduler.random.uniform(*RECONNECT_SECONDS)
+            source.senders.pop(self.name, None)
+        return self.scheduler.now < self._reconnects_at
+
+    def _confirm(self, standby: Server) -> None:
+        """Record a standby's positions, in a new WAL sender if it has none."""
+        if standby.name not in self.senders:
+            used_slots = {sender.slot for sender in self.senders.values()}
+            slot = next(slot for slot in itertools.count() if slot not in used_slots)
+            senders = {**self.senders, standby.name: WalSender(slot, 0, 0, 0.0)}
+            self.senders = dict(sorted(senders.items(), key=lambda item: item[1].slot))
+        slot, replayed = self.senders[standby.name].slot, standby.lsn - standby.replay_backlog
+        self.senders[standby.name] = WalSender(slot, standby.lsn, replayed, self.scheduler.now)
+
+    def _replay(self) -> None:
+        """Replay as much WAL as the time since the last call allows."""
+        elapsed, self._replayed_at = self.scheduler.now - self._replayed_at, self.scheduler.now
+        if self.replays:
+            rate = self.replay_bytes_per_second
+            self.replay_backlog = max(self.replay_backlog - int(elapsed * rate), 0) if rate else 0
 
     def diverged(self, source: Server) -> bool:
         """Return whether this server has WAL that another one does not have.
@@ -330,25 +404,39 @@ class Server:
 
     def _deliver(self) -> None:
         for other in self.servers.values():
-            if other is not self:
+            if other.follows == self.name:
                 other._receive(self, ends=True)
 
-    def replicate(self) -> None:
-        """Send WAL to all standbys, and drop the replication connections that are lost."""
-        for other in self.servers.values():
-            if other is not self:
-                other._receive(self)
-        self._drop_lost()
+    def replicate(self, order: Sequence[str] = ()) -> None:
+        """Send WAL to all standbys, and drop the replication connections that are lost.
+
+        Args:
+            order: The standbys in the order in which they connect. By default, that of their names.
+        """
+        if self.replay_backlog:
+            self._replay()
+        for name in order or self.servers:
+            if self.servers[name].follows == self.name:
+                self.servers[name]._receive(self)
+        if self.senders:
+            self._drop_lost()
 
     def _drop_lost(self) -> None:
-        for name, (_, confirmed_at) in list(self.senders.items()):
+        for name, sender in list(self.senders.items()):
             standby = self.servers[name]
             is_gone = not standby.runs or standby.follows != self.name
-            overdue = self.scheduler.now - confirmed_at - WAL_SENDER_TIMEOUT_SECONDS
+            overdue = self.scheduler.now - sender.confirmed_at - self.settings.sender_timeout_seconds
             if overdue > 0 and standby.up and self.network.only_arrives(name, self.name):
-                overdue -= self._last_report_seconds
+                overdue -= self._last_report_seconds if self.settings.sender_timeout_seconds > STATUS_SECONDS else 0
             if (is_gone and self.network.connects(self.name, name)) or overdue > 0:
                 del self.senders[name]
+
+    @property
+    def streams(self) -> bool:
+        """True if this is a standby whose replication connection has not ended or timed out at either end."""
+        source = self.servers.get(self.follows)
+        is_recent = self.scheduler.now - self._received_at <= self.settings.receiver_timeout_seconds
+        return self.standby and source is not None and self.name in source.senders and is_recent
 
     @cached_property
     def _last_report_seconds(self) -> float:
@@ -364,15 +452,27 @@ class Server:
             return 0
         self.lsn += RECORD_BYTES
         self.replicate()
-        return self.lsn if self._confirmed() else 0
+        return self.lsn if self.is_confirmed else 0
 
-    def _confirmed(self) -> bool:
-        """Return whether enough synchronous standbys have confirmed all WAL."""
-        if not self.standby_names:
+    @property
+    def waits_for_standbys(self) -> bool:
+        """True if a commit is acknowledged only when standbys have confirmed it."""
+        return bool(self.standby_names) and self.settings.synchronous_commit not in ("off", "local")
+
+    @property
+    def sync_states(self) -> Mapping[str, str]:
+        """The ``sync_state`` of each connected standby that is not asynchronous, by priority."""
+        return sync_states(self.standby_names, tuple(self.senders))
+
+    @property
+    def is_confirmed(self) -> bool:
+        """True if enough synchronous standbys have confirmed all WAL, or none has to."""
+        if not self.waits_for_standbys:
             return True
-        sync_config = _parse_standby_names(self.standby_names)
-        names = [name for name in self.senders if sync_config.has_star or name in sync_config.members]
-        return sum(self.senders[name][0] >= self.lsn for name in names) >= sync_config.num
+        needs_replay = self.settings.synchronous_commit == "remote_apply"
+        senders = (self.senders[name] for name, state in self.sync_states.items() if state != "potential")
+        confirmations = sum((sender.replayed if needs_replay else sender.received) >= self.lsn for sender in senders)
+        return confirmations >= parse_standby_names(self.standby_names).num
 
     # Connections
 
@@ -421,24 +521,23 @@ class Server:
 
     def _values(self) -> dict[str, Any]:
         """Return the values for Patroni's two large queries, keyed by the values of ``_COLUMNS``."""
-        source = self.servers.get(self.follows)
-        streams = self.standby and source is not None and self.name in source.senders
-        sync_config = _parse_standby_names(self.standby_names)
+        streams = self.streams
         senders = [
             {
                 "pid": 1000 + number,
                 "application_name": name,
-                "write_lsn": lsn,
-                "flush_lsn": lsn,
-                "replay_lsn": lsn,
-                "sync_state": _sync_state(name, sync_config),
+                "write_lsn": sender.received,
+                "flush_lsn": sender.received,
+                "replay_lsn": sender.replayed,
+                "sync_state": self.sync_states.get(name, "async"),
             }
-            for number, (name, (lsn, _)) in enumerate(sorted(self.senders.items()))
+            for number, (name, sender) in enumerate(sorted(self.senders.items()))
         ]
         return {
             "started": str(self.starts), "senders": senders, "timeline": 0 if self.standby else self.timeline,
             "written": 0 if self.standby else self.lsn, "received": self.lsn, "paused": not self.replays,
             "received timeline": self.timeline if streams else None, "status": "streaming" if streams else None,
+            "replayed": self.lsn - self.replay_backlog, "synchronous commit": self.settings.synchronous_commit,
             "standby names": self.standby_names, "on": "on", "": "", "0": 0, "null": None,
         }  # fmt: skip
 
@@ -450,11 +549,11 @@ def _lsn_text(lsn: int) -> str:
 
 _COLUMNS = {
     "json_agg(r": "senders", "json_agg(s": "null", "array_to_json": "null", "pg_postmaster_start_time": "started",
-    "pg_walfile_name": "timeline", "pg_current_wal": "written", "pg_last_wal_re": "received", "written_lsn": "received",
-    "received_tli": "received timeline", "latest_end_lsn": "received", "pg_is_wal_replay_paused": "paused",
-    "synchronous_commit": "on", "synchronous_standby_names": "standby names", "status": "status", "'on'": "on",
-    "''": "", "0": "0", "restore_command": "null", "timestamp": "null", "slot_name": "null", "conninfo": "null",
-    "NULL": "null",
+    "pg_walfile_name": "timeline", "pg_current_wal": "written", "pg_last_wal_receive": "received",
+    "pg_last_wal_replay": "replayed", "written_lsn": "received", "received_tli": "received timeline",
+    "latest_end_lsn": "received", "pg_is_wal_replay_paused": "paused", "synchronous_commit": "synchronous commit",
+    "synchronous_standby_names": "standby names", "status": "status", "'on'": "on", "''": "", "0": "0",
+    "restore_command": "null", "timestamp": "null", "slot_name": "null", "conninfo": "null", "NULL": "null",
 }  # fmt: skip
 """The value for a column of Patroni's queries, chosen by the first key that it contains. Queries vary by version."""
 
@@ -475,19 +574,6 @@ def _columns(sql: str) -> tuple[str, ...]:
     if None in names:
         raise LookupError(f"a new column: {columns[names.index(None)]}")
     return tuple(name for name in names if name is not None)
-
-
-@cache
-def _parse_standby_names(standby_names: str) -> Any:
-    from simulated_patroni.postgresql.sync import parse_sync_standby_names
-
-    return parse_sync_standby_names(standby_names)
-
-
-def _sync_state(name: str, sync_config: Any) -> str:
-    if sync_config.sync_type == "off" or not (sync_config.has_star or name in sync_config.members):
-        return "async"
-    return "quorum" if sync_config.sync_type == "quorum" else "sync"
 
 
 class Connection:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -11,9 +12,10 @@ from simulated_patroni.postgresql.sync import quote_standby_name
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.engine.dcs import KEY_PREFIX
 from labhelpers.simulation.engine.etcd import SimulatedEtcd
+from labhelpers.simulation.engine.haproxy import HAProxy
 from labhelpers.simulation.engine.member import SimulatedNode, member_data
 from labhelpers.simulation.engine.network import DELAY_SECONDS, Network, address, host
-from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM, WAL_SENDER_TIMEOUT_SECONDS
+from labhelpers.simulation.engine.postgres import RECORD_BYTES, STATUS_SECONDS, SYSTEM
 from labhelpers.simulation.engine.scheduler import START, Scheduler
 from labhelpers.simulation.model import (
     CLIENT,
@@ -24,8 +26,10 @@ from labhelpers.simulation.model import (
 )
 from labhelpers.simulation.trace import decision
 
-CYCLES_TO_SETTLE = 2
-"""The number of HA loop cycles after which all members have joined and a synchronous standby is chosen."""
+QUIET_SECONDS = 3.0
+"""A cluster has settled if nothing has changed for an HA loop cycle, and for this long: Patroni itself waits 2 s for a
+new synchronous standby."""
+MOST_CYCLES_TO_SETTLE = 10
 GOLDEN = 0.618033988749895
 """The inverse golden ratio. The fractional parts of its multiples spread evenly, however many there are."""
 
@@ -35,7 +39,7 @@ class SimulationError(Exception):
 
 
 class World:
-    """A simulated cluster, which starts healthy and has already run a few HA loop cycles.
+    """A simulated cluster, which starts healthy and has run until its roles no longer change.
 
     Args:
         cluster: The nodes and the settings.
@@ -46,7 +50,8 @@ class World:
         origin: The virtual time that counts as 0, in seconds.
 
     Raises:
-        ImpossibleStateError: The first leader does not get the leader key with these settings.
+        ImpossibleStateError: The first leader does not get the leader key with these settings, the roles never
+            settle, or a hand-written ``synchronous_standby_names`` lets no commit through.
     """
 
     def __init__(self, cluster: SimulatedCluster, initial_state: InitialState, seed: int) -> None:
@@ -58,11 +63,13 @@ class World:
         self.dcs = SimulatedEtcd(self.scheduler, self.network, cluster.etcd, leader, name)
         self.nodes = {
             name: SimulatedNode(self.dcs, name, local_config, name in cluster.watchdogs)
-            for name, local_config in cluster.members.items()
+            for name, local_config in sorted(cluster.members.items())  # so that their order changes no run
         }
         self.servers = {name: node.server for name, node in self.nodes.items()}
         for node in self.nodes.values():
             node.nodes, node.server.servers = self.nodes, self.servers
+            node.restarts, node.server.durations = cluster.restart != "no", cluster.durations
+        self._haproxy: HAProxy | None = None
         self.acknowledged: dict[str, list[float]] = {name: [] for name in self.nodes}
         """The virtual times at which each member acknowledged a commit to its client."""
         self.observers: list[Callable[[], None]] = []
@@ -92,7 +99,9 @@ class World:
         self._set_synchronous_standbys(first_leader)
         for name in self.nodes:
             self.dcs.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
-            self.servers[first_leader].replicate()
+        replicas = [name for name in self.nodes if name != first_leader]
+        first_sender = seed % (len(replicas) or 1)  # nobody knows which replica has connected first
+        self.servers[first_leader].replicate(replicas[first_sender:] + replicas[:first_sender])
         self.nodes[first_leader].start()
         self._write()
         self.run(1)
@@ -100,13 +109,40 @@ class World:
             if node.name != first_leader:
                 self.scheduler.later(self.scheduler.random.uniform(0, self.loop_wait), node.start)
         phase = seed * GOLDEN % 1  # an outcome's time depends mostly on where in the HA loop cycle the fault falls
-        self.run((CYCLES_TO_SETTLE + phase) * self.loop_wait)
+        if self.cluster.health_check:
+            self._haproxy = HAProxy(self.cluster.health_check, self.nodes, first_leader)
+        self.run((1 + phase) * self.loop_wait)
+        self._settle()
         if self.leader != first_leader:
             messages = [text for _, name, text, _ in self.scheduler.log_lines if name == first_leader]
             reason = decision("nobody", messages) or messages[-1]
             raise ImpossibleStateError(
                 tr("With these settings {name} does not become leader: {why}", name=first_leader, why=reason)
             )
+        leader_server = self.servers[first_leader]
+        if self.dcs.get(self._key("sync")) is None and not leader_server.is_confirmed:
+            raise ImpossibleStateError(
+                tr(
+                    "No commit is acknowledged even without a fault: synchronous_standby_names is {value}, and the "
+                    "replicas are {replicas}. Give the members' own configurations.",
+                    value=leader_server.standby_names,
+                    replicas=", ".join(replicas) or "—",
+                )
+            )
+
+    def _settle(self) -> None:
+        """Run whole HA loop cycles, which keeps their phase, until the roles no longer change."""
+
+        def roles() -> object:
+            replication = [(server.standby_names, server.follows) for server in self.servers.values()]
+            return self.dcs.get(self._key("sync")), replication, self._haproxy and set(self._haproxy.up)
+
+        for _ in range(MOST_CYCLES_TO_SETTLE):
+            roles_before = roles()
+            self.run(math.ceil(QUIET_SECONDS / self.loop_wait) * self.loop_wait)
+            if roles() == roles_before:
+                return
+        raise ImpossibleStateError(tr("With these settings the members' roles change even without a fault."))
 
     def _set_synchronous_standbys(self, leader: str) -> None:
         """Set up the synchronous standbys of the initial state, which Patroni then keeps."""
@@ -169,11 +205,42 @@ class World:
         self.origin, self.dcs.reserved = self.scheduler.now, None
 
     @property
-    def certain_after_seconds(self) -> float:
-        """The time after a fault beyond which no member takes over, and commits neither block nor resume."""
-        synchronous = self.dcs.get(self._key("sync")) is not None
-        standby_wait = WAL_SENDER_TIMEOUT_SECONDS + STATUS_SECONDS + max(2 * self.loop_wait, 10) if synchronous else 0.0
-        return max(self.lease + self.loop_wait + 15, standby_wait) + self.dcs.extra_failover_seconds
+    def standby(self) -> str:
+        """The replica that commits wait for; or else one that may be promoted, or else any. Empty if there is none."""
+        leader = self.leader or ""
+        synchronous = self.servers[leader].sync_states if leader else {}
+
+        def rank(name: str) -> tuple[bool, ...]:
+            is_awaited = synchronous.get(name) in ("sync", "quorum")
+            return not is_awaited, self.nodes[name].api.patroni.nofailover
+
+        return min((name for name in self.nodes if name != leader), key=rank, default="")
+
+    @property
+    def takeover_seconds(self) -> float:
+        """The time after a fault beyond which no lease expires, no leader gives up and no health check reacts."""
+        check = self.cluster.health_check
+        routing_seconds = (check.fall + check.rise) * (check.interval_seconds + check.timeout_seconds) if check else 0
+        return self.lease + self.loop_wait + 15 + self.dcs.extra_failover_seconds + routing_seconds
+
+    @property
+    def standby_wait_seconds(self) -> float:
+        """The time after a fault beyond which nothing waits for a lost standby, unless it waits forever."""
+        timeouts = (server.settings.sender_timeout_seconds for server in self.servers.values() if server.senders)
+        longest = max(filter(math.isfinite, timeouts), default=0.0)
+        return longest + STATUS_SECONDS + max(2 * self.loop_wait, 10)
+
+    @property
+    def is_in_transition(self) -> bool:
+        """True while a PostgreSQL starts, stops or is promoted, or a machine that could lead again reboots."""
+        can_return = bool(self.dcs.majority) and any(node.is_rebooting for node in self.nodes.values())
+        return can_return or any(server.is_in_transition for server in self.servers.values())
+
+    @property
+    def writers(self) -> list[str]:
+        """The members that have acknowledged the latest commit that their client tried."""
+        latest = self.scheduler.now - 1.5 * COMMIT_EVERY_SECONDS
+        return [name for name, times in self.acknowledged.items() if times and times[-1] > latest]
 
     def run(self, seconds: float) -> None:
         """Advance virtual time.
@@ -196,9 +263,9 @@ class World:
 
     def _write(self) -> None:
         for name, server in self.servers.items():
-            if server.writable:
+            if server.writes_per_second and server.writable:
                 server.lsn += int(server.writes_per_second * COMMIT_EVERY_SECONDS)
-            if self.network.connects(CLIENT, name) and (position := server.commit()):
+            if not server.standby and self._has_clients(name) and (position := server.commit()):
                 self.acknowledged[name].append(self.scheduler.now)
                 self._commits.append((server.timeline, position))
             elif server.up:
@@ -207,10 +274,13 @@ class World:
             observer()
         self.scheduler.later(COMMIT_EVERY_SECONDS, self._write)
 
+    def _has_clients(self, member: str) -> bool:
+        return self.network.connects(CLIENT, member) and (self._haproxy is None or member in self._haproxy.up)
+
     def commit_in_flight(self) -> None:
         """Let each asynchronous primary acknowledge one more commit, whose WAL has not been sent yet."""
         for server in self.servers.values():
-            if server.writable and not server.standby_names:
+            if server.writable and not server.waits_for_standbys:
                 server.lsn += RECORD_BYTES
                 self._commits.append((server.timeline, server.lsn))
 
@@ -221,7 +291,8 @@ class World:
             member: The member's name.
         """
         ends = self.servers[member].timeline_ends
-        return sum(lsn > ends.get(timeline, 0) for timeline, lsn in self._commits)
+        unflushed = sum(server.unflushed_commits for server in self.servers.values())
+        return unflushed + sum(lsn > ends.get(timeline, 0) for timeline, lsn in self._commits)
 
     def could_lead(self) -> tuple[str, ...]:
         """Return the members that run, reach the DCS's majority, may be promoted and have every acknowledged commit."""

@@ -9,7 +9,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import OutcomeSummary, SimulationSummary, effects
-from labhelpers.simulation.trace import LogLine, Outcome, Trace
+from labhelpers.simulation.survival import SurvivalLimit
+from labhelpers.simulation.trace import WATCHDOG_RESET, LogLine, Outcome, Trace
 
 DIFFERENT_SECONDS = 2.0
 
@@ -35,9 +36,9 @@ def _summaries_differ(first: OutcomeSummary, second: OutcomeSummary) -> bool:
     times = [
         *zip(first.outage or (), second.outage or (), strict=False),
         *zip(first.stops_after or (), second.stops_after or (), strict=False),
-        (first.lost_seconds, second.lost_seconds),
-        (first.two_writers_seconds, second.two_writers_seconds),
     ]
+    if not first.is_open_ended:
+        times += [(first.lost_seconds, second.lost_seconds), (first.two_writers_seconds, second.two_writers_seconds)]
     return any(abs(before - after) >= DIFFERENT_SECONDS for before, after in times)
 
 
@@ -51,6 +52,8 @@ class ScenarioResult:
         effects: One summary for each kind of outcome, the most frequent first.
         typical: The trace of a typical run, or None if the simulation failed.
         failure: The error message, if the simulation failed.
+        limit: The result of a scenario with ``finds_limit``. It has no outcomes and no effects, and its ``typical``
+            run is the shortest that the leader does not survive.
     """
 
     scenario: Scenario
@@ -58,6 +61,7 @@ class ScenarioResult:
     effects: tuple[OutcomeSummary, ...]
     typical: Trace | None
     failure: str = ""
+    limit: SurvivalLimit | None = None
 
     @classmethod
     def of(cls, scenario: Scenario, summary: SimulationSummary) -> ScenarioResult:
@@ -80,7 +84,7 @@ class Surprise:
     """A result that few users expect.
 
     Attributes:
-        kind: ``nobody-leads``, ``two-writers`` or ``synchronous-loss``.
+        kind: ``nobody-leads``, ``two-writers``, ``synchronous-loss``, ``watchdog-reset`` or ``stranded``.
         text: The explanation for the user.
         faults: The names of the scenarios that show it.
     """
@@ -97,7 +101,7 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
         results: The results of all scenarios.
         synchronous: Whether the cluster is in synchronous mode, in which a lost commit is a surprise.
     """
-    double_losses = [result for result in results if len(result.scenario.faults) > 1 and _ends_without_leader(result)]
+    double_losses = [result for result in results if _count_losses(result) > 1 and _ends_without_leader(result)]
     for result in double_losses:
         reason = result.typical.reason if result.typical else None
         text = tr("Nobody leads after two losses.")
@@ -118,6 +122,25 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
     if synchronous and lossy_scenarios:
         text = tr("Acknowledged commits are lost, although the cluster is synchronous.")
         yield Surprise("synchronous-loss", text, tuple(lossy_scenarios))
+    if resets := tuple(result.scenario.name for result in results if _is_reset_without_successor(result)):
+        text = tr(
+            "The watchdog resets the leader while its Patroni still waits for the DCS: before it can demote, and "
+            "before failsafe mode can begin."
+        )
+        yield Surprise("watchdog-reset", text, resets)
+    for result in results:
+        if stranded := sorted({name for effect in result.effects for name in effect.stranded}):
+            text = tr("{members} does not follow the leader until an operator intervenes.", members=", ".join(stranded))
+            yield Surprise("stranded", text, (result.scenario.name,))
+
+
+def _count_losses(result: ScenarioResult) -> int:
+    return sum(fault.kind in ("power-cut", "freeze") for fault in result.scenario.faults)
+
+
+def _is_reset_without_successor(result: ScenarioResult) -> bool:
+    is_reset = any(line.text == WATCHDOG_RESET for line in result.log)
+    return is_reset and result.scenario.name.startswith("dcs-") and _ends_without_leader(result)
 
 
 def _ends_without_leader(result: ScenarioResult) -> bool:

@@ -11,6 +11,7 @@ from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.summary import OutcomeSummary
+from labhelpers.simulation.survival import SurvivalLimit
 
 SHOWN_NAMES = 2
 
@@ -48,6 +49,17 @@ def outage_text(effect: OutcomeSummary) -> str:
     return span_text(effect.outage) if effect.outage[1] else "–"
 
 
+def limit_text(limit: SurvivalLimit) -> str:
+    """Return how long a fault may last, such as ``survives 9 s``.
+
+    Args:
+        limit: The result of the search.
+    """
+    if limit.is_lower_bound:
+        return tr("survives {seconds} s, the longest that was tried", seconds=limit.seconds)
+    return tr("survives {seconds} s; longer may demote the leader", seconds=limit.seconds)
+
+
 def span_text(span: Span) -> str:
     """Return an interval as ``21–32 s``, or as ``21 s`` if both ends round to the same number.
 
@@ -64,6 +76,8 @@ def loss_text(effect: OutcomeSummary) -> str:
     Args:
         effect: The summary of the runs with one kind of outcome.
     """
+    if effect.is_open_ended:
+        return tr("until an operator intervenes")
     if not effect.lost_seconds:
         return ""
     if effect.lost_seconds < UNNOTICED_SECONDS:

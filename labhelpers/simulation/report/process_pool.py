@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from collections.abc import Iterable, Iterator
@@ -16,8 +17,11 @@ from labhelpers.simulation import InitialState
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.survival import survival_limit
 
 MOST_PROCESSES = 8
+ALLOCATIONS_PER_COLLECTION = 100_000
+"""A run keeps most of its objects until it ends, so Python's default of 700 only costs time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +51,9 @@ class SimulationJob:
 
         initial_state = InitialState(self.spec.leader)
         try:
+            if self.scenario.finds_limit:
+                limit, trace = survival_limit(self.spec.cluster, self.scenario.faults, initial_state, self.runs)
+                return ScenarioResult(self.scenario, (), (), trace, limit=limit)
             summary = predict(self.spec.cluster, self.scenario.faults, initial_state, self.runs)
         except LabError:
             raise
@@ -86,9 +93,7 @@ def results(jobs: Iterable[SimulationJob]) -> Iterator[Iterator[ScenarioResult]]
         An iterator over the results, in the order of the jobs.
     """
     # "spawn" works on every system, and the workers inherit no state from this process.
-    pool = ProcessPoolExecutor(
-        min(os.cpu_count() or 1, MOST_PROCESSES), get_context("spawn"), _leave_interrupts_to_the_parent
-    )
+    pool = ProcessPoolExecutor(min(os.cpu_count() or 1, MOST_PROCESSES), get_context("spawn"), _prepare_worker)
     try:
         futures = [pool.submit(job.run) for job in jobs]
         yield (future.result() for future in futures)
@@ -96,5 +101,6 @@ def results(jobs: Iterable[SimulationJob]) -> Iterator[Iterator[ScenarioResult]]
         pool.shutdown(cancel_futures=True)
 
 
-def _leave_interrupts_to_the_parent() -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
+def _prepare_worker() -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
+    gc.set_threshold(ALLOCATIONS_PER_COLLECTION)

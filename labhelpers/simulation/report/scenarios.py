@@ -1,19 +1,24 @@
-"""The scenarios that ``workshop simulate`` runs on a cluster: named incidents, a double loss, and losses of sites."""
+"""The scenarios that ``workshop simulate`` runs on a cluster: the lab's incidents, and failures that users report."""
 
 from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labhelpers.common.errors import UsageError, did_you_mean
 from labhelpers.common.i18n import tr
 from labhelpers.simulation import Fault
+from labhelpers.simulation.model import STANDBY
 from labhelpers.simulation.named_incidents import NAMED_INCIDENTS, TargetKind
+from labhelpers.simulation.patroni_settings import Timing
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 
 SECONDS_BETWEEN = 10.0
 """The time between two losses: too short for the first lease to expire or for a new synchronous standby."""
+BURST_SECONDS = 6.0
+"""The time in which the fault ``write-wal`` writes about 100 MB of WAL."""
+SLOW_STOP_SECONDS = 60.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,12 +28,15 @@ class Scenario:
     Attributes:
         name: The identifier, such as ``primary-frozen``.
         title: A short sentence that describes it.
-        faults: The faults to inject.
+        faults: The faults to inject. They name a replica by its role, ``STANDBY``.
+        finds_limit: Whether the result is the longest duration of the faults that the leader survives, instead of
+            their outcome.
     """
 
     name: str
     title: str
     faults: tuple[Fault, ...]
+    finds_limit: bool = False
 
 
 def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
@@ -37,9 +45,17 @@ def scenarios_for(spec: ClusterSpec) -> tuple[Scenario, ...]:
     Args:
         spec: The cluster, with its leader and its sites.
     """
-    replicas = tuple(name for name in spec.cluster.members if name != spec.leader)
-    members = _incidents(spec, {"leader": (spec.leader,), "postgres": (spec.leader,), "replica": replicas[:1]})
-    return (*members, *_double_loss(spec, replicas), *_incidents(spec, _etcd_targets(spec)), *_site_scenarios(spec))
+    leader, replicas = (spec.leader,), tuple(sorted(set(spec.cluster.members) - {spec.leader}))
+    return (
+        *_incidents(spec, {"leader": leader, "postgres": leader, "replica": (STANDBY,) if replicas else ()}),
+        *_double_loss(spec, replicas),
+        *_postgres_scenarios(leader),
+        *(_replica_scenarios(leader, replicas, Timing.from_config(spec.cluster.settings)) if replicas else ()),
+        *_incidents(spec, _etcd_targets(spec)),
+        *_dcs_scenarios(spec),
+        *_site_scenarios(spec),
+        *_limits(spec),
+    )
 
 
 def scenario_named(spec: ClusterSpec, name: str) -> Scenario:
@@ -73,14 +89,61 @@ def _incidents(spec: ClusterSpec, targets: Mapping[TargetKind, tuple[str, ...]])
 
 def _double_loss(spec: ClusterSpec, replicas: tuple[str, ...]) -> Iterator[Scenario]:
     if len(replicas) > 1:
-        losses = Fault("power-cut", replicas[:1], at=-SECONDS_BETWEEN), Fault("power-cut", (spec.leader,))
+        losses = Fault("power-cut", (STANDBY,), at=-SECONDS_BETWEEN), Fault("power-cut", (spec.leader,))
         title = tr("A replica loses its power, and the leader {seconds:g} s later.", seconds=SECONDS_BETWEEN)
         yield Scenario("replica-then-primary", title, losses)
 
 
+def _postgres_scenarios(leader: tuple[str]) -> Iterator[Scenario]:
+    crash = Fault("crash-postgres", leader)
+    title = tr("The leader's PostgreSQL crashes, and cannot start again.")
+    yield Scenario("postgres-cannot-start", title, (Fault("fail-start", leader), crash))
+    title = tr("The leader's PostgreSQL crashes, and its recovery does not end.")
+    yield Scenario("postgres-start-hangs", title, (Fault("hang-start", leader), crash))
+
+
+def _replica_scenarios(leader: tuple[str], replicas: tuple[str, ...], timing: Timing) -> Iterator[Scenario]:
+    """Yield the scenarios in which a replica has to take over."""
+    switchover, power_cut = Fault("switchover", (STANDBY,)), Fault("power-cut", leader)
+    yield Scenario("switchover", tr("An operator requests a switchover."), (switchover,))
+    title = tr("A switchover, in which PostgreSQL takes {seconds:g} s to stop.", seconds=SLOW_STOP_SECONDS)
+    yield Scenario("switchover-slow-stop", title, (Fault("hang-stop", leader, until=SLOW_STOP_SECONDS), switchover))
+    title = tr("The leader loses its power, and returns after the failover.")
+    yield Scenario("primary-returns", title, (replace(power_cut, until=timing.taken_over_seconds),))
+    # The replicas compare themselves with the position that the leader has published in its last HA loop cycle.
+    burst_end = -timing.loop_wait_seconds - 1
+    burst = Fault("write-wal", leader, at=burst_end - BURST_SECONDS, until=burst_end)
+    title = tr("The leader loses its power while the replicas have yet to receive 100 MB of WAL.")
+    yield Scenario("replicas-lagging", title, (Fault("slow-link", replicas, at=burst.at), burst, power_cut))
+    title = tr("The leader loses its power while the replicas replay 100 MB of WAL at 1 MB/s.")
+    yield Scenario("replay-lagging", title, (Fault("slow-replay", replicas, at=burst.at), burst, power_cut))
+
+
+def _dcs_scenarios(spec: ClusterSpec) -> Iterator[Scenario]:
+    """Yield the scenarios in which the DCS fails, and no member's machine does."""
+    cluster = spec.cluster
+    if set(cluster.etcd) & set(cluster.members):
+        title = tr("{dcs} freezes on all its machines, which continue to run.", dcs=cluster.dcs.name)
+        yield Scenario("dcs-lost", title, (Fault("freeze-dcs", cluster.etcd),))
+    if cluster.dcs.kind == "etcd":
+        yield Scenario("dcs-no-leader", tr("etcd answers every request with “no leader”."), (Fault("leaderless-etcd"),))
+
+
+def _limits(spec: ClusterSpec) -> Iterator[Scenario]:
+    """Yield the faults whose longest survivable duration is searched."""
+    cluster, leader = spec.cluster, (spec.leader,)
+    title = tr("The longest freeze of {dcs} without a demotion.", dcs=cluster.dcs.name)
+    yield Scenario("longest-dcs-outage", title, (Fault("freeze-dcs", cluster.etcd),), finds_limit=True)
+    title = tr("The longest freeze of the leader's machine without a demotion.")
+    yield Scenario("longest-leader-stall", title, (Fault("freeze", leader),), finds_limit=True)
+    if others := tuple(name for name in cluster.machines if name != spec.leader):
+        title = tr("The longest network partition of the leader without a demotion.")
+        yield Scenario("longest-partition", title, (Fault("partition", groups=(leader, others)),), finds_limit=True)
+
+
 def _etcd_targets(spec: ClusterSpec) -> dict[TargetKind, tuple[str, ...]]:
     """Choose etcd members, preferring those on machines of their own. A target is empty if the cluster lacks it."""
-    etcd = spec.cluster.etcd
+    etcd = tuple(sorted(spec.cluster.etcd))
     dedicated = tuple(name for name in etcd if name not in spec.cluster.members)
     losses_to_break_quorum = len(etcd) - len(etcd) // 2
     candidates = tuple(name for name in dict.fromkeys((*dedicated, *etcd)) if name != spec.leader)
