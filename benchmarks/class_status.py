@@ -1,7 +1,8 @@
 """What it costs the trainer's machine to look at a whole class: ``python -m benchmarks.class_status INVENTORY``.
 
 Three ways to run ``true`` on each machine of an Ansible inventory: a playbook, OpenSSH with ControlPersist, and
-:class:`labhelpers.trainer.classroom.status.Lookout`. Each is measured at its first look, when it connects, and at its
+:class:`labhelpers.trainer.classroom.status.HostConnections`.
+Each is measured at its first look, when it connects, and at its
 second. The processor time is this machine's alone; the whole time also depends on the machines.
 
 One machine under a hundred names will do: give it a hundred addresses, or each name would share a connection, and
@@ -24,7 +25,7 @@ from pathlib import Path
 from labhelpers.lifecycle.provision import ansible_playbook
 from labhelpers.trainer.classroom.ansible import FORKS, SETTINGS
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
-from labhelpers.trainer.classroom.status import Lookout
+from labhelpers.trainer.classroom.status import HostConnections
 
 ATTEMPTS = 20
 PLAYBOOK = "- {hosts: all, gather_facts: false, strategy: free, tasks: [{raw: 'true'}]}"
@@ -33,19 +34,19 @@ PLAYBOOK = "- {hosts: all, gather_facts: false, strategy: free, tasks: [{raw: 't
 def main(arguments: Sequence[str]) -> int:
     classroom = read_class(Path(arguments[0]))
     with tempfile.TemporaryDirectory() as directory:
-        lookout = Lookout(classroom.hosts)
+        connections = HostConnections(classroom.hosts)
         print(f"| {len(classroom.hosts)} machines | processor, first look | the next | whole time, first | the next |")
         print("|---|--:|--:|--:|--:|")
         for name, look in (
             ("Ansible", lambda: _by_ansible(classroom, Path(directory))),
             ("OpenSSH with ControlPersist", lambda: _by_openssh(classroom, directory)),
-            ("Fabric, connections kept open", lambda: _by_lookout(lookout)),
+            ("Fabric, connections kept open", lambda: _by_connections(connections)),
         ):
             (first, first_whole), (second, second_whole) = _measured(look), _measured(look)
             print(
                 f"| {name} | {first:.1f} s | {second:.1f} s | {first_whole:.1f} s | {second_whole:.1f} s |", flush=True
             )
-        lookout.close()
+        connections.close()
         for host in classroom.hosts:
             subprocess.run([*_ssh(host, directory), "-O", "exit", host.address], capture_output=True, check=True)
     return 0
@@ -96,10 +97,12 @@ def _by_openssh(classroom: Classroom, directory: str) -> None:
         list(pool.map(look, classroom.hosts))
 
 
-def _by_lookout(lookout: Lookout) -> None:
+def _by_connections(connections: HostConnections) -> None:
     """Until all have answered: one machine under a hundred names can't accept so many logins within the time limit."""
     for _ in range(ATTEMPTS):
-        failed_hosts = [host.name for host, result in lookout.ask("true").items() if isinstance(result, BaseException)]
+        failed_hosts = [
+            host.name for host, result in connections.run("true").items() if isinstance(result, BaseException)
+        ]
         if not failed_hosts:
             return
     raise SystemExit(f"no answer from {', '.join(failed_hosts)}")

@@ -11,11 +11,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import chapters_argument, lab_option, language_option
+from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.lab_lifecycle import ensure_up
+from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option
+from labhelpers.common import i18n
 from labhelpers.common.command_hints import program, selecting
-from labhelpers.common.i18n import Language, LazyText, duration, language, tr
-from labhelpers.course.authoring.chapter_index import PATHS
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import Language, duration, tr
+from labhelpers.course.authoring.chapter_index import PATHS, chapter_files, choose, foundations, own_folder, read_course
 
 if TYPE_CHECKING:
     from labhelpers.course.execution.results import RunRecord
@@ -25,24 +28,22 @@ LAST = "\0last"
 """The value of ``--resume`` without a directory."""
 
 
-@click.command(
-    help=command_help(
-        tr("Run the course as a batch, and write a report."),
-        tr(
-            "CHAPTER is a number (05); without one, the whole course is run. An automatic snapshot is taken "
-            "first. The lab is then put into the state that each chapter starts from. A chapter that builds on a "
-            "failed one starts from a checkpoint, or is skipped if there is none. The exit status is 0 only if "
-            "every chapter passed."
-        ),
-        examples={
-            "run": tr("the whole course"),
-            "run 03 04 --language fr": "",
-            "run --path two-hours": "",
-            "run 07 -p ttl 60": tr("with another setting"),
-            "run 06 07 --repeat 20": tr("twenty runs and their summary"),
-            "run --resume": tr("continue after an interruption"),
-        },
-    )
+@workshop_command(
+    tr("Run the course as a batch, and write a report."),
+    tr(
+        "CHAPTER is a number (05); without one, the whole course is run. An automatic snapshot is taken "
+        "first. The lab is then put into the state that each chapter starts from. A chapter that builds on a "
+        "failed one starts from a checkpoint, or is skipped if there is none. The exit status is 0 only if "
+        "every chapter passed."
+    ),
+    examples={
+        "run": tr("the whole course"),
+        "run 03 04 --language fr": "",
+        "run --path two-hours": "",
+        "run 07 -p ttl 60": tr("with another setting"),
+        "run 06 07 --repeat 20": tr("twenty runs and their summary"),
+        "run --resume": tr("continue after an interruption"),
+    },
 )
 @lab_option
 @chapters_argument
@@ -50,7 +51,7 @@ LAST = "\0last"
 @language_option
 @click.option(
     "--output",
-    type=click.Path(file_okay=False, path_type=Path),
+    type=DIRECTORY,
     help=tr("Where the executed notebooks and the report go. Default: runs/DATE in the clone."),
 )
 @click.option(
@@ -75,37 +76,36 @@ LAST = "\0last"
     metavar="[DIR]",
     help=tr("Continue the run in DIR, or the last one that was interrupted. What passed is not run again."),
 )
-@click.pass_context
 def run(
-    context: click.Context,
     lab: str,
     chapters: tuple[str, ...],
     path: str | None,
-    spoken: Language | None,
+    language: Language | None,
     output: Path | None,
     parameters: tuple[tuple[str, str], ...],
     repeat: int,
     resume: str | None,
 ) -> None:
-    from labhelpers.course.authoring.chapter_index import chapter_files, choose
+    from labhelpers.trainer.batch import resume as resuming
     from labhelpers.trainer.batch.parameters import require_known, typed
-    from labhelpers.trainer.batch.resume import RunRequest, begin, held, is_unfinished
 
     if resume is not None:
-        _reject_options_with_resume(context)
-        request, directory = _request_to_resume(resume)
+        _reject_options_with_resume(click.get_current_context())
+        directory = resuming.last_unfinished(own_folder() / "runs") if resume == LAST else Path(resume).resolve()
+        request = resuming.read_request(directory)
+        resuming.require_something_to_do(request, directory)
     else:
         files = choose((*PATHS[path], *chapters) if path else chapters, chapter_files())
         names = tuple(file.name for file in files)
-        request = RunRequest(lab, spoken or language(), names, typed(parameters), repeat)
+        request = resuming.RunRequest(lab, language or i18n.language(), names, typed(parameters), repeat)
         require_known(request.parameters, [file.notebook(request.language) for file in files])
         directory = fresh_directory(output)
     os.environ["WORKSHOP_LANGUAGE"] = request.language
-    with held(directory), selecting(request.lab):
+    with resuming.held(directory), selecting(request.lab):
         if resume is None:
-            begin(request, directory)
+            resuming.begin(request, directory)
         records = _run_request(request, directory, is_resumed=resume is not None)
-    if any(record.interrupted for record in records) and is_unfinished(request, directory):
+    if any(record.interrupted for record in records) and resuming.is_unfinished(request, directory):
         resume_hint = f"{program()} run --resume {directory}"  # without --lab, which the request file contains
         click.echo(tr("Continue it: {resumed}", resumed=resume_hint))
         sys.exit(130)
@@ -114,39 +114,24 @@ def run(
 
 def _reject_options_with_resume(context: click.Context) -> None:
     """Reject options that conflict with ``--resume``."""
-    conflicts = [
-        parameter
+    names = ", ".join(
+        parameter.opts[0] if isinstance(parameter, click.Option) else "CHAPTER"
         for parameter in context.command.params
         if parameter.name != "resume"
         and context.get_parameter_source(str(parameter.name)) is click.core.ParameterSource.COMMANDLINE
-    ]
-    if conflicts:
-        names = ", ".join(
-            parameter.opts[0] if isinstance(parameter, click.Option) else "CHAPTER" for parameter in conflicts
-        )
+    )
+    if names:
         raise click.UsageError(tr("--resume keeps the options of the interrupted run; leave out {names}.", names=names))
-
-
-def _request_to_resume(resume_argument: str) -> tuple[RunRequest, Path]:
-    from labhelpers.course.authoring.chapter_index import own_folder
-    from labhelpers.trainer.batch.resume import last_cut_off, read_request, require_something_to_do
-
-    directory = last_cut_off(own_folder() / "runs") if resume_argument == LAST else Path(resume_argument).resolve()
-    request = read_request(directory)
-    require_something_to_do(request, directory)
-    return request, directory
 
 
 def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> list[RunRecord]:
     """Execute a request's runs one after the other. A resumed request does not repeat the runs that passed."""
-    from labhelpers.cli.lab_lifecycle import ensure_up
-    from labhelpers.course.authoring.chapter_index import chapter_files, choose, foundations, read_course
     from labhelpers.lab.nodes.host import require_root_without_terminal
     from labhelpers.trainer.batch import runner
     from labhelpers.trainer.batch.checkpoints import LabCheckpoints
     from labhelpers.trainer.batch.progress import watcher
     from labhelpers.trainer.batch.report import write_report, write_summary
-    from labhelpers.trainer.batch.resume import is_cut_off, read_record
+    from labhelpers.trainer.batch.resume import is_interrupted, read_record
     from labhelpers.trainer.batch.statistics import summarise
 
     require_root_without_terminal()
@@ -158,7 +143,7 @@ def _run_request(request: RunRequest, directory: Path, *, is_resumed: bool) -> l
     checkpoints = LabCheckpoints(request.lab)
     for output in request.directories(directory):
         previous_record = read_record(output) if is_resumed else None
-        if previous_record and previous_record.passed and not is_cut_off(request, previous_record):
+        if previous_record and previous_record.passed and not is_interrupted(request, previous_record):
             records.append(previous_record)
             continue
         with watcher() as progress_watcher:
@@ -197,9 +182,6 @@ def fresh_directory(directory: Path | None) -> Path:
     Raises:
         LabError: The directory can't be created or written.
     """
-    from labhelpers.common.errors import LabError
-    from labhelpers.course.authoring.chapter_index import own_folder
-
     if directory is None:
         directory = own_folder() / "runs" / datetime.datetime.now().strftime("%Y-%m-%d_%H-%M-%S")
     try:
@@ -207,13 +189,12 @@ def fresh_directory(directory: Path | None) -> Path:
         (directory / ".writable").touch()
         (directory / ".writable").unlink()
     except OSError as error:
-        raise LabError(
-            tr(
-                "{wanted} can't be written ({reason}). Name another directory: --output DIR",
-                wanted=directory,
-                reason=error.strerror,
-            )
-        ) from None
+        message = tr(
+            "{wanted} can't be written ({reason}). Name another directory: --output DIR",
+            wanted=directory,
+            reason=error.strerror,
+        )
+        raise LabError(message) from None
     return directory.resolve()
 
 
@@ -225,20 +206,16 @@ def _print_summary(record: RunRecord, directory: Path) -> None:
     from labhelpers.trainer.batch.report import counts
 
     table = Table(box=None, pad_edge=False, header_style="bold")
-    table.add_column(LazyText("Chapter").translate(record.language))
-    table.add_column(LazyText("Result").translate(record.language))
-    table.add_column(LazyText("Cells").translate(record.language), justify="right")
-    table.add_column(LazyText("Duration").translate(record.language), justify="right")
+    table.add_column(tr("Chapter"))
+    table.add_column(tr("Result"))
+    table.add_column(tr("Cells"), justify="right")
+    table.add_column(tr("Duration"), justify="right")
     for chapter in record.chapters:
         passed_count = sum(cell.outcome == "passed" for cell in chapter.cells)
-        table.add_row(
-            f"{chapter.number} {chapter.title}",
-            OUTCOMES[chapter.outcome].translate(record.language),
-            f"{passed_count}/{len(chapter.cells)}" if chapter.cells else "",
-            duration(chapter.seconds, record.language) if chapter.started_at else "",
-        )
+        cells = f"{passed_count}/{len(chapter.cells)}" if chapter.cells else ""
+        elapsed = duration(chapter.seconds) if chapter.started_at else ""
+        table.add_row(f"{chapter.number} {chapter.title}", str(OUTCOMES[chapter.outcome]), cells, elapsed)
     console = Console(highlight=False, soft_wrap=True)
     console.print()
     console.print(table)
-    elapsed, report = duration(record.seconds, record.language), LazyText("Report").translate(record.language)
-    console.print(f"\n{counts(record)}, {elapsed}. {report}: {directory}/report.html")
+    console.print(f"\n{counts(record)}, {duration(record.seconds)}. {tr('Report')}: {directory}/report.html")

@@ -5,25 +5,16 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import complete_nodes, json_option, lab_option, warn_if_unfinished
-from labhelpers.cli.printing import print_table
+from labhelpers.cli.printing import print_table, warn
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program
 from labhelpers.common.i18n import tr
 
 
 def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """Complete the name of an incident in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching names, each with the incident's title.
-    """
+    """Complete the name of an incident in a shell."""
     from labhelpers.incidents.catalogue import CATALOGUE
 
     return [
@@ -31,30 +22,24 @@ def complete_incidents(ctx: click.Context, param: click.Parameter, incomplete: s
     ]
 
 
-@click.command(
-    name="break",
-    help=command_help(
-        tr("Inject an incident."),
-        tr(
-            "The incident affects NODE or, by default, a suitable node such as the current leader. It is undone "
-            "when its time expires, or at once by `{program} heal`.",
-            program=program(),
-        ),
-        examples={
-            "break": tr("list them"),
-            "break primary-frozen": "",
-            "break primary-frozen --minutes 1": "",
-            "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
-        },
+@workshop_command(
+    tr("Inject an incident."),
+    tr(
+        "The incident affects NODE or, by default, a suitable node such as the current leader. It is undone "
+        "when its time expires, or at once by `{program} heal`.",
+        program=program(),
     ),
+    examples={
+        "break": tr("list them"),
+        "break primary-frozen": "",
+        "break primary-frozen --minutes 1": "",
+        "break partition pg-1,e1 pg-2,pg-3,e2,e3": tr("pg-1 in the minority"),
+    },
+    name="break",
 )
 @lab_option
 @click.option(
-    "--minutes",
-    type=float,
-    default=5.0,
-    show_default=True,
-    help=tr("Minutes after which the incident undoes itself; 120 at most."),
+    "--minutes", default=5.0, show_default=True, help=tr("Minutes after which the incident undoes itself; 120 at most.")
 )
 @click.argument(
     "incident", required=False, shell_complete=complete_incidents, help=tr("The incident's name, as in the list.")
@@ -83,29 +68,25 @@ def break_(lab: str, minutes: float, incident: str | None, nodes: tuple[str, ...
     warn_if_unfinished(lab)
     _print_progress(str(kind.title))
     active_incident = incidents.inject(opened_lab, incident, *nodes, minutes=minutes, owned=False)
-    location, heal_hint, prediction = active_incident.where, command_hint("heal", lab), active_incident.prediction
-    click.echo(
-        tr(
-            "{title}: {where}. Undone in {minutes:g} min, or by: {undo}",
-            title=kind.title,
-            where=location,
-            minutes=minutes,
-            undo=heal_hint,
-        )
+    message = tr(
+        "{title}: {where}. Undone in {minutes:g} min, or by: {undo}",
+        title=kind.title,
+        where=active_incident.where,
+        minutes=minutes,
+        undo=command_hint("heal", lab),
     )
+    click.echo(message)
+    prediction = active_incident.prediction
     click.echo(tr("Predicted: {prediction}", prediction=prediction.sentence()))
     # If it is healed earlier, the cluster may not reach the predicted state.
+    outcome = prediction.after_healing()
     click.echo(
-        tr(
-            "Watch: {to_watch}. When the incident ends: {prediction}.",
-            to_watch=kind.to_watch,
-            prediction=prediction.after_healing(),
-        )
+        tr("Watch: {to_watch}. When the incident ends: {prediction}.", to_watch=kind.to_watch, prediction=outcome)
     )
 
 
 def _print_progress(sentence: str) -> None:
-    click.echo(f"… {sentence}", err=True)
+    warn(f"… {sentence}")
 
 
 def _list_incidents() -> None:
@@ -113,20 +94,15 @@ def _list_incidents() -> None:
     from labhelpers.incidents.target_selection import TARGETS
 
     targets = {key: str(target.words) for key, target in TARGETS.items()} | {"groups": tr("two groups")}
-    print_table(
-        (tr("Incident"), tr("What it does"), tr("Where")),
-        [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()],
-    )
-    example = command_hint(f"break {next(iter(CATALOGUE))}")
-    click.echo(tr("\nInject one: {one}", one=example))
+    rows = [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()]
+    print_table((tr("Incident"), tr("What it does"), tr("Where")), rows)
+    click.echo(tr("\nInject one: {one}", one=command_hint(f"break {next(iter(CATALOGUE))}")))
 
 
-@click.command(
-    help=command_help(
-        tr("Undo all incidents, and wait until the lab is healthy."),
-        tr("It also repairs what was frozen or stopped by hand. Settings that you changed stay."),
-        examples={"heal": ""},
-    )
+@workshop_command(
+    tr("Undo all incidents, and wait until the lab is healthy."),
+    tr("It also repairs what was frozen or stopped by hand. Settings that you changed stay."),
+    examples={"heal": ""},
 )
 @lab_option
 @json_option
@@ -143,18 +119,17 @@ def heal(lab: str, as_json: bool, no_wait: bool) -> int:
     ensure_up_after_reboot(opened_lab, _print_progress)
     report = incidents.heal(opened_lab, wait=not no_wait, progress=_print_progress)
     if as_json:
-        json_schemas.print_document(
-            json_schemas.HealJson(
-                lab=lab,
-                undone=report.undone,
-                repaired=report.repaired,
-                unresolved=report.unresolved,
-                notes=report.notes,
-                healthy=report.healthy,
-                cluster=report.cluster,
-                seconds=round(report.seconds, 1),
-            )
+        document = json_schemas.HealJson(
+            lab=lab,
+            undone=report.undone,
+            repaired=report.repaired,
+            unresolved=report.unresolved,
+            notes=report.notes,
+            healthy=report.healthy,
+            cluster=report.cluster,
+            seconds=round(report.seconds, 1),
         )
+        json_schemas.print_document(document)
     else:
         click.echo("\n".join(report.sentences))
     return 0 if report.ok else 1

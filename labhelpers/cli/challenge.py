@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import sys
+from functools import partial
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import program
@@ -14,35 +15,24 @@ from labhelpers.common.i18n import tr
 
 
 def complete_challenges(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Complete the name of a challenge in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching names.
-    """
+    """Complete the name of a challenge in a shell."""
     from labhelpers.course.challenges.catalogue import CHALLENGES
 
     return [name for name in CHALLENGES if name.startswith(incomplete)]
 
 
-@click.command(
-    help=command_help(
-        tr("Find and repair a fault from its symptom."),
-        tr(
-            "A snapshot is taken first. Find the cause and repair it in another terminal; the challenge ends once "
-            "the lab stays healthy. After an interruption, the same command continues it."
-        ),
-        examples={
-            "challenge": tr("list them"),
-            "challenge noon-reboot": tr("begin one"),
-            "challenge --hint": tr("a hint for the present one"),
-            "challenge --give-up": tr("put the lab back"),
-        },
-    )
+@workshop_command(
+    tr("Find and repair a fault from its symptom."),
+    tr(
+        "A snapshot is taken first. Find the cause and repair it in another terminal; the challenge ends once "
+        "the lab stays healthy. After an interruption, the same command continues it."
+    ),
+    examples={
+        "challenge": tr("list them"),
+        "challenge noon-reboot": tr("begin one"),
+        "challenge --hint": tr("a hint for the present one"),
+        "challenge --give-up": tr("put the lab back"),
+    },
 )
 @lab_option
 @seed_option
@@ -65,35 +55,21 @@ def challenge(
     if sys.stdout.isatty():  # otherwise a program reads the output
         progress_log.begin()
     warn_if_unfinished(lab)
-    succeeded = answer(
-        lab,
-        lambda: open_lab(lab),
-        click.echo,
-        name=name,
-        seed=seed,
-        wait=not no_wait,
-        hint=hint,
-        status=status,
-        give_up=give_up,
-        steps=steps,
-    )
-    return 0 if succeeded else 1
+    run = partial(answer, lab, lambda: open_lab(lab), click.echo, steps=steps)
+    return 0 if run(name=name, seed=seed, wait=not no_wait, hint=hint, status=status, give_up=give_up) else 1
 
 
-@click.command(
-    "case-study",
-    help=command_help(
-        tr("Configure the cluster for a customer, and have it tested."),
-        tr(
-            "You choose the settings. The lab then injects three faults, and measures the outage and the lost "
-            "commits. That takes up to five minutes."
-        ),
-        examples={
-            "case-study 11": tr("what the customer asks"),
-            "case-study 11 --test": tr("have your settings tested"),
-            "case-study --reset": tr("back to the course's settings"),
-        },
+@workshop_command(
+    tr("Configure the cluster for a customer, and have it tested."),
+    tr(
+        "You choose the settings. The lab then injects three faults, and measures the outage and the lost "
+        "commits. That takes up to five minutes."
     ),
+    examples={
+        "case-study 11": tr("what the customer asks"),
+        "case-study 11 --test": tr("have your settings tested"),
+        "case-study --reset": tr("back to the course's settings"),
+    },
 )
 @lab_option
 @click.option("--test", is_flag=True, help=tr("Inject three faults, and evaluate the result."))

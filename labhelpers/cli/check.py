@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sys
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint
@@ -22,34 +23,23 @@ HINT, SOLUTION = 2, 3
 
 
 def complete_chapters(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Complete the number of a chapter in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching numbers of the chapters that have checks.
-    """
+    """Complete the number of a chapter in a shell."""
     from labhelpers.course.checks import chapters
 
     return [number for number in chapters() if number.startswith(incomplete)]
 
 
-@click.command(
-    help=command_help(
-        tr("Check the steps of a chapter."),
-        tr(
-            "Without a number, it goes through the chapters up to the first step that is not done. The exit "
-            "status is 1 if something is not as it should be."
-        ),
-        examples={
-            "check 03": "",
-            "check 03 --hint": tr("with the next hint"),
-            "check 03 --solution": tr("with the command to type"),
-        },
-    )
+@workshop_command(
+    tr("Check the steps of a chapter."),
+    tr(
+        "Without a number, it goes through the chapters up to the first step that is not done. The exit "
+        "status is 1 if something is not as it should be."
+    ),
+    examples={
+        "check 03": "",
+        "check 03 --hint": tr("with the next hint"),
+        "check 03 --solution": tr("with the command to type"),
+    },
 )
 @lab_option
 @json_option
@@ -82,20 +72,18 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     require_no_challenge(opened_lab)
     chapter_documents: list[json_schemas.CheckedChapterJson] = []
     all_passed = True
-    try:
+    with closing(opened_lab):
         for number in [selected] if selected else with_checks:
             results = _run_checks(opened_lab, number, level)
             all_passed = all(result.passed for result in results)
             if as_json:
-                chapter_documents.append(
-                    {"chapter": number, "checks": [_document(result, level) for result in results]}
-                )
+                checks = [_document(result, level) for result in results]
+                chapter_documents.append({"chapter": number, "checks": checks})
             else:
                 _print(number, results, level, only_failed=not selected, lab=lab)
             if not all_passed:
                 break
-    finally:
-        opened_lab.close()
+
     if as_json:
         json_schemas.print_document(json_schemas.CheckJson(lab=lab, chapters=chapter_documents))
     return 0 if all_passed else 1
@@ -135,19 +123,15 @@ def _print(chapter: str, results: list[CheckResult], level: int, *, only_failed:
 
 
 def _document(result: CheckResult, level: int) -> json_schemas.CheckedStepJson:
-    return {
-        "name": result.check.name,
-        "title": str(result.check.title),
-        "passed": result.passed,
-        "findings": [
-            {
-                "key": finding.key,
-                "node": finding.node,
-                "found": finding.found,
-                "expected": finding.expected,
-                "hints": [hint for hint in (finding.hint, finding.second)[:level] if hint],
-                "command": finding.command if level == SOLUTION else None,
-            }
-            for finding in result.findings
-        ],
-    }
+    findings: list[json_schemas.FindingJson] = [
+        {
+            "key": finding.key,
+            "node": finding.node,
+            "found": finding.found,
+            "expected": finding.expected,
+            "hints": [hint for hint in (finding.hint, finding.second)[:level] if hint],
+            "command": finding.command if level == SOLUTION else None,
+        }
+        for finding in result.findings
+    ]
+    return {"name": result.check.name, "title": str(result.check.title), "passed": result.passed, "findings": findings}

@@ -43,16 +43,7 @@ def _read_inventory(ctx: click.Context, param: click.Parameter, value: Path) -> 
 
 
 def complete_hosts(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Complete a comma-separated list of the class's machines in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching lists, in which the name after the last comma is completed.
-    """
+    """Complete a comma-separated list of the class's machines in a shell."""
     classroom = ctx.params.get("classroom")  # None: unreadable, and completion can't show an error
     names = [host.name for host in classroom.hosts] if classroom else []
     prefix, comma, _ = incomplete.rpartition(",")
@@ -60,27 +51,19 @@ def complete_hosts(ctx: click.Context, param: click.Parameter, incomplete: str) 
     return [name for name in candidates if name.startswith(incomplete)]
 
 
-def class_option(command: Callable[..., Any]) -> Any:
-    """Add the option ``--inventory FILE`` to a command.
-
-    Args:
-        command: The command's function, which receives the parsed inventory as ``classroom``.
-
-    Returns:
-        The decorated function.
-    """
-    return click.option(
-        "-i",
-        "--inventory",
-        "classroom",
-        metavar="FILE",
-        type=click.Path(path_type=Path),
-        envvar=VARIABLE,
-        default=CLASS_FILE,
-        show_default=True,
-        callback=_read_inventory,
-        help=tr("The class's machines: an Ansible inventory."),
-    )(command)
+class_option = click.option(
+    "-i",
+    "--inventory",
+    "classroom",
+    metavar="FILE",
+    type=click.Path(path_type=Path),
+    envvar=VARIABLE,
+    default=CLASS_FILE,
+    show_default=True,
+    callback=_read_inventory,
+    help=tr("The class's machines: an Ansible inventory."),
+)
+"""Adds ``--inventory FILE``; the command receives the parsed inventory as ``classroom``."""
 
 
 def _parse_hosts(ctx: click.Context, param: click.Parameter, value: str | None) -> list[str]:
@@ -96,13 +79,9 @@ def _parse_hosts(ctx: click.Context, param: click.Parameter, value: str | None) 
     return names
 
 
+_HOST_LIST: dict[str, Any] = {"callback": _parse_hosts, "shell_complete": complete_hosts}
 hosts_option = click.option(
-    "--only",
-    "seats",
-    metavar="HOSTS",
-    callback=_parse_hosts,
-    shell_complete=complete_hosts,
-    help=tr("Only these machines, such as ada,bob."),
+    "--only", "hosts", metavar="HOSTS", help=tr("Only these machines, such as ada,bob."), **_HOST_LIST
 )
 
 
@@ -115,14 +94,9 @@ def hosts_argument(*, required: bool = True) -> Callable[[Callable[..., Any]], A
     Returns:
         The decorator. The command receives a list of names, which is empty for all machines.
     """
-    return click.argument(
-        "seats",
-        metavar="HOSTS" if required else "[HOSTS]",
-        required=required,
-        callback=_parse_hosts,
-        shell_complete=complete_hosts,
-        help=tr("Machines of the class, such as ada or ada,bob; or all."),
-    )
+    help_text = tr("Machines of the class, such as ada or ada,bob; or all.")
+    metavar = "HOSTS" if required else "[HOSTS]"
+    return click.argument("hosts", metavar=metavar, required=required, help=help_text, **_HOST_LIST)
 
 
 @contextmanager
@@ -194,7 +168,12 @@ def print_answers(answers: Mapping[str, HostResult]) -> int:
     rows = [(name, (answer.text.splitlines() or [tr("done")])[-1]) for name, answer in answers.items() if answer.ok]
     if rows:
         print_table((tr("Machine"), tr("Answer")), rows)
-    return print_problems({name: answer.problem for name, answer in answers.items() if not answer.ok})
+    return print_problems(problems_of(answers))
+
+
+def problems_of(answers: Mapping[str, HostResult]) -> dict[str, str]:
+    """Return why each machine failed, by name, given the result of a playbook."""
+    return {name: answer.problem for name, answer in answers.items() if not answer.ok}
 
 
 def print_problems(problems: Mapping[str, str]) -> int:

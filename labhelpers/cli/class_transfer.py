@@ -7,92 +7,90 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_options import class_option, complete_hosts, host_steps, print_answers, print_problems
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.trainer.classroom.current_inventory import inventory_option
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.inventory import Classroom
 
-host_argument = click.argument("seat", shell_complete=complete_hosts, help=tr("A machine of the class, such as ada."))
+host_argument = click.argument(
+    "host", metavar="HOST", shell_complete=complete_hosts, help=tr("A machine of the class, such as ada.")
+)
 
 
-@click.command(
-    help=command_help(
-        tr("Open a trainee's lab here, as it stands."),
-        tr(
-            "The lab is copied as a snapshot and replaces your own, which `class return` restores. The trainee's "
-            "lab keeps running."
-        ),
-        examples={"class fetch ada": "", "class return ada": tr("send it back, repaired")},
-    )
+@workshop_command(
+    tr("Open a trainee's lab here, as it stands."),
+    tr(
+        "The lab is copied as a snapshot and replaces your own, which `class return` restores. The trainee's "
+        "lab keeps running."
+    ),
+    examples={"class fetch ada": "", "class return ada": tr("send it back, repaired")},
 )
 @class_option
 @lab_option
 @host_argument
-def fetch(classroom: Classroom, seat: str, lab: str) -> int:
-    from labhelpers.common.waiting import WaitTimeoutError
+def fetch(classroom: Classroom, host: str, lab: str) -> int:
+
     from labhelpers.lab.lab import open_lab
     from labhelpers.trainer.classroom import lab_transfer
 
     local_lab = open_lab(lab)
-    with host_steps([seat], "give_lab.yml") as host_report:
-        answer, file = lab_transfer.fetch(classroom, seat, host_report)
+    with host_steps([host], "give_lab.yml") as host_report:
+        answer, file = lab_transfer.fetch(classroom, host, host_report)
     if not answer.ok:
-        return print_problems({seat: answer.problem})
+        return print_problems({host: answer.problem})
     try:
         with steps() as report:
-            lab_transfer.open_here(classroom, local_lab, seat, file, report)
+            lab_transfer.open_here(classroom, local_lab, host, file, report)
     except WaitTimeoutError as problem:
         if lab_transfer.guest(classroom, local_lab) is None:
             raise  # the trainer's own lab could not be kept, and is still here
         click.echo(tr("It is as broken here as it was there: {problem}", problem=problem))
     guest = lab_transfer.guest(classroom, local_lab)
     assert guest is not None
-    click.echo(
-        tr(
-            "The lab of {seat} stands here now; yours is kept. Look at it: {look}\nOnce it is repaired: {back}\n"
-            "If there is nothing to return: {own}",
-            seat=seat,
-            look=command_hint("status", lab),
-            back=command_hint(f"class return {seat}{inventory_option()}", lab),
-            own=command_hint(f"goto {guest.own}", lab),
-        )
+    message = tr(
+        "The lab of {host} stands here now; yours is kept. Look at it: {look}\nOnce it is repaired: {back}\n"
+        "If there is nothing to return: {own}",
+        host=host,
+        look=command_hint("status", lab),
+        back=command_hint(f"class return {host}{inventory_option()}", lab),
+        own=command_hint(f"goto {guest.own}", lab),
     )
+    click.echo(message)
     return 0
 
 
-@click.command(
-    "return",
-    help=command_help(
-        tr("Send a lab that was fetched back to its trainee."),
-        tr("An automatic snapshot of the trainee's lab is taken first."),
-        examples={"class return ada": ""},
-    ),
+@workshop_command(
+    tr("Send a lab that was fetched back to its trainee."),
+    tr("An automatic snapshot of the trainee's lab is taken first."),
+    examples={"class return ada": ""},
+    name="return",
 )
 @class_option
 @lab_option
 @host_argument
-def return_(classroom: Classroom, seat: str, lab: str) -> int:
+def return_(classroom: Classroom, host: str, lab: str) -> int:
     from labhelpers.lab.lab import open_lab
     from labhelpers.trainer.classroom import lab_transfer
 
-    classroom.chosen([seat])
+    classroom.chosen([host])
     local_lab = open_lab(lab)
-    lab_transfer.require_guest(classroom, local_lab, seat)
-    remote_snapshots = lab_transfer.snapshots_there(classroom, seat)
+    lab_transfer.require_guest(classroom, local_lab, host)
+    remote_snapshots = lab_transfer.snapshots_there(classroom, host)
     if not remote_snapshots.ok:
-        return print_problems({seat: remote_snapshots.problem})
+        return print_problems({host: remote_snapshots.problem})
     with steps() as report:
-        file = lab_transfer.pack(classroom, local_lab, seat, remote_snapshots, report)
-    with host_steps([seat], "take_lab.yml") as host_report:
-        answer = lab_transfer.give_back(classroom, seat, file, host_report)
-    exit_status = print_answers({seat: answer})
+        file = lab_transfer.pack(classroom, local_lab, host, remote_snapshots, report)
+    with host_steps([host], "take_lab.yml") as host_report:
+        answer = lab_transfer.give_back(classroom, host, file, host_report)
+    exit_status = print_answers({host: answer})
     if answer.ok:
         with steps() as report:
-            result = lab_transfer.take_up_own(classroom, local_lab, report)
+            result = lab_transfer.restore_own_state(classroom, local_lab, report)
         click.echo(result.describe())
     return exit_status

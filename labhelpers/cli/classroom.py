@@ -12,36 +12,22 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli import class_run, class_transfer
 from labhelpers.cli.class_options import class_option, host_steps, hosts_argument, print_answers, print_problems
-from labhelpers.cli.help_format import command_help, summary
-from labhelpers.cli.options import ALIASES
-from labhelpers.cli.printing import print_table, steps
+from labhelpers.cli.class_run import run
+from labhelpers.cli.class_transfer import fetch, return_
+from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.options import ALIASES, EXISTING_FILE, force_option, yes_option
+from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options
 from labhelpers.common.command_hints import program
 from labhelpers.common.i18n import duration, megabytes, tr
+from labhelpers.common.state_files import write_text
 
 if TYPE_CHECKING:
     from labhelpers.trainer.classroom.inventory import Classroom
     from labhelpers.trainer.classroom.status import HostStatus
 
 WATCH_SECONDS = 10
-COMMAND_ORDER = (
-    "check",
-    "setup",
-    "cards",
-    "status",
-    "goto",
-    "heal",
-    "snapshot",
-    "challenge",
-    "shift",
-    "run",
-    "fetch",
-    "return",
-    "cloud-init",
-    "down",
-)
 
 
 class ClassGroup(click.Group):
@@ -52,86 +38,64 @@ class ClassGroup(click.Group):
         return super().get_command(ctx, ALIASES.get(cmd_name, cmd_name))
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the subcommands' names in the order of ``COMMAND_ORDER``."""
-        return sorted(self.commands, key=COMMAND_ORDER.index)
-
-    def add_command(self, cmd: click.Command, name: str | None = None) -> None:
-        """Register a subcommand, with its full summary as the short help."""
-        cmd.short_help = summary(cmd)
-        super().add_command(cmd, name)
+        """Return the subcommands' names in the order in which they were added."""
+        return list(self.commands)
 
 
-@click.group(
+@workshop_command(
+    tr("Teach a class, with a machine for each trainee."),
+    tr("The machines are in an Ansible inventory, class.yml. docs/trainers.md goes through a whole class."),
+    examples={
+        "class check": tr("will these machines do?"),
+        "class setup": tr("the course and a lab on each"),
+        "class status --watch": tr("who is where, who is stuck"),
+        "class goto all 07": "",
+        "class fetch ada": tr("a trainee's lab, opened here"),
+    },
     cls=ClassGroup,
-    help=command_help(
-        tr("Teach a class, with a machine for each trainee."),
-        tr("The machines are in an Ansible inventory, class.yml. docs/trainers.md goes through a whole class."),
-        examples={
-            "class check": tr("will these machines do?"),
-            "class setup": tr("the course and a lab on each"),
-            "class status --watch": tr("who is where, who is stuck"),
-            "class goto all 07": "",
-            "class fetch ada": tr("a trainee's lab, opened here"),
-        },
-    ),
 )
 def class_() -> None:
     pass
 
 
-@class_.command(
-    help=command_help(
-        tr("Check whether the machines will do, before anything is installed."), examples={"class check": ""}
-    )
-)
+@workshop_command(tr("Check whether the machines will do, before anything is installed."), examples={"class check": ""})
 @class_option
 @hosts_argument(required=False)
-def check(classroom: Classroom, seats: list[str]) -> int:
+def check(classroom: Classroom, hosts: list[str]) -> int:
     from labhelpers.trainer.classroom.ansible import play
     from labhelpers.trainer.classroom.course_bundle import course_commit
     from labhelpers.trainer.classroom.preflight import course_text, facts, unfit
 
-    answers = play(classroom, "check.yml", only=seats)
-    facts_by_host = {
-        name: host_facts for name, answer in answers.items() if answer.ok and (host_facts := facts(answer))
-    }
-    commit = course_commit()
-    rows = [
-        (
-            name,
-            f"{machine.system} {machine.release}",
-            megabytes(machine.disk_mb * 10**6),
-            megabytes(machine.memory_mb * 10**6),
-            tr("yes") if machine.sudo else tr("no"),
-            f"{machine.clock_seconds:+d} s",
-            course_text(machine, commit),
-        )
-        for name, machine in facts_by_host.items()
-    ]
+    answers = play(classroom, "check.yml", only=hosts)
+    commit, rows = course_commit(), []
+    for name, answer in answers.items():
+        if answer.ok and (machine := facts(answer)):
+            disk, memory = megabytes(machine.disk_mb * 10**6), megabytes(machine.memory_mb * 10**6)
+            sudo, clock = tr("yes") if machine.sudo else tr("no"), f"{machine.clock_seconds:+d} s"
+            system = f"{machine.system} {machine.release}"
+            rows.append((name, system, disk, memory, sudo, clock, course_text(machine, commit)))
     if rows:
         headings = (tr("Machine"), tr("System"), tr("Disk free"), tr("Memory free"), "sudo", tr("Clock"), tr("Course"))
         print_table(headings, rows, right=(2, 3, 5))
     return print_problems(unfit(answers))
 
 
-@class_.command(
-    help=command_help(
-        tr("Put this course and a running lab on each machine."),
-        tr(
-            "The nodes' image is built once, here, and copied. What is done already is not done again, so the "
-            "same command continues after an interruption."
-        ),
-        examples={"class setup": "", "class setup ada,bob": tr("only these")},
-    )
+@workshop_command(
+    tr("Put this course and a running lab on each machine."),
+    tr(
+        "The nodes' image is built once, here, and copied. What is done already is not done again, so the "
+        "same command continues after an interruption."
+    ),
+    examples={"class setup": "", "class setup ada,bob": tr("only these")},
 )
 @class_option
 @hosts_argument(required=False)
-def setup(classroom: Classroom, seats: list[str]) -> int:
+def setup(classroom: Classroom, hosts: list[str]) -> int:
     from labhelpers.trainer.classroom.ansible import play
     from labhelpers.trainer.classroom.course_bundle import prepare
     from labhelpers.trainer.classroom.preflight import unfit
 
-    check_results = play(classroom, "check.yml", only=seats)
+    check_results = play(classroom, "check.yml", only=hosts)
     unfit_hosts = unfit(check_results)
     fit_hosts = [name for name in check_results if name not in unfit_hosts]
     if not fit_hosts:
@@ -143,28 +107,26 @@ def setup(classroom: Classroom, seats: list[str]) -> int:
     return print_answers(answers) | print_problems(unfit_hosts)
 
 
-@class_.command(
-    help=command_help(
-        tr("Show each lab, how far its trainee is, and who is stuck."),
-        tr("It also writes class.html, a page with charts that needs no server."),
-        examples={"class status": "", "class status --watch": tr("all day; the page renews itself")},
-    )
+@workshop_command(
+    tr("Show each lab, how far its trainee is, and who is stuck."),
+    tr("It also writes class.html, a page with charts that needs no server."),
+    examples={"class status": "", "class status --watch": tr("all day; the page renews itself")},
 )
 @class_option
 @hosts_argument(required=False)
 @click.option("--watch", is_flag=True, help=tr("Look again every few seconds, until Ctrl-C."))
-def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
+def status(classroom: Classroom, hosts: list[str], watch: bool) -> int:
     from labhelpers.trainer.classroom.overview_page import write_page
-    from labhelpers.trainer.classroom.status import Lookout
+    from labhelpers.trainer.classroom.status import HostConnections
 
     page = classroom.directory / "class.html"
     classroom.directory.mkdir(parents=True, exist_ok=True)
     exit_status = 0
-    with closing(Lookout(classroom.chosen(seats))) as monitor:
+    with closing(HostConnections(classroom.chosen(hosts))) as connections:
         try:
             while True:
                 started_at = time.monotonic()
-                statuses = monitor.look()
+                statuses = connections.poll()
                 elapsed = time.monotonic() - started_at
                 write_page(page, statuses, every_seconds=WATCH_SECONDS if watch else None)
                 if watch and sys.stdout.isatty():
@@ -181,45 +143,26 @@ def status(classroom: Classroom, seats: list[str], watch: bool) -> int:
 
 
 def _print_status(statuses: list[HostStatus]) -> int:
-    from labhelpers.trainer.classroom.trainee_progress import standing
+    from labhelpers.trainer.classroom.trainee_progress import progress_of
 
     now = datetime.datetime.now().astimezone()
-    trainees = [standing(host_status) for host_status in statuses]
+    trainees = [progress_of(host_status) for host_status in statuses]
     rows = []
     for progress in trainees:
-        current_chapter, stuck = progress.present, progress.stuck(now)
-        rows.append(
-            (
-                progress.seat.name,
-                progress.seat.trainee,
-                progress.lab or "?",
-                current_chapter.chapter if current_chapter else "",
-                str(progress.passed),
-                f"{current_chapter.last.astimezone():%H:%M}" if current_chapter and current_chapter.last else "",
-                f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else "",
-                ", ".join(progress.incidents),
-            )
-        )
-    headings = (
-        tr("Machine"),
-        tr("Trainee"),
-        tr("Lab"),
-        tr("Chapter"),
-        tr("Checks"),
-        tr("Last"),
-        tr("Stuck at"),
-        tr("Incidents"),
-    )
-    print_table(headings, rows, right=(4,))
-    return print_problems({progress.seat.name: progress.problem for progress in trainees if progress.problem})
+        host, chapter, stuck = progress.host, progress.present, progress.stuck(now)
+        position = (progress.lab or "?", chapter.chapter if chapter else "", str(progress.passed))
+        last_seen = f"{chapter.last.astimezone():%H:%M}" if chapter and chapter.last else ""
+        stuck_at = f"{stuck.check} ({duration((now - stuck.since).total_seconds())})" if stuck else ""
+        rows.append((host.name, host.trainee, *position, last_seen, stuck_at, ", ".join(progress.incidents)))
+    headings = (tr("Machine"), tr("Trainee"), tr("Lab"), tr("Chapter"), tr("Checks"), tr("Last"), tr("Stuck at"))
+    print_table((*headings, tr("Incidents")), rows, right=(4,))
+    return print_problems({progress.host.name: progress.problem for progress in trainees if progress.problem})
 
 
-@class_.command(
-    help=command_help(tr("Make a page of login cards to print, one for each trainee."), examples={"class cards": ""})
-)
+@workshop_command(tr("Make a page of login cards to print, one for each trainee."), examples={"class cards": ""})
 @class_option
 def cards(classroom: Classroom) -> None:
-    from labhelpers.common.state_files import write_text
+
     from labhelpers.trainer.classroom.overview_page import cards_page
 
     page = classroom.directory / "cards.html"
@@ -237,47 +180,41 @@ def _run_on_hosts(classroom: Classroom, hosts: list[str], *words: str) -> int:
     return print_answers(answers)
 
 
-@class_.command(
-    help=command_help(
-        tr("Put labs in the state that a chapter starts from."),
-        tr("An automatic snapshot of each lab is taken first."),
-        examples={"class goto all 07": "", "class goto ada,bob 05": ""},
-    )
+@workshop_command(
+    tr("Put labs in the state that a chapter starts from."),
+    tr("An automatic snapshot of each lab is taken first."),
+    examples={"class goto all 07": "", "class goto ada,bob 05": ""},
 )
 @class_option
 @hosts_argument()
 @click.argument("target", metavar="CHAPTER|SNAPSHOT", help=tr("A chapter's number, a snapshot's name, or fresh."))
-def goto(classroom: Classroom, seats: list[str], target: str) -> int:
-    return _run_on_hosts(classroom, seats, "goto", target)
+def goto(classroom: Classroom, hosts: list[str], target: str) -> int:
+    return _run_on_hosts(classroom, hosts, "goto", target)
 
 
-@class_.command(help=command_help(tr("Undo all incidents on these machines."), examples={"class heal ada": ""}))
+@workshop_command(tr("Undo all incidents on these machines."), examples={"class heal ada": ""})
 @class_option
 @hosts_argument()
-def heal(classroom: Classroom, seats: list[str]) -> int:
-    return _run_on_hosts(classroom, seats, "heal")
+def heal(classroom: Classroom, hosts: list[str]) -> int:
+    return _run_on_hosts(classroom, hosts, "heal")
 
 
-@class_.command(
-    help=command_help(
-        tr("Take a named snapshot of these labs."),
-        examples={"class snapshot all before-lunch": "", "class goto all before-lunch": tr("return to it")},
-    )
+@workshop_command(
+    tr("Take a named snapshot of these labs."),
+    examples={"class snapshot all before-lunch": "", "class goto all before-lunch": tr("return to it")},
 )
 @class_option
 @hosts_argument()
-@click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
+@force_option
 @click.argument("name", metavar="NAME", help=tr("The snapshot's name."))
-def snapshot(classroom: Classroom, seats: list[str], force: bool, name: str) -> int:
-    return _run_on_hosts(classroom, seats, "snapshot", *(["--force"] if force else []), name)
+def snapshot(classroom: Classroom, hosts: list[str], force: bool, name: str) -> int:
+    return _run_on_hosts(classroom, hosts, "snapshot", *(["--force"] if force else []), name)
 
 
-@class_.command(
-    help=command_help(
-        tr("Start the same challenge in these labs."),
-        tr("Each trainee reads the symptom and goes on with `{program} challenge`.", program=program()),
-        examples={"class challenge all noon-reboot": ""},
-    )
+@workshop_command(
+    tr("Start the same challenge in these labs."),
+    tr("Each trainee reads the symptom and goes on with `{program} challenge`.", program=program()),
+    examples={"class challenge all noon-reboot": ""},
 )
 @class_option
 @hosts_argument()
@@ -290,63 +227,51 @@ def snapshot(classroom: Classroom, seats: list[str], force: bool, name: str) -> 
     help=tr("The same values are drawn on each machine."),
 )
 @click.argument("name", help=tr("The challenge's name, as in the list."))
-def challenge(classroom: Classroom, seats: list[str], seed: int, name: str) -> int:
+def challenge(classroom: Classroom, hosts: list[str], seed: int, name: str) -> int:
     from labhelpers.course.challenges.engine import find
 
     find(name)
-    return _run_on_hosts(classroom, seats, "challenge", "--no-wait", "--seed", str(seed), name)
+    return _run_on_hosts(classroom, hosts, "challenge", "--no-wait", "--seed", str(seed), name)
 
 
-@class_.command(
-    help=command_help(
-        tr("Begin the same shift on call in these labs."),
-        tr(
-            "Each trainee gets the pages with `{program} shift`. The results are on the page of `class status`.",
-            program=program(),
-        ),
-        examples={"class shift all --exam --chapters 03-09": ""},
-    )
+@workshop_command(
+    tr("Begin the same shift on call in these labs."),
+    tr(
+        "Each trainee gets the pages with `{program} shift`. The results are on the page of `class status`.",
+        program=program(),
+    ),
+    examples={"class shift all --exam --chapters 03-09": ""},
 )
 @class_option
 @hosts_argument()
 @shift_options
 def shift(
-    classroom: Classroom, seats: list[str], minutes: int | None, seed: int | None, chapters: str | None, exam: bool
+    classroom: Classroom, hosts: list[str], minutes: int | None, seed: int | None, chapters: str | None, exam: bool
 ) -> int:
     from labhelpers.course.oncall import commands
 
     chapter_list = ",".join(commands.chapters_in(chapters or commands.FIRST_YEAR))
     seed = secrets.randbelow(10_000) if seed is None else seed
     options = f"--minutes {minutes or commands.MINUTES} --seed {seed} --chapters {chapter_list}{' --exam' * exam}"
-    return _run_on_hosts(classroom, seats, "shift", "--no-wait", *options.split())
+    return _run_on_hosts(classroom, hosts, "shift", "--no-wait", *options.split())
 
 
-@class_.command(
-    help=command_help(tr("Remove the labs; named snapshots and reports are kept."), examples={"class down all": ""})
-)
+@workshop_command(tr("Remove the labs; named snapshots and reports are kept."), examples={"class down all": ""})
 @class_option
 @hosts_argument()
-@click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
-def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
-    from labhelpers.cli.lab_lifecycle import confirm
+@yes_option
+def down(classroom: Classroom, hosts: list[str], yes: bool) -> int:
 
-    names = ", ".join(host.name for host in classroom.chosen(seats))
-    if not yes and sys.stdin.isatty():
-        click.echo(
-            tr("The labs on these machines will be removed: {names}. Named snapshots and reports stay.", names=names)
-        )
-        if not confirm(tr("Destroy them?")):
-            click.echo(tr("Nothing was changed."))
-            return 1
-    return _run_on_hosts(classroom, seats, "down", "--yes")
+    names = ", ".join(host.name for host in classroom.chosen(hosts))
+    warning = tr("The labs on these machines will be removed: {names}. Named snapshots and reports stay.", names=names)
+    if not yes and sys.stdin.isatty() and not confirm(warning, tr("Destroy them?")):
+        return 1
+    return _run_on_hosts(classroom, hosts, "down", "--yes")
 
 
-@class_.command(
-    "cloud-init",
-    help=command_help(
-        tr("Print user data for machines that set themselves up."),
-        examples={"class cloud-init --repository URL --key ~/.ssh/id_ed25519.pub > user-data": ""},
-    ),
+@workshop_command(
+    tr("Print user data for machines that set themselves up."),
+    examples={"class cloud-init --repository URL --key ~/.ssh/id_ed25519.pub > user-data": ""},
 )
 @click.option("--repository", metavar="URL", required=True, help=tr("Where the machines clone the course from."))
 @click.option(
@@ -354,7 +279,7 @@ def down(classroom: Classroom, seats: list[str], yes: bool) -> int:
     "keys",
     multiple=True,
     required=True,
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=EXISTING_FILE,
     help=tr("A file with a public key that may log in. May be repeated."),
 )
 @click.option("--user", default="trainee", show_default=True, help=tr("The account on the machine."))
@@ -368,5 +293,21 @@ def cloud_init(repository: str, keys: tuple[Path, ...], user: str) -> None:
     click.echo(user_data(repository, texts, user), nl=False)
 
 
-for subcommand in (class_run.run, class_transfer.fetch, class_transfer.return_):
+assert isinstance(class_, click.Group)
+for subcommand in (
+    check,
+    setup,
+    cards,
+    status,
+    goto,
+    heal,
+    snapshot,
+    challenge,
+    shift,
+    run,
+    fetch,
+    return_,
+    cloud_init,
+    down,
+):
     class_.add_command(subcommand)

@@ -19,6 +19,7 @@ import sys
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from labhelpers.cli.main import configure_output_encoding, run_guarded
 from labhelpers.common.child_environment import as_child, python_argv
@@ -54,8 +55,7 @@ def main(options: Sequence[str]) -> int:
         raise HostError(tr("another container runs the lab in this volume. Stop that one first"))
     with lock:
         renew_boot_id()
-        owner = prepare_folders()
-        return run_course(owner, options)
+        return run_course(prepare_folders(), options)
 
 
 def require_container() -> None:
@@ -127,9 +127,8 @@ def run_course(owner: pwd.struct_passwd, options: Sequence[str]) -> int:
     course = workshop(owner, "start", "--no-browser", *options)
     signal.signal(signal.SIGTERM, lambda *_: course.terminate())
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a terminal sends it to JupyterLab, too
-    keep_image = subprocess.Popen(
-        ["nice", "ionice", "-c", "3", KEEP_IMAGE, SERVERS], start_new_session=True, **as_child()
-    )
+    argv = ["nice", "ionice", "-c", "3", str(KEEP_IMAGE), str(SERVERS)]
+    keep_image = subprocess.Popen(argv, start_new_session=True, **as_child())
     status = course.wait()
     if keep_image.poll() is None:
         os.killpg(keep_image.pid, signal.SIGTERM)
@@ -149,15 +148,9 @@ def workshop(owner: pwd.struct_passwd, *arguments: str, stdout: int | None = Non
         The running process.
     """
     environment = {**os.environ, "HOME": str(HOME), "USER": owner.pw_name, "LOGNAME": owner.pw_name}
-    return subprocess.Popen(
-        python_argv("labhelpers.cli", *arguments),
-        user=owner.pw_uid,
-        group=owner.pw_gid,
-        extra_groups=[],
-        env=environment,
-        cwd=HOME,
-        stdout=stdout,
-    )
+    identity: dict[str, Any] = {"user": owner.pw_uid, "group": owner.pw_gid, "extra_groups": []}
+    argv = python_argv("labhelpers.cli", *arguments)
+    return subprocess.Popen(argv, env=environment, cwd=HOME, stdout=stdout, **identity)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,9 @@
-"""Formats the help that each command declares."""
+"""Declares the commands of ``workshop`` with their help and examples."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from typing import Any
 
 import click
 
@@ -13,28 +14,20 @@ NO_REWRAP = "\b\n"
 """Begins a paragraph that click does not rewrap."""
 
 
-def command_help(*paragraphs: str, examples: Mapping[str, str]) -> str:
-    """Compose the ``help`` of a click command.
+def workshop_command(
+    *paragraphs: str, examples: Mapping[str, str], **attributes: Any
+) -> Callable[[Callable[..., Any]], click.Command]:
+    """Return the decorator that makes a function a click command with this help.
 
     Args:
         *paragraphs: The translated text. The first paragraph is the summary in the list of commands.
         examples: What to type after ``workshop``, each with a translated comment, which may be empty.
+        **attributes: Further arguments of ``click.command``, such as ``name``.
 
     Returns:
-        The paragraphs, followed by the aligned examples.
+        The decorator. The command's help is the paragraphs, followed by the aligned examples.
     """
     width = max(map(len, examples))
     lines = (f"  {program()} {words:{width}}  # {comment}".rstrip("# ") for words, comment in examples.items())
-    return "\n\n".join((*paragraphs, "\n".join((NO_REWRAP + tr("Examples:"), *lines))))
-
-
-def summary(command: click.Command) -> str:
-    """Return the first paragraph of a command's help, which click's own short help would truncate.
-
-    Args:
-        command: A command whose help was composed by ``command_help``.
-
-    Returns:
-        The paragraph; empty if the command has no help.
-    """
-    return (command.help or "").partition("\n\n")[0]
+    text = "\n\n".join((*paragraphs, "\n".join((NO_REWRAP + tr("Examples:"), *lines))))
+    return click.command(help=text, short_help=paragraphs[0], **attributes)  # click's own short help is truncated

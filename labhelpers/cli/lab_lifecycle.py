@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import shlex
 import sys
-import time
 from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import json_option, lab_option
-from labhelpers.cli.printing import print_table, steps
+from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.options import json_option, lab_option, yes_option
+from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program
-from labhelpers.common.errors import HostError, did_you_mean
+from labhelpers.common.errors import HostError, LabNotFoundError, did_you_mean
 from labhelpers.common.i18n import bytes_text, duration, megabytes, plural, state_text, tr
+from labhelpers.common.paths import STATE, LabPaths
 
 if TYPE_CHECKING:
     from labhelpers.incidents.journal import Incident
@@ -24,33 +24,27 @@ if TYPE_CHECKING:
 STYLES = {"running": "green", "frozen": "cyan", "stopped": "yellow", "absent": "dim"}
 
 
-@click.command(
-    help=command_help(
-        tr("Build the nodes' image, so that a class can start offline."),
-        examples={"warmup": tr("on each machine, the day before")},
-    )
+@workshop_command(
+    tr("Build the nodes' image, so that a class can start offline."),
+    examples={"warmup": tr("on each machine, the day before")},
 )
 def warmup() -> None:
     from labhelpers.lifecycle.provision import warm_up
     from labhelpers.trainer.slides.reveal import reveal_files
 
-    started_at = time.monotonic()
     with steps() as report:
         image = warm_up(report)
-    elapsed = duration(time.monotonic() - started_at)
-    click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=elapsed))
+    click.echo(tr("The image {image} is ready ({took}).", image=image.name, took=duration(report.seconds)))
     try:
         reveal_files()
     except HostError as error:  # only the slides need it: the lab is ready nevertheless
-        click.echo(error, err=True)
+        warn(error)
 
 
-@click.command(
-    help=command_help(
-        tr("Build the lab, or bring it back with its data."),
-        tr("The command returns when SSH answers on every node."),
-        examples={"up": tr("after a reboot, too"), "up --lab second": tr("another lab beside it")},
-    )
+@workshop_command(
+    tr("Build the lab, or bring it back with its data."),
+    tr("The command returns when SSH answers on every node."),
+    examples={"up": tr("after a reboot, too"), "up --lab second": tr("another lab beside it")},
 )
 @lab_option
 @json_option
@@ -71,65 +65,44 @@ def ensure_up(lab: str, *, as_json: bool = False) -> None:
     from labhelpers.lab.lock import say_waiting
     from labhelpers.lifecycle import up
 
-    started_at = time.monotonic()
     with steps() as report:
         changed = up.ensure_up(lab, report, say_waiting)
-    seconds = time.monotonic() - started_at
-    elapsed = duration(seconds)
+
     if as_json:
-        json_schemas.print_document(json_schemas.UpJson(lab=lab, changed=changed, seconds=round(seconds, 1)))
+        json_schemas.print_document(json_schemas.UpJson(lab=lab, changed=changed, seconds=round(report.seconds, 1)))
     elif changed:
-        click.echo(tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=elapsed))
+        click.echo(
+            tr("The lab {lab!r} is up: SSH answers on every node ({took}).", lab=lab, took=duration(report.seconds))
+        )
     else:
         click.echo(tr("The lab {lab!r} is already up.", lab=lab))
 
 
-@click.command(
-    help=command_help(
-        tr("Remove the lab; named snapshots and the image are kept."),
-        tr("In a terminal, it first says what will be lost, and asks for confirmation."),
-        examples={"down": "", "down --purge": tr("its snapshots too")},
-    )
+@workshop_command(
+    tr("Remove the lab; named snapshots and the image are kept."),
+    tr("In a terminal, it first says what will be lost, and asks for confirmation."),
+    examples={"down": "", "down --purge": tr("its snapshots too")},
 )
 @lab_option
 @click.option("--purge", is_flag=True, help=tr("Remove its snapshots too, and the image once no lab is left."))
-@click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
+@yes_option
 def down(lab: str, purge: bool, yes: bool) -> int:
-    from labhelpers.common.paths import LabPaths
     from labhelpers.lab.lock import say_waiting
     from labhelpers.lifecycle.down import destroy
 
-    if LabPaths(lab).root.exists() and not yes and sys.stdin.isatty():
-        click.echo(_data_loss_warning(lab, purge))
-        if not confirm(tr("Destroy it?")):
-            click.echo(tr("Nothing was changed."))
-            return 1
-    started_at = time.monotonic()
+    is_interactive = LabPaths(lab).root.exists() and not yes and sys.stdin.isatty()
+    if is_interactive and not confirm(_data_loss_warning(lab, purge), tr("Destroy it?")):
+        return 1
     with steps() as report:
         changed = destroy(lab, report, say_waiting, purge=purge)
-    elapsed = duration(time.monotonic() - started_at)
     if changed:
-        click.echo(tr("The lab {lab!r} is gone ({took}).", lab=lab, took=elapsed))
+        click.echo(tr("The lab {lab!r} is gone ({took}).", lab=lab, took=duration(report.seconds)))
     else:
         click.echo(_no_such_lab_message(lab, purge))
     return 0
 
 
-def confirm(question: str) -> bool:
-    """Ask the user at the terminal a yes-or-no question.
-
-    Args:
-        question: The translated question.
-
-    Returns:
-        True if the answer is yes, in English or French. An empty answer means no.
-    """
-    answer: str = click.prompt(f"{question} {tr('[y/N]')}", default="", show_default=False)
-    return answer.strip().lower() in ("y", "yes", "o", "oui")
-
-
 def _data_loss_warning(lab: str, purge: bool) -> str:
-    from labhelpers.common.paths import LabPaths
     from labhelpers.lifecycle.snapshots.records import read_snapshots
 
     snapshots = read_snapshots(LabPaths(lab))
@@ -151,73 +124,54 @@ def _data_loss_warning(lab: str, purge: bool) -> str:
 
 def _no_such_lab_message(lab: str, purge: bool) -> str:
     """Return the message that there is nothing to remove; with ``--purge`` and no lab left, it names the image too."""
-    from labhelpers.common.paths import STATE
     from labhelpers.lifecycle.list_labs import lab_names
 
     existing_labs, images = lab_names(), STATE / "images"
     message = tr("There is no lab {lab!r}: nothing to do.", lab=lab)
     if purge and not existing_labs and images.is_dir():
-        return message + tr(
-            " The nodes' image stays; to remove it: sudo rm -r {images}", images=shlex.quote(str(images))
-        )
+        path = shlex.quote(str(images))
+        return message + tr(" The nodes' image stays; to remove it: sudo rm -r {images}", images=path)
     return message + did_you_mean(lab, existing_labs)
 
 
-@click.command(
-    help=command_help(
-        tr("Stop the nodes and keep all their data."),
-        tr("Active incidents end when the nodes stop."),
-        examples={"stop": "", "up": tr("start them again")},
-    )
+@workshop_command(
+    tr("Stop the nodes and keep all their data."),
+    tr("Active incidents end when the nodes stop."),
+    examples={"stop": "", "up": tr("start them again")},
 )
 @lab_option
 def stop(lab: str) -> None:
     from labhelpers.lab.lab import open_lab
     from labhelpers.lifecycle.stop import stop
 
-    started_at = time.monotonic()
     with steps() as report:
         changed = stop(open_lab(lab), report)
-    elapsed, up_hint = duration(time.monotonic() - started_at), command_hint("up", lab)
+    elapsed, up_hint = duration(report.seconds), command_hint("up", lab)
     if changed:
-        click.echo(
-            tr(
-                "The lab {lab!r} is stopped ({took}). Start it again: {up_again}",
-                lab=lab,
-                took=elapsed,
-                up_again=up_hint,
-            )
-        )
+        click.echo(tr("The lab {lab!r} is stopped ({took}). Start it again: {up}", lab=lab, took=elapsed, up=up_hint))
     else:
         click.echo(tr("The lab {lab!r} is already stopped. Start it again: {up_again}", lab=lab, up_again=up_hint))
 
 
-@click.command(help=command_help(tr("List this machine's labs, with their state and size."), examples={"labs": ""}))
+@workshop_command(tr("List this machine's labs, with their state and size."), examples={"labs": ""})
 @json_option
 def labs(as_json: bool) -> None:
-    from labhelpers.lifecycle import list_labs as on_this_machine
+    from labhelpers.lifecycle import list_labs
 
-    entries = on_this_machine.labs()
+    entries = list_labs.labs()
     if as_json:
         json_schemas.print_document(json_schemas.LabsJson(labs=entries))
-        return
-    if not entries:
-        up_hint = f"{program()} up"
-        click.echo(tr("There is no lab on this machine. Build one: {build}", build=up_hint))
-        return
-    print_table(
-        (tr("Name"), tr("State"), tr("Size")),
-        [(entry.name, entry.state_text, megabytes(entry.size_bytes)) for entry in entries],
-        right=(2,),
-    )
+    elif entries:
+        rows = [(entry.name, entry.state_text, megabytes(entry.size_bytes)) for entry in entries]
+        print_table((tr("Name"), tr("State"), tr("Size")), rows, right=(2,))
+    else:
+        click.echo(tr("There is no lab on this machine. Build one: {build}", build=f"{program()} up"))
 
 
-@click.command(
-    help=command_help(
-        tr("Fetch the packages that chapters 19 and 20 install."),
-        tr("They come from other releases of Debian. Only the first call needs a network."),
-        examples={"packages": ""},
-    )
+@workshop_command(
+    tr("Fetch the packages that chapters 19 and 20 install."),
+    tr("They come from other releases of Debian. Only the first call needs a network."),
+    examples={"packages": ""},
 )
 @lab_option
 @click.argument(
@@ -233,20 +187,18 @@ def packages(lab: str, names: tuple[str, ...]) -> None:
 
     opened_lab = open_lab(lab)
     for name in names or RELEASES:
-        click.echo(f"… {name}", err=True)
+        warn(f"… {name}")
         size = bytes_text(provide(opened_lab, name))
         click.echo(tr("{place} is on the PostgreSQL nodes ({size}).", place=f"{DIRECTORY}/{name}", size=size))
 
 
-@click.command(
-    help=command_help(
-        tr("Show the nodes, the cluster and current incidents."),
-        tr(
-            "It explains why a member does not replicate or why there is no leader, and reports an interrupted "
-            "`goto` or `snapshot`."
-        ),
-        examples={"status": "", "status --json": tr("for a program")},
-    )
+@workshop_command(
+    tr("Show the nodes, the cluster and current incidents."),
+    tr(
+        "It explains why a member does not replicate or why there is no leader, and reports an interrupted "
+        "`goto` or `snapshot`."
+    ),
+    examples={"status": "", "status --json": tr("for a program")},
 )
 @lab_option
 @json_option
@@ -264,17 +216,14 @@ def status(lab: str, as_json: bool) -> None:
         json_schemas.print_document(current_status.to_json(unfinished))
         return
     if current_status.is_absent:
-        build_hint = command_hint("up", lab)
-        click.echo(tr("The lab {lab!r} does not exist. Build it: {build}", lab=lab, build=build_hint))
+        click.echo(LabNotFoundError(lab))
         return
     challenge = reminder(Lab(topology))
     _print_tables(current_status, causes=challenge is None)
     if not any(node.state in ("running", "frozen") for node in current_status.nodes):
-        restart_hint = command_hint("up", lab)
-        click.echo(tr("All nodes are stopped. Start them again: {again}", again=restart_hint))
-    for notice in (unfinished, challenge):
-        if notice:
-            click.echo(notice)
+        click.echo(tr("All nodes are stopped. Start them again: {again}", again=command_hint("up", lab)))
+    for notice in filter(None, (unfinished, challenge)):
+        click.echo(notice)
 
 
 def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
@@ -285,27 +234,24 @@ def _print_tables(lab_status: LabStatus, *, causes: bool) -> None:
     from labhelpers.lab.diagnosis import listed
 
     console = Console()
-    nodes = Table(title=tr("Lab {lab}, {subnet}", lab=lab_status.lab, subnet=lab_status.subnet), title_justify="left")
-    for column in (tr("Node"), tr("Role"), tr("Address"), tr("State")):
-        nodes.add_column(column)
+    title = tr("Lab {lab}, {subnet}", lab=lab_status.lab, subnet=lab_status.subnet)
+    nodes = Table(tr("Node"), tr("Role"), tr("Address"), tr("State"), title=title, title_justify="left")
     for node in lab_status.nodes:
         nodes.add_row(node.name, node.role, node.address, f"[{STYLES[node.state]}]{state_text(node.state)}[/]")
     console.print(nodes)
     if lab_status.cluster is None:
-        console.print(lab_status.silence or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
+        console.print(lab_status.refusal or tr("Patroni does not answer on any node."), soft_wrap=True, markup=False)
     for cluster in filter(None, (lab_status.cluster, *lab_status.others)):
         title = tr("Cluster {scope}", scope=cluster.scope)
-        members = Table(title=title, title_justify="left")
-        for column in (tr("Member"), tr("Role"), tr("State"), "TL", tr("Lag")):
-            members.add_column(column)
+        members = Table(tr("Member"), tr("Role"), tr("State"), "TL", tr("Lag"), title=title, title_justify="left")
         for member in cluster.members:
             lag = "" if member.is_leader else "?" if member.lag_bytes is None else bytes_text(member.lag_bytes)
             members.add_row(member.name, member.role, member.state, str(member.timeline or "?"), lag)
         console.print(members)
-    for sentence in listed(lab_status.problems) if causes else ():
-        console.print(sentence, soft_wrap=True, markup=False, highlight=False)
-    for incident in lab_status.incidents if causes else ():
-        console.print(incident_text(incident, lab_status.lab), soft_wrap=True, markup=False, highlight=False)
+    if causes:
+        incidents = [incident_text(incident, lab_status.lab) for incident in lab_status.incidents]
+        for sentence in (*listed(lab_status.problems), *incidents):
+            console.print(sentence, soft_wrap=True, markup=False, highlight=False)
 
 
 def incident_text(incident: Incident, lab: str) -> str:
@@ -320,14 +266,11 @@ def incident_text(incident: Incident, lab: str) -> str:
     """
     from labhelpers.incidents.catalogue import title_of
 
-    title, location, heal_hint = title_of(incident.kind), incident.where, command_hint("heal", lab)
-    since = incident.since.astimezone().strftime("%H:%M:%S")
-    remaining = duration(max(0.0, incident.remaining_seconds))
     return tr(
         "{title}: {where}, since {since}. It is undone in {left}, or at once by: {undo}",
-        title=title,
-        where=location,
-        since=since,
-        left=remaining,
-        undo=heal_hint,
+        title=title_of(incident.kind),
+        where=incident.where,
+        since=incident.since.astimezone().strftime("%H:%M:%S"),
+        left=duration(max(0.0, incident.remaining_seconds)),
+        undo=command_hint("heal", lab),
     )

@@ -21,7 +21,7 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.help_format import NO_REWRAP, summary
+from labhelpers.cli.help_format import NO_REWRAP
 from labhelpers.cli.options import ALIASES
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program
@@ -103,16 +103,14 @@ class LazyGroup(click.Group):
         width = max(map(len, COMMANDS))
         for title, names in GROUPS.items():
             with formatter.section(title):
-                formatter.write_dl([(f"{name:{width}}", summary(load_command(name))) for name in names])
+                formatter.write_dl([(f"{name:{width}}", load_command(name).short_help or "") for name in names])
 
     def resolve_command(self, ctx: click.Context, args: list[str]) -> Any:
         """Return the command as click does, but suggest a similar name for an unknown one."""
         if args and self.get_command(ctx, args[0]) is None and not args[0].startswith("-"):
             names = ", ".join(COMMANDS)
-            ctx.fail(
-                tr("There is no command {name!r}. The commands are: {listed}.", name=args[0], listed=names)
-                + did_you_mean(args[0], COMMANDS)
-            )
+            message = tr("There is no command {name!r}. The commands are: {listed}.", name=args[0], listed=names)
+            ctx.fail(message + did_you_mean(args[0], COMMANDS))
         return super().resolve_command(ctx, args)
 
 
@@ -208,11 +206,10 @@ def _not_permitted(error: PermissionError) -> str:
         return str(error.strerror or error)
     if not str(error.filename).startswith(f"{STATE}/"):
         return f"{error.filename}: {error.strerror}"
-    up = command_hint("up", _lab_of(Path(error.filename)))
     return tr(
         "{file} is not yours: another user created this lab, or its set-up did not finish. Make it yours: {up}",
         file=error.filename,
-        up=up,
+        up=command_hint("up", _lab_of(Path(error.filename))),
     )
 
 
@@ -247,39 +244,30 @@ def run_guarded(call: Callable[[], Any], *, as_json: bool = False) -> int:
     """
     try:
         result = call()
+        return result if isinstance(result, int) else 0
     except click.ClickException as error:
-        if as_json:
-            _print_error(error.format_message(), as_json=True)
-        else:
+        if not as_json:
             buffer = io.StringIO()
             error.show(file=buffer)
             click.echo(printable(buffer.getvalue()), err=True, nl=False)
-        return error.exit_code
+            return error.exit_code
+        message, exit_status = error.format_message(), error.exit_code
     except LabError as error:
-        _print_error(str(error), as_json=as_json)
-        return error.exit_code
+        message, exit_status = str(error), error.exit_code
     except PermissionError as error:
-        _print_error(_not_permitted(error), as_json=as_json)
-        return 1
+        message, exit_status = _not_permitted(error), 1
     except OSError as error:
         if error.filename is None and error.errno not in DISK_IS_FULL:
             raise  # not about a file: a bug of ours
         file = error.filename or tr("A file")
-        _print_error(
-            tr("{file} can't be read or written: {reason}.", file=file, reason=error.strerror), as_json=as_json
-        )
-        return 1
+        message, exit_status = tr("{file} can't be read or written: {reason}.", file=file, reason=error.strerror), 1
     except (KeyboardInterrupt, click.Abort):
         click.echo(err=True)  # ends the line with the terminal's ^C
-        sentence = tr("interrupted. Run the same command again: it finishes or undoes what is half done.")
-        _print_error(sentence, as_json=as_json)
-        return INTERRUPTED
-    return result if isinstance(result, int) else 0
-
-
-def _print_error(sentence: str, *, as_json: bool) -> None:
-    sentence = printable(sentence)  # a file's name may be anything
+        message = tr("interrupted. Run the same command again: it finishes or undoes what is half done.")
+        exit_status = INTERRUPTED
+    message = printable(message)  # a file's name may be anything
     if as_json:
-        json_schemas.print_document(json_schemas.ErrorJson(error=sentence))
+        json_schemas.print_document(json_schemas.ErrorJson(error=message))
     else:
-        click.echo(f"workshop: {sentence}", err=True)
+        click.echo(f"workshop: {message}", err=True)
+    return exit_status

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.common.command_hints import program
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 
 
-@click.command(help=command_help(tr("Generate the notebooks from notebooks/src."), examples={"notebooks": ""}))
+@workshop_command(tr("Generate the notebooks from notebooks/src."), examples={"notebooks": ""})
 @click.option("--check", is_flag=True, help=tr("Write nothing; fail with the names of the notebooks that differ."))
 def notebooks(check: bool) -> None:
     from labhelpers.course.authoring.chapter_index import clone_root, notebooks_directory, read_course
@@ -20,19 +20,14 @@ def notebooks(check: bool) -> None:
     course = read_course(directory)
     root = clone_root()
     if check:
-        outdated_paths = differences(course, directory)
-        if outdated_paths:
-            names, generate_hint = (
-                ", ".join(str(path.relative_to(root)) for path in outdated_paths),
-                f"{program()} notebooks",
+        if names := ", ".join(str(path.relative_to(root)) for path in differences(course, directory)):
+            hint = f"{program()} notebooks"
+            message = tr(
+                "These notebooks differ from their source: {listed}. Generate them: {generate}",
+                listed=names,
+                generate=hint,
             )
-            raise LabError(
-                tr(
-                    "These notebooks differ from their source: {listed}. Generate them: {generate}",
-                    listed=names,
-                    generate=generate_hint,
-                )
-            )
+            raise LabError(message)
         click.echo(tr("The notebooks of {course} chapters agree with their sources.", course=len(course)))
         return
     changed_paths = generate(course, directory)

@@ -17,37 +17,24 @@ ALIASES = {"save": "snapshot", "saves": "snapshots", "commission": "case-study",
 """Former names of commands. They still work, but neither the help nor the completion offers them."""
 
 
+FILE = click.Path(dir_okay=False, path_type=Path)
+DIRECTORY = click.Path(file_okay=False, path_type=Path)
+EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+
+
 def _resolve_lab(ctx: click.Context, param: click.Parameter, value: str | None) -> str:
     return validate_lab_name(value or default_lab())
 
 
 def complete_nodes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Complete the name of a node in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching names.
-    """
+    """Complete the name of a node in a shell."""
     from labhelpers.lab.nodes.topology import load_topology
 
     return [name for name in load_topology().names if name.startswith(incomplete)]
 
 
 def complete_labs(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Complete the name of a lab in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching names of the labs on this machine.
-    """
+    """Complete the name of a lab in a shell."""
     from labhelpers.lifecycle.list_labs import lab_names
 
     return [name for name in lab_names() if name.startswith(incomplete)]
@@ -61,8 +48,7 @@ def warn_if_unfinished(lab: str) -> None:
     """
     from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
-    warning = unfinished_text(lab)
-    if warning:
+    if warning := unfinished_text(lab):
         click.echo(warning, err=True)
 
 
@@ -81,17 +67,15 @@ def lab_option(command: Callable[..., Any]) -> Any:
         with selecting(lab):
             return command(*arguments, lab=lab, **options)
 
-    return click.option(
-        "--lab",
-        metavar="NAME",
-        callback=_resolve_lab,
-        shell_complete=complete_labs,
-        help=tr("Another lab on this machine, with its own nodes and network (default: $WORKSHOP_LAB, else 'main')."),
-    )(with_selected_lab)
+    help_text = tr("Another lab on this machine, with its own nodes and network (default: $WORKSHOP_LAB, else 'main').")
+    option = click.option("--lab", metavar="NAME", callback=_resolve_lab, shell_complete=complete_labs, help=help_text)
+    return option(with_selected_lab)
 
 
 json_option = click.option("--json", "as_json", is_flag=True, help=tr("For programs: one JSON document."))
 
+yes_option = click.option("--yes", is_flag=True, help=tr("Do not ask for confirmation."))
+force_option = click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
 seed_option = click.option(
     "--seed", metavar="NUMBER", type=click.IntRange(0), help=tr("Draw the same values as somebody else.")
 )
@@ -101,7 +85,7 @@ chapters_argument = click.argument(
 )
 
 language_option = click.option(
-    "--language", "spoken", type=click.Choice(LANGUAGES), help=tr("Default: the locale's, else English.")
+    "--language", type=click.Choice(LANGUAGES), help=tr("Default: the locale's, else English.")
 )
 
 sources_option = click.option(

@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+import click
+
 from labhelpers.common.errors import printable
-from labhelpers.common.i18n import duration, state_text
+from labhelpers.common.i18n import duration, state_text, tr
 
 if TYPE_CHECKING:
-    from rich.live import Live
     from rich.text import Text
-
-    from labhelpers.lifecycle.provision import ProgressCallback
 
 MAX_TABLE_WIDTH = 1_000
 """Maximum width of a table's row, in characters."""
@@ -31,7 +30,19 @@ class Steps:
 
     def __init__(self) -> None:
         self._step, self._nodes, self._started_at = "", "", 0.0
-        self._live = _live(self._render) if sys.stderr.isatty() else None
+        self._created_at = time.monotonic()
+        self._live = None
+        if sys.stderr.isatty():
+            from rich.console import Console
+            from rich.live import Live
+
+            console = Console(stderr=True)
+            self._live = Live(console=console, get_renderable=self._render, refresh_per_second=5, transient=True)
+
+    @property
+    def seconds(self) -> float:
+        """The seconds since the operation began."""
+        return time.monotonic() - self._created_at
 
     def __call__(self, step: str, nodes: Mapping[str, str]) -> None:
         """Record the current step and each node's state, and end the previous step if it differs."""
@@ -60,21 +71,12 @@ class Steps:
     def _render(self) -> Text:
         from rich.text import Text
 
-        line = Text(
-            f"{self._step} … {duration(time.monotonic() - self._started_at)}  ", no_wrap=True, overflow="ellipsis"
-        )
-        return line.append(self._nodes, "dim")
-
-
-def _live(render: Callable[[], Text]) -> Live:
-    from rich.console import Console
-    from rich.live import Live
-
-    return Live(console=Console(stderr=True), get_renderable=render, refresh_per_second=5, transient=True)
+        elapsed = duration(time.monotonic() - self._started_at)
+        return Text(f"{self._step} … {elapsed}  ", no_wrap=True, overflow="ellipsis").append(self._nodes, "dim")
 
 
 @contextmanager
-def steps() -> Iterator[ProgressCallback]:
+def steps() -> Iterator[Steps]:
     """Show the progress of a long operation on stderr, for the duration of a ``with`` block.
 
     Yields:
@@ -106,10 +108,32 @@ def print_table(headings: Sequence[str], rows: Iterable[Sequence[str]], *, right
     for row in rows:
         table.add_row(*map(printable, row))
     console = Console(highlight=False, soft_wrap=True, emoji=False)
-    console.width = max(
-        console.width, console.measure(table, options=console.options.update(width=MAX_TABLE_WIDTH)).maximum
-    )
+    table_width = console.measure(table, options=console.options.update(width=MAX_TABLE_WIDTH)).maximum
+    console.width = max(console.width, table_width)
     console.print(table, markup=False)
+
+
+def warn(message: object) -> None:
+    """Print a translated message on stderr, apart from the command's result."""
+    click.echo(message, err=True)
+
+
+def confirm(warning: str, question: str) -> bool:
+    """Say what a command will destroy, and ask the user at the terminal whether to go on.
+
+    Args:
+        warning: The translated sentences about what will be lost.
+        question: The translated yes-or-no question.
+
+    Returns:
+        True if the answer is yes, in English or French. An empty answer means no.
+    """
+    click.echo(warning)
+    answer: str = click.prompt(f"{question} {tr('[y/N]')}", default="", show_default=False)
+    is_confirmed = answer.strip().lower() in ("y", "yes", "o", "oui")
+    if not is_confirmed:
+        click.echo(tr("Nothing was changed."))
+    return is_confirmed
 
 
 def by_state(nodes: Mapping[str, str]) -> str:

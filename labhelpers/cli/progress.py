@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_schemas
+from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.i18n import duration, number, tr
+from labhelpers.common.paths import LabPaths
 
 if TYPE_CHECKING:
     from labhelpers.lab.progress_log import ChallengeEntry, OutageEntry
@@ -21,25 +23,21 @@ SHOWN_OUTAGES = 20
 """Number of the latest outages that the table shows; ``--json`` has all of them."""
 
 
-@click.command(
-    help=command_help(
-        tr("Show what you have done and how good your predictions were."),
-        tr(
-            "The lab's directory has a ledger, `ledger.jsonl`. It holds your answers to the course's questions, "
-            "checks, hints, solutions, challenges and the measured outages, from JupyterLab and from `check` in a "
-            "terminal. Neither what you type nor what a batch does is recorded."
-        ),
-        tr("It stays on this machine, and is removed with the lab."),
-        examples={"progress": ""},
-    )
+@workshop_command(
+    tr("Show what you have done and how good your predictions were."),
+    tr(
+        "The lab's directory has a ledger, `ledger.jsonl`. It holds your answers to the course's questions, "
+        "checks, hints, solutions, challenges and the measured outages, from JupyterLab and from `check` in a "
+        "terminal. Neither what you type nor what a batch does is recorded."
+    ),
+    tr("It stays on this machine, and is removed with the lab."),
+    examples={"progress": ""},
 )
 @lab_option
 @json_option
 def progress(lab: str, as_json: bool) -> None:
     import msgspec
 
-    from labhelpers.common.errors import LabNotFoundError
-    from labhelpers.common.paths import LabPaths
     from labhelpers.lab import progress_log
     from labhelpers.trainer.progress_summary import tally
 
@@ -57,35 +55,19 @@ def progress(lab: str, as_json: bool) -> None:
 
 
 def _print(summary: Tally) -> None:
-    print_table(
-        (tr("Chapter"), tr("Checks"), tr("Hints"), "Solutions", tr("Right answers"), tr("Wrong answers"), tr("Last")),
-        map(_chapter_row, summary.chapters),
-        right=(1, 2, 3, 4, 5),
-    )
+    totals = (tr("Checks"), tr("Hints"), "Solutions", tr("Right answers"), tr("Wrong answers"))
+    print_table((tr("Chapter"), *totals, tr("Last")), map(_chapter_row, summary.chapters), right=(1, 2, 3, 4, 5))
+    impact = (tr("Clients waited"), tr("Commits lost"), tr("When"))
     if summary.calibration.answers:
         click.echo(f"\n{calibration_text(summary.calibration)}")
     if summary.outages:
         click.echo()
-        print_table(
-            (tr("Outage"), tr("Chapter"), tr("Clients waited"), tr("Commits lost"), tr("When")),
-            map(_outage_row, summary.outages[-SHOWN_OUTAGES:]),
-            right=(2, 3),
-        )
+        rows = map(_outage_row, summary.outages[-SHOWN_OUTAGES:])
+        print_table((tr("Outage"), tr("Chapter"), *impact), rows, right=(2, 3))
     if summary.challenges:
         click.echo()
-        print_table(
-            (
-                tr("Challenge"),
-                tr("Solved"),
-                tr("Time"),
-                tr("Hints"),
-                tr("Clients waited"),
-                tr("Commits lost"),
-                tr("When"),
-            ),
-            map(_challenge_row, summary.challenges),
-            right=(2, 3, 4, 5),
-        )
+        headings = (tr("Challenge"), tr("Solved"), tr("Time"), tr("Hints"), *impact)
+        print_table(headings, map(_challenge_row, summary.challenges), right=(2, 3, 4, 5))
     for shift in summary.shifts:
         points = tr("Points: {points} of {most}.", points=shift.points, most=shift.most)
         click.echo(f"\n{tr('On call')}, {_moment(shift.at)}. {points}")
@@ -101,30 +83,16 @@ def _outage_row(outage: OutageEntry) -> tuple[str, ...]:
 
     outage_text = tr("not over") if outage.seconds is None else duration(outage.seconds)
     lost_commits = "?" if outage.lost is None else number(outage.lost)
-    return (
-        known_title(outage.fault) or outage.fault,
-        outage.chapter or "",
-        outage_text,
-        lost_commits,
-        _moment(outage.at),
-    )
+    title = known_title(outage.fault) or outage.fault
+    return title, outage.chapter or "", outage_text, lost_commits, _moment(outage.at)
 
 
 def _challenge_row(challenge: ChallengeEntry) -> tuple[str, ...]:
-    solved_text = tr("yes") if challenge.solved else tr("no")
-    duration_text, outage_text = (
-        "" if seconds is None else duration(seconds) for seconds in (challenge.seconds, challenge.outage_seconds)
-    )
+    solved = tr("yes") if challenge.solved else tr("no")
+    elapsed = "" if challenge.seconds is None else duration(challenge.seconds)
+    outage = "" if challenge.outage_seconds is None else duration(challenge.outage_seconds)
     lost_commits = "" if challenge.lost is None else number(challenge.lost)
-    return (
-        challenge.name,
-        solved_text,
-        duration_text,
-        _count(challenge.hints),
-        outage_text,
-        lost_commits,
-        _moment(challenge.at),
-    )
+    return challenge.name, solved, elapsed, _count(challenge.hints), outage, lost_commits, _moment(challenge.at)
 
 
 def calibration_text(calibration: Calibration) -> str:
@@ -136,22 +104,13 @@ def calibration_text(calibration: Calibration) -> str:
     Returns:
         Translated sentences with the share of right predictions and, if there were any about durations, their accuracy.
     """
-    share = round(100 * calibration.right / calibration.answers)
-    text = tr(
-        "Right predictions: {right} of {answers} ({share} %).",
-        right=calibration.right,
-        answers=calibration.answers,
-        share=share,
-    )
-    if calibration.durations:
-        text += tr(
-            " For durations: {durations_right} of {durations}",
-            durations_right=calibration.durations_right,
-            durations=calibration.durations,
-        )
+    right, answers, share = calibration.right, calibration.answers, round(100 * calibration.right / calibration.answers)
+    text = tr("Right predictions: {right} of {answers} ({share} %).", right=right, answers=answers, share=share)
+    if durations := calibration.durations:
+        right = calibration.durations_right
+        text += tr(" For durations: {durations_right} of {durations}", durations_right=right, durations=durations)
         if calibration.off_seconds is not None:
-            median_error = duration(calibration.off_seconds)
-            text += tr("; the others were off by {off} (median)", off=median_error)
+            text += tr("; the others were off by {off} (median)", off=duration(calibration.off_seconds))
         text += "."
     return text
 

@@ -6,31 +6,29 @@ import sys
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.common.i18n import LANGUAGES, tr
 
 
-@click.command(
-    context_settings={"ignore_unknown_options": True},
-    help=command_help(
-        tr("Run the tests."),
-        tr(
-            "Without a PART, the default tier runs: the fast tier, the other unit and process tests, and one real "
-            "lab. `fast` needs neither root nor a lab. `nbval` and `papermill` execute every notebook."
-        ),
-        tr(
-            "The other parts are folders of tests/. static, unit, processes, simulation and fuzz need no lab; "
-            "smoke, lab, live, browser, wrong_states, trials, image, fresh_machine and tour do. A PART may also "
-            "be a file."
-        ),
-        tr("A run removes only the labs that it created. The exit status is 0 only if a test passed and none failed."),
-        examples={
-            "test fast": tr("two minutes, without a lab"),
-            "test nbval --language fr": tr("every French notebook"),
-            "test tests/unit/test_i18n.py": tr("one file"),
-            "test lab -k lifecycle": tr("some tests of a part"),
-        },
+@workshop_command(
+    tr("Run the tests."),
+    tr(
+        "Without a PART, the default tier runs: the fast tier, the other unit and process tests, and one real "
+        "lab. `fast` needs neither root nor a lab. `nbval` and `papermill` execute every notebook."
     ),
+    tr(
+        "The other parts are folders of tests/. static, unit, processes, simulation and fuzz need no lab; "
+        "smoke, lab, live, browser, wrong_states, trials, image, fresh_machine and tour do. A PART may also "
+        "be a file."
+    ),
+    tr("A run removes only the labs that it created. The exit status is 0 only if a test passed and none failed."),
+    examples={
+        "test fast": tr("two minutes, without a lab"),
+        "test nbval --language fr": tr("every French notebook"),
+        "test tests/unit/test_i18n.py": tr("one file"),
+        "test lab -k lifecycle": tr("some tests of a part"),
+    },
+    context_settings={"ignore_unknown_options": True},
 )
 @click.argument(
     "arguments",

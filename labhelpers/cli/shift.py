@@ -7,23 +7,14 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
 from labhelpers.common.i18n import tr
 
 
 def complete_causes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    """Complete the cause of an alert in a shell.
-
-    Args:
-        ctx: The context of the command line that is being completed.
-        param: The parameter that is being completed.
-        incomplete: The text typed so far.
-
-    Returns:
-        The matching causes.
-    """
+    """Complete the cause of an alert in a shell."""
     from labhelpers.course.oncall.scenarios import CAUSES
 
     return [cause for cause in CAUSES if cause.startswith(incomplete)]
@@ -48,21 +39,19 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-@click.command(
-    help=command_help(
-        tr("Be on call: answer the pager, find the cause, repair it."),
-        tr(
-            "A snapshot is taken first. A shop writes continuously, and faults occur at random times. The shift "
-            "continues if you close the terminal; the same command returns to it."
-        ),
-        tr("During a shift, the commands that you type on the nodes are recorded for its report."),
-        examples={
-            "shift": tr("begin one, or return to it"),
-            "shift --exam --seed 7": tr("the same exam for everybody"),
-            "shift --cause network": tr("name the cause"),
-            "shift --give-up": tr("put the lab back"),
-        },
-    )
+@workshop_command(
+    tr("Be on call: answer the pager, find the cause, repair it."),
+    tr(
+        "A snapshot is taken first. A shop writes continuously, and faults occur at random times. The shift "
+        "continues if you close the terminal; the same command returns to it."
+    ),
+    tr("During a shift, the commands that you type on the nodes are recorded for its report."),
+    examples={
+        "shift": tr("begin one, or return to it"),
+        "shift --exam --seed 7": tr("the same exam for everybody"),
+        "shift --cause network": tr("name the cause"),
+        "shift --give-up": tr("put the lab back"),
+    },
 )
 @lab_option
 @shift_options
@@ -75,13 +64,13 @@ def shift_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.option("--give-up", "action", flag_value="give-up", help=tr("Return the lab to its state before the shift."))
 def shift(
     lab: str,
+    no_wait: bool,
+    cause: str | None,
+    action: str | None,
     minutes: int | None,
     seed: int | None,
     chapters: str | None,
     exam: bool,
-    no_wait: bool,
-    cause: str | None,
-    action: str | None,
 ) -> None:
     from labhelpers.course.oncall import commands
     from labhelpers.lab import exam_mode
@@ -107,10 +96,9 @@ def shift(
         click.echo(tr("Noted."))
     else:
         if minutes or chapters or exam or seed is not None or not (no_wait or commands.has_news(paths)):
+            minutes = minutes or commands.MINUTES
             with steps() as progress:
-                commands.begin(
-                    opened_lab, minutes or commands.MINUTES, seed, chapter_numbers, exam=exam, progress=progress
-                )
+                commands.begin(opened_lab, minutes, seed, chapter_numbers, exam=exam, progress=progress)
         try:
             commands.listen(paths, click.echo, wait=not no_wait)
         except KeyboardInterrupt:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import json_option
+from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.options import FILE, json_option
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
@@ -24,11 +26,8 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     from labhelpers.simulation.report.scenarios import scenarios_for
 
     default_spec = ClusterSpec(SimulatedCluster({f"pg-{number}": {} for number in range(1, 4)}), "pg-1")
-    return [
-        CompletionItem(scenario.name, help=scenario.title)
-        for scenario in scenarios_for(default_spec)
-        if scenario.name.startswith(incomplete)
-    ]
+    scenarios = (scenario for scenario in scenarios_for(default_spec) if scenario.name.startswith(incomplete))
+    return [CompletionItem(scenario.name, help=scenario.title) for scenario in scenarios]
 
 
 def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[str]) -> dict[str, tuple[str, ...]]:
@@ -39,30 +38,26 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
         if not name.isidentifier() or name in sites or not machines:
             raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=value))
         sites[name] = machines
-    duplicates = {
-        node for site in sites.values() for node in site if sum(node in other for other in sites.values()) > 1
-    }
-    if duplicates:
+    site_counts = Counter(node for site in sites.values() for node in set(site))
+    if duplicates := [node for node, count in site_counts.items() if count > 1]:
         raise UsageError(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(duplicates))))
     return sites
 
 
-@click.command(
-    help=command_help(
-        tr("Simulate how your own Patroni cluster reacts to faults."),
-        tr(
-            "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is "
-            "touched. SOURCE is the configuration file of a member, or one for each; what `patronictl "
-            "show-config` prints; or the address of a member's REST API, which is only read. Passwords in them "
-            "are neither printed nor kept."
-        ),
-        examples={
-            "simulate patroni.yml": "",
-            "simulate http://db1:8008": tr("a running cluster"),
-            "simulate patroni.yml --against new.yml": tr("what would change"),
-            "simulate patroni.yml --tell primary-frozen": tr("trace a run"),
-        },
-    )
+@workshop_command(
+    tr("Simulate how your own Patroni cluster reacts to faults."),
+    tr(
+        "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is "
+        "touched. SOURCE is the configuration file of a member, or one for each; what `patronictl "
+        "show-config` prints; or the address of a member's REST API, which is only read. Passwords in them "
+        "are neither printed nor kept."
+    ),
+    examples={
+        "simulate patroni.yml": "",
+        "simulate http://db1:8008": tr("a running cluster"),
+        "simulate patroni.yml --against new.yml": tr("what would change"),
+        "simulate patroni.yml --tell primary-frozen": tr("trace a run"),
+    },
 )
 @click.argument(
     "sources",
@@ -79,6 +74,7 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
 @click.option("--etcd", type=click.IntRange(1, 9), help=tr("How many etcd members there are."))
 @click.option(
     "--etcd-two-names",
+    "etcd_has_two_names",
     is_flag=True,
     help=tr("etcd advertises other names than Patroni's file has for it, as in the lab: Patroni tries each twice."),
 )
@@ -107,7 +103,7 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
 @click.option(
     "--html",
     "page",
-    type=click.Path(dir_okay=False, path_type=Path),
+    type=FILE,
     metavar="FILE",
     help=tr("Write the results as a page too, with the outages and a typical run of each fault."),
 )
@@ -115,15 +111,11 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
 def simulate(
     sources: tuple[str, ...],
     against: str | None,
-    members: int | None,
-    etcd: int | None,
-    leader: str | None,
-    sites: dict[str, tuple[str, ...]],
     tell: str | None,
     runs: int,
     page: Path | None,
     as_json: bool,
-    etcd_two_names: bool,
+    **cluster_options: Any,
 ) -> None:
     from labhelpers.cli import simulate_output as printing
     from labhelpers.recording.charts.simulation_page import require_place, write_page
@@ -136,13 +128,12 @@ def simulate(
         raise UsageError(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
     if page:
         require_place(page)
-    wishes = Wishes(members, etcd, leader, sites, etcd_two_names)
+    wishes = Wishes(**cluster_options)
     spec = describe(sources, wishes)
     specs = (spec, describe_other(against, wishes, spec)) if against else (spec,)
     scenarios = (scenario_named(spec, tell),) if tell else scenarios_for(spec)
-    with results(
-        [SimulationJob(variant, scenario, runs) for scenario in scenarios for variant in specs]
-    ) as result_stream:
+    jobs = [SimulationJob(variant, scenario, runs) for scenario in scenarios for variant in specs]
+    with results(jobs) as result_stream:
         settings = [effective_settings(variant) for variant in specs]  # while the first results are being computed
         if as_json:
             scenario_results = printing.print_document(spec, settings, result_stream, with_trace=tell is not None)

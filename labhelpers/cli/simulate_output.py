@@ -31,7 +31,6 @@ class Sheet:
 
     Attributes:
         width: The width of the output, in characters.
-        is_terminal: True if the output goes to a terminal.
     """
 
     def __init__(self, spec: ClusterSpec) -> None:
@@ -40,7 +39,6 @@ class Sheet:
         self._console = Console(highlight=False, soft_wrap=True, emoji=False)
         self.width = self._console.width
         self._outage_width = OUTAGE_WIDTH
-        self.is_terminal = self._console.is_terminal
 
     def line(self, *parts: str | tuple[str, str]) -> None:
         """Print one line. Control characters are escaped, because the text may come from a configuration file.
@@ -73,11 +71,8 @@ class Sheet:
         """
         fault, writers, outage = tr("Fault"), tr("Who writes then"), tr("Outage")
         self._outage_width = max(OUTAGE_WIDTH, len(outage))
-        line = (
-            f"{prefix}{fault:{NAME_WIDTH}}  {writers:{self._writers_width}}  "
-            f"{outage:{self._outage_width}}  {tr('Lost commits')}"
-        )
-        self.line((line, "bold"))
+        columns = f"{fault:{NAME_WIDTH}}  {writers:{self._writers_width}}  {outage:{self._outage_width}}"
+        self.line((f"{prefix}{columns}  {tr('Lost commits')}", "bold"))
 
     def row(
         self, result: ScenarioResult, leader: str, synchronous: bool, prefix: str = "", show_name: bool = True
@@ -96,15 +91,11 @@ class Sheet:
         for number, effect in enumerate(result.effects):
             style = BAD_STYLE if effect.is_bad(synchronous) else ""
             fault = result.scenario.name if show_name and not number else ""
-            writers, outage = formatting.who_writes(effect, leader), formatting.outage_text(effect)
+            writers = f"{formatting.who_writes(effect, leader):{self._writers_width}}  "
+            outage = f"{formatting.outage_text(effect):{self._outage_width}}  "
+            loss = formatting.loss_text(effect) + formatting.share_text(effect, result)
             self.line(
-                prefix,
-                ("! " if style else "  ", style),
-                f"{fault:{NAME_WIDTH}}  ",
-                (f"{writers:{self._writers_width}}  ", style),
-                f"{outage:{self._outage_width}}  ",
-                formatting.loss_text(effect),
-                formatting.share_text(effect, result),
+                prefix, ("! " if style else "  ", style), f"{fault:{NAME_WIDTH}}  ", (writers, style), outage, loss
             )
 
 
@@ -137,14 +128,11 @@ def print_table(
         sheet.paragraph(sentence, "! ")
     for sentence in formatting.limits_text(spec):
         sheet.paragraph(sentence, style="dim")
-    bad_scenarios = (
-        result.scenario.name
-        for result in results
-        if any(effect.is_bad(settings.synchronous) for effect in result.effects)
+    bad_results = (
+        result for result in results if any(effect.is_bad(settings.synchronous) for effect in result.effects)
     )
-    sheet.paragraph(
-        tr("To see why, in Patroni's own words: --tell {fault}", fault=next(bad_scenarios, results[0].scenario.name))
-    )
+    example = next(bad_results, results[0]).scenario.name
+    sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=example))
     return results
 
 
@@ -157,11 +145,8 @@ def differing(result_stream: Iterator[ScenarioResult]) -> Iterator[tuple[Scenari
     Returns:
         A lazy iterator over the pairs of results that differ.
     """
-    return (
-        (before, after)
-        for before, after in zip(result_stream, result_stream, strict=True)
-        if differ(before.effects, after.effects)
-    )
+    pairs = zip(result_stream, result_stream, strict=True)
+    return ((before, after) for before, after in pairs if differ(before.effects, after.effects))
 
 
 def print_differences(
@@ -206,16 +191,11 @@ def print_trace(spec: ClusterSpec, result: ScenarioResult) -> None:
     sheet = Sheet(spec)
     sheet.line((f"{result.scenario.name}{tr(':')} {result.scenario.title}", "bold"))
     lines = result.log
-    member_width, source_width = (
-        max((len(getattr(line, part)) for line in lines), default=0) for part in ("member", "source")
-    )
+    member_width = max((len(line.member) for line in lines), default=0)
+    source_width = max((len(line.source) for line in lines), default=0)
     for line in lines:
-        sheet.line(
-            f"{decimal(line.at, 2):>7} s  ",
-            f"{line.member:{member_width}}  ",
-            (f"{line.source:{source_width}}  ", "dim"),
-            line.text,
-        )
+        source = (f"{line.source:{source_width}}  ", "dim")
+        sheet.line(f"{decimal(line.at, 2):>7} s  {line.member:{member_width}}  ", source, line.text)
 
 
 def print_document(
@@ -243,11 +223,11 @@ def print_document(
         "settings": dict(settings[0].settings),
         "corrections": settings[0].corrections,
         "not_simulated": list(spec.not_simulated),
-        "faults": _scenario_documents(results),
+        "faults": [_scenario_document(result) for result in results],
         "surprises": list(surprises(results, settings[0].synchronous)),
     }
     if pairs is not None:
-        document["against"] = _scenario_documents(after for _, after in pairs)
+        document["against"] = [_scenario_document(after) for _, after in pairs]
     elif with_trace:
         document["told"] = [
             {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
@@ -257,16 +237,9 @@ def print_document(
     return results
 
 
-def _scenario_documents(results: Iterable[ScenarioResult]) -> list[json_schemas.ScenarioJson]:
-    """Return the JSON form of each scenario's result."""
-    return [
-        {
-            "name": result.scenario.name,
-            "title": result.scenario.title,
-            "effects": [_outcome_document(effect) for effect in result.effects],
-        }
-        for result in results
-    ]
+def _scenario_document(result: ScenarioResult) -> json_schemas.ScenarioJson:
+    effects = [_outcome_document(effect) for effect in result.effects]
+    return {"name": result.scenario.name, "title": result.scenario.title, "effects": effects}
 
 
 def _outcome_document(effect: OutcomeSummary) -> json_schemas.OutcomeSummaryJson:

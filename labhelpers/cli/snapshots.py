@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import command_help
-from labhelpers.cli.options import json_option, lab_option
+from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.options import EXISTING_FILE, force_option, json_option, lab_option
 from labhelpers.cli.printing import print_table, steps
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, default_lab
+from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.i18n import duration, megabytes, tr
+from labhelpers.common.paths import LabPaths
 
 if TYPE_CHECKING:
     from labhelpers.lifecycle.snapshots.records import Snapshot
@@ -21,7 +23,6 @@ if TYPE_CHECKING:
 
 def _complete_snapshots(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """Complete the name of a snapshot and, for ``goto``, the number of a chapter."""
-    from labhelpers.common.paths import LabPaths
     from labhelpers.course.authoring.chapter_index import chapter_numbers
     from labhelpers.lifecycle.snapshots.records import FRESH, read_snapshots
 
@@ -30,16 +31,14 @@ def _complete_snapshots(ctx: click.Context, param: click.Parameter, incomplete: 
     return [name for name in (*chapters, *names) if name.startswith(incomplete)]
 
 
-@click.command(
-    help=command_help(
-        tr("Go to the start of a chapter, or restore a snapshot."),
-        tr("An automatic snapshot is taken first; the last five are kept."),
-        examples={
-            "goto 07": tr("where chapter 07 starts"),
-            "goto before-lunch": tr("one of your snapshots"),
-            "goto fresh": tr("new nodes"),
-        },
-    )
+@workshop_command(
+    tr("Go to the start of a chapter, or restore a snapshot."),
+    tr("An automatic snapshot is taken first; the last five are kept."),
+    examples={
+        "goto 07": tr("where chapter 07 starts"),
+        "goto before-lunch": tr("one of your snapshots"),
+        "goto fresh": tr("new nodes"),
+    },
 )
 @lab_option
 @json_option
@@ -56,27 +55,20 @@ def goto(lab: str, target: str, as_json: bool) -> None:
     with steps() as report:
         result = start_states.goto(open_lab(lab), target, progress=report)
     if as_json:
-        json_schemas.print_document(
-            json_schemas.GotoJson(
-                lab=lab,
-                save=result.snapshot.name if result.snapshot else None,
-                kept=result.automatic.name if result.automatic else None,
-                seconds=round(result.ready_seconds, 1),
-            )
-        )
+        name, kept = (record.name if record else None for record in (result.snapshot, result.automatic))
+        seconds = round(result.ready_seconds, 1)
+        json_schemas.print_document(json_schemas.GotoJson(lab=lab, save=name, kept=kept, seconds=seconds))
     else:
         click.echo(result.describe())
 
 
-@click.command(
-    help=command_help(
-        tr("Take a named snapshot of the lab."),
-        tr("The nodes stop for a few seconds, then continue."),
-        examples={"snapshot before-lunch": "", "goto before-lunch": tr("return to it")},
-    )
+@workshop_command(
+    tr("Take a named snapshot of the lab."),
+    tr("The nodes stop for a few seconds, then continue."),
+    examples={"snapshot before-lunch": "", "goto before-lunch": tr("return to it")},
 )
 @lab_option
-@click.option("--force", is_flag=True, help=tr("Replace a snapshot of that name."))
+@force_option
 @click.argument("name", metavar="NAME", help=tr("The snapshot's name."))
 def snapshot(lab: str, name: str, force: bool) -> None:
     from labhelpers.lab.lab import open_lab
@@ -84,26 +76,22 @@ def snapshot(lab: str, name: str, force: bool) -> None:
 
     with steps() as report:
         result = operations.save(open_lab(lab), name, replace=force, progress=report)
-    elapsed, goto_hint = duration(result.ready_seconds), command_hint(f"goto {name}", lab)
-    click.echo(
-        tr(
-            "The snapshot {name!r} is taken; the lab is running again ({took}). Return to this snapshot: {back}",
-            name=name,
-            took=elapsed,
-            back=goto_hint,
-        )
+    message = tr(
+        "The snapshot {name!r} is taken; the lab is running again ({took}). Return to this snapshot: {back}",
+        name=name,
+        took=duration(result.ready_seconds),
+        back=command_hint(f"goto {name}", lab),
     )
+    click.echo(message)
 
 
-@click.command(
-    help=command_help(
-        tr("List the snapshots; delete, export or import one."),
-        examples={
-            "snapshots": "",
-            "snapshots --export before-lunch /tmp": tr("to share it"),
-            "snapshots --import FILE": tr("import it there"),
-        },
-    )
+@workshop_command(
+    tr("List the snapshots; delete, export or import one."),
+    examples={
+        "snapshots": "",
+        "snapshots --export before-lunch /tmp": tr("to share it"),
+        "snapshots --import FILE": tr("import it there"),
+    },
 )
 @lab_option
 @click.option("--delete", "deleted", metavar="NAME", shell_complete=_complete_snapshots, help=tr("Delete a snapshot."))
@@ -118,15 +106,14 @@ def snapshot(lab: str, name: str, force: bool) -> None:
     "--import",
     "imported",
     metavar="FILE",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=EXISTING_FILE,
     help=tr("Import a snapshot from a file, such as a trainer's."),
 )
 @json_option
 def snapshots(
     lab: str, deleted: str | None, exported: tuple[str, str] | None, imported: Path | None, as_json: bool
 ) -> None:
-    from labhelpers.common.errors import LabNotFoundError
-    from labhelpers.common.paths import LabPaths
+
     from labhelpers.lifecycle.snapshots import export_import, operations
     from labhelpers.lifecycle.snapshots.records import read_snapshots
 
@@ -139,25 +126,21 @@ def snapshots(
         click.echo(tr("The snapshot {deleted!r} is deleted.", deleted=deleted), err=as_json)
     if exported:
         with steps() as report:
-            exported_snapshot = operations.find_in(paths, exported[0])
-            file = export_import.export(exported_snapshot, paths, Path(exported[1]), progress=report)
+            record = operations.find_in(paths, exported[0])
+            file = export_import.export(record, paths, Path(exported[1]), progress=report)
         size = megabytes(file.stat().st_size)
         click.echo(
-            tr("{file}: the snapshot {chosen!r} ({size}).", file=file, chosen=exported_snapshot.name, size=size),
-            err=as_json,
+            tr("{file}: the snapshot {chosen!r} ({size}).", file=file, chosen=record.name, size=size), err=as_json
         )
         document["exported"] = str(file)
     if imported:
         from labhelpers.lab.lab import open_lab
 
         with steps() as report:
-            imported_snapshot = export_import.take(open_lab(lab), imported, progress=report)
-        goto_hint = command_hint(f"goto {imported_snapshot.name}", lab)
-        click.echo(
-            tr("The snapshot {taken!r} is imported. Go to it: {go}", taken=imported_snapshot.name, go=goto_hint),
-            err=as_json,
-        )
-        document["imported"] = imported_snapshot.name
+            name = export_import.take(open_lab(lab), imported, progress=report).name
+        goto_hint = command_hint(f"goto {name}", lab)
+        click.echo(tr("The snapshot {taken!r} is imported. Go to it: {go}", taken=name, go=goto_hint), err=as_json)
+        document["imported"] = name
     if (deleted or exported or imported) and not as_json:
         return
     records = read_snapshots(paths)
@@ -177,18 +160,12 @@ def _print(rows: list[json_schemas.SnapshotJson]) -> None:
         click.echo(tr("There are no snapshots yet. Keep the present state: {keep}", keep=snapshot_hint))
         return
     kinds = {"named": tr("named"), "automatic": tr("automatic"), "state": tr("chapter's state")}
-    headings = (tr("Name"), tr("Kind"), tr("Made"), tr("Size"), tr("only here"))
-    lines = [
-        (
-            row["name"],
-            kinds[row["kind"]],
-            datetime.datetime.fromisoformat(row["created_at"]).strftime("%Y-%m-%d %H:%M:%S"),
-            megabytes(row["size_bytes"]),
-            megabytes(row["own_bytes"]),
-        )
-        for row in rows
-    ]
-    print_table(headings, lines, right=(3, 4))
+    lines = []
+    for row in rows:
+        created_at = datetime.datetime.fromisoformat(row["created_at"]).strftime("%Y-%m-%d %H:%M:%S")
+        sizes = map(megabytes, (row["size_bytes"], row["own_bytes"]))
+        lines.append((row["name"], kinds[row["kind"]], created_at, *sizes))
+    print_table((tr("Name"), tr("Kind"), tr("Made"), tr("Size"), tr("only here")), lines, right=(3, 4))
 
 
 def _row(record: Snapshot, all_records: list[Snapshot], sizes: dict[str, int]) -> json_schemas.SnapshotJson:

@@ -7,26 +7,25 @@ import shutil
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import complete_nodes, lab_option, warn_if_unfinished
 from labhelpers.common import command_hints
 from labhelpers.common.errors import HostError, LabError, LabNotFoundError
 from labhelpers.common.i18n import state_text, tr
+from labhelpers.common.paths import LabPaths
 
 
-@click.command(
+@workshop_command(
+    tr("Open a shell on a node, or run a command there."),
+    tr("Everything after NODE is passed through unchanged; the exit status is the command's."),
+    examples={"ssh pg-1": "", "ssh pg-1 sudo -u postgres psql": tr("one command")},
     context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False},
-    help=command_help(
-        tr("Open a shell on a node, or run a command there."),
-        tr("Everything after NODE is passed through unchanged; the exit status is the command's."),
-        examples={"ssh pg-1": "", "ssh pg-1 sudo -u postgres psql": tr("one command")},
-    ),
 )
 @lab_option
 @click.argument("node", shell_complete=complete_nodes, help=tr("A node's name, such as pg-1."))
 @click.argument("command", nargs=-1, type=click.UNPROCESSED, help=tr("What to run there; without it, a shell."))
 def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
-    from labhelpers.common.paths import LabPaths
+
     from labhelpers.lab import exam_mode
     from labhelpers.lab.nodes.containers import Containers
     from labhelpers.lab.nodes.host import bridge_is_up
@@ -50,16 +49,12 @@ def ssh(lab: str, node: str, command: tuple[str, ...]) -> None:
     os.execv(client, [client, "-F", str(paths.ssh_config), name, *command])
 
 
-@click.command(
-    "ssh-config",
-    help=command_help(
-        tr("Print an OpenSSH configuration for the nodes."),
-        examples={"ssh-config >> ~/.ssh/config": tr("then: ssh pg-1")},
-    ),
+@workshop_command(
+    tr("Print an OpenSSH configuration for the nodes."), examples={"ssh-config >> ~/.ssh/config": tr("then: ssh pg-1")}
 )
 @lab_option
 def ssh_config(lab: str) -> None:
-    from labhelpers.common.paths import LabPaths
+
     from labhelpers.lab.nodes.topology import load_topology
     from labhelpers.lifecycle import file_ownership
 

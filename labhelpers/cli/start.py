@@ -8,30 +8,31 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.help_format import command_help
+from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import lab_option
+from labhelpers.cli.printing import warn
 from labhelpers.common.command_hints import command_hint
+from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LANGUAGES, Language, tr
+from labhelpers.common.paths import LabPaths
+from labhelpers.course.authoring.chapter_index import OWN, chapter_files, notebooks_directory, own_folder
 
 SERVER = "server.pid"
 """The name of the file that holds the pid of a lab's JupyterLab."""
 
 
-@click.command(
-    help=command_help(
-        tr("Build the lab and open the course in JupyterLab."),
-        tr("An existing lab is used as it is. JupyterLab listens on this machine only and asks for a token."),
-        examples={
-            "start": "",
-            "start --no-browser": tr("on a server: print the address"),
-            "start --port 8889": tr("where 8888 is taken"),
-        },
-    )
+@workshop_command(
+    tr("Build the lab and open the course in JupyterLab."),
+    tr("An existing lab is used as it is. JupyterLab listens on this machine only and asks for a token."),
+    examples={
+        "start": "",
+        "start --no-browser": tr("on a server: print the address"),
+        "start --port 8889": tr("where 8888 is taken"),
+    },
 )
 @lab_option
-@click.option(
-    "--language", "spoken", type=click.Choice(LANGUAGES), help=tr("Default: the one that the browser asks for.")
-)
+@click.option("--language", type=click.Choice(LANGUAGES), help=tr("Default: the one that the browser asks for."))
 @click.option(
     "--port",
     type=click.IntRange(1, 65535),
@@ -40,11 +41,8 @@ SERVER = "server.pid"
     help=tr("JupyterLab's port on this machine."),
 )
 @click.option("--no-browser", is_flag=True, help=tr("Print the address and don't open a browser."))
-def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> None:
-    from labhelpers.cli.lab_lifecycle import ensure_up
-    from labhelpers.common.errors import LabError
-    from labhelpers.common.paths import LabPaths
-    from labhelpers.course.authoring.chapter_index import chapter_files
+def start(lab: str, language: Language | None, port: int, no_browser: bool) -> None:
+
     from labhelpers.course.authoring.kernelspecs import KERNELS
     from labhelpers.course.execution.kernels import ensure_kernels, environment
     from labhelpers.jupyter import jupyterlab_settings, server_extension
@@ -59,10 +57,9 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
     jupyterlab_settings.ensure_settings()
     paths = LabPaths(lab)
     directory = paths.root / "jupyter"
-    server = _running_server(directory)
-    if server:
-        click.echo(tr("JupyterLab is already running."), err=True)
-        click.echo(server_extension.address_message(server), err=True)
+    if server := _running_server(directory):
+        warn(tr("JupyterLab is already running."))
+        warn(server_extension.address_message(server))
         if not no_browser and _has_desktop():
             click.launch(server_extension.address(server))
         return
@@ -71,8 +68,8 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
     os.environ.clear()
     os.environ.update(kernel_environment)
     os.environ["SHELL"] = "/bin/bash"
-    if spoken:
-        os.environ[server_extension.CHOSEN] = spoken
+    if language:
+        os.environ[server_extension.CHOSEN] = language
     shell = ["/bin/bash", "--rcfile", str(jupyterlab_settings.terminal_files(paths, directory)), "-i"]
 
     options: dict[str, object] = {
@@ -101,20 +98,15 @@ def start(lab: str, spoken: Language | None, port: int, no_browser: bool) -> Non
         LabApp.launch_instance(argv=argv)
     except SystemExit as exit_error:
         if exit_error.code not in (None, 0):
-            port_hint = command_hint("start --port 8889")
-            raise LabError(
-                tr(
-                    "JupyterLab could not start; its messages are above. If the port is taken, choose another: "
-                    "{another}",
-                    another=port_hint,
-                )
-            ) from None
+            message = tr(
+                "JupyterLab could not start; its messages are above. If the port is taken, choose another: {another}",
+                another=command_hint("start --port 8889"),
+            )
+            raise LabError(message) from None
 
 
 def _restart_auto_undo(lab: str) -> None:
     """Restart the automatic undo if the journal has incidents, which outlive a killed machine or container."""
-    from labhelpers.common.paths import LabPaths
-
     if any(LabPaths(lab).journal.glob("*.json")):
         from labhelpers.incidents import auto_undo
 
@@ -123,22 +115,18 @@ def _restart_auto_undo(lab: str) -> None:
 
 def _prepare_notebooks() -> Path:
     """Return the folder that JupyterLab shows: the clone's, or the user's own after copying the notebooks there."""
-    from labhelpers.course.authoring.chapter_index import OWN, notebooks_directory, own_folder
     from labhelpers.course.authoring.install_notebooks import deliver
 
     course = notebooks_directory()
     if OWN not in os.environ:
         return course
     if edited := deliver(course, own_folder()):
-        names = ", ".join(edited)
-        click.echo(
-            tr(
-                "There are newer versions of notebooks that you have edited. Yours stay: {names}. To get a new one, "
-                "rename yours and start again.",
-                names=names,
-            ),
-            err=True,
+        message = tr(
+            "There are newer versions of notebooks that you have edited. Yours stay: {names}. To get a new one, "
+            "rename yours and start again.",
+            names=", ".join(edited),
         )
+        warn(message)
     return own_folder()
 
 

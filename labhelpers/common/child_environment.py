@@ -74,12 +74,8 @@ def for_child(source: Mapping[str, str] | None = None) -> dict[str, str]:
         The listed variables and the workshop's own, with a fixed locale.
     """
     environ = os.environ if source is None else source
-    inherited = {
-        name: value
-        for name, value in environ.items()
-        if name in INHERITED_VARIABLES or name.startswith(WORKSHOP_PREFIX)
-    }
-    return {**inherited, **C_LOCALE}
+    names = (name for name in environ if name in INHERITED_VARIABLES or name.startswith(WORKSHOP_PREFIX))
+    return {name: environ[name] for name in names} | C_LOCALE
 
 
 def as_child(environment: Mapping[str, str] | None = None) -> dict[str, Any]:
@@ -129,12 +125,9 @@ def for_kernel(direct_hosts: Sequence[str] = ()) -> dict[str, str]:
     Returns:
         This process's environment, without the variables that would affect the lab's tools.
     """
-    inherited = {
-        name: value
-        for name, value in os.environ.items()
-        if name in INHERITED_PYTHON_VARIABLES
-        or not (name.startswith(KERNEL_EXCLUDED_PREFIXES) or name in SHELL_VARIABLES)
-    }
+    excluded = SHELL_VARIABLES | {name for name in os.environ if name.startswith(KERNEL_EXCLUDED_PREFIXES)}
+    excluded -= INHERITED_PYTHON_VARIABLES
+    inherited = {name: value for name, value in os.environ.items() if name not in excluded}
     user_no_proxy = inherited.get("no_proxy") or inherited.get("NO_PROXY") or ""
     no_proxy = ",".join(dict.fromkeys([*filter(None, user_no_proxy.split(",")), *direct_hosts]))
     return {**inherited, "no_proxy": no_proxy, "NO_PROXY": no_proxy} if direct_hosts else inherited

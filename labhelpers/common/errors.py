@@ -90,11 +90,8 @@ class UnknownNodeError(UsageError):
 
     def __init__(self, name: str, known: Iterable[str]) -> None:
         self.name, self.known = name, tuple(known)
-        listed = ", ".join(self.known)
-        super().__init__(
-            tr("There is no node {name!r}. The nodes are: {listed}.", name=name, listed=listed)
-            + did_you_mean(name, self.known)
-        )
+        message = tr("There is no node {name!r}. The nodes are: {listed}.", name=name, listed=", ".join(self.known))
+        super().__init__(message + did_you_mean(name, self.known))
 
 
 class LabNotFoundError(LabError):
@@ -106,8 +103,7 @@ class LabNotFoundError(LabError):
 
     def __init__(self, lab: str) -> None:
         self.lab = lab
-        up = command_hint("up", lab)
-        super().__init__(tr("The lab {lab!r} does not exist. Build it: {up}", lab=lab, up=up))
+        super().__init__(tr("The lab {lab!r} does not exist. Build it: {up}", lab=lab, up=command_hint("up", lab)))
 
 
 class HostError(LabError):
@@ -147,14 +143,12 @@ class CommandSucceededError(LabError):
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
-        listed = ", ".join(self.nodes)
-        super().__init__(
-            tr(
-                "The command was expected to fail and succeeded on {listed}: the lab is not in the state that this "
-                "step needs.",
-                listed=listed,
-            )
+        message = tr(
+            "The command was expected to fail and succeeded on {listed}: the lab is not in the state that this step "
+            "needs.",
+            listed=", ".join(self.nodes),
         )
+        super().__init__(message)
 
 
 class WaitTimeoutError(LabError):
@@ -168,14 +162,10 @@ class WaitTimeoutError(LabError):
 
     def __init__(self, goal: str, timeout: float, last_seen: str) -> None:
         self.goal, self.timeout, self.last_seen = goal, timeout, last_seen
-        super().__init__(
-            tr(
-                "Waited {within:g} s for {what}, in vain. Last seen: {last_seen}.",
-                within=timeout,
-                what=goal,
-                last_seen=last_seen,
-            )
+        message = tr(
+            "Waited {within:g} s for {what}, in vain. Last seen: {state}.", within=timeout, what=goal, state=last_seen
         )
+        super().__init__(message)
 
 
 class ServiceUnreachableError(LabError):
@@ -194,16 +184,14 @@ class ServiceUnreachableError(LabError):
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         self.node, self.reason = node, reason
-        status = command_hint("status", lab)
-        super().__init__(
-            tr(
-                "{service} does not answer on {node} ({reason}). See what runs: {status}",
-                service=self.service,
-                node=node,
-                reason=reason,
-                status=status,
-            )
+        message = tr(
+            "{service} does not answer on {node} ({reason}). See what runs: {status}",
+            service=self.service,
+            node=node,
+            reason=reason,
+            status=command_hint("status", lab),
         )
+        super().__init__(message)
 
 
 class EtcdUnreachableError(ServiceUnreachableError):
@@ -235,16 +223,11 @@ class PatroniRefusedError(PatroniUnreachableError):
 
     def __init__(self, node: str, reason: str, lab: str | None = None) -> None:
         super().__init__(node, reason, lab)
-        self.args = (
-            printable(
-                tr(
-                    "Patroni on {node} refuses the request ({reason}). {remedy}",
-                    node=node,
-                    reason=reason,
-                    remedy=rest_api_access_hint(),
-                )
-            ),
+        remedy = rest_api_access_hint()
+        message = tr(
+            "Patroni on {node} refuses the request ({reason}). {remedy}", node=node, reason=reason, remedy=remedy
         )
+        self.args = (printable(message),)
 
 
 def rest_api_access_hint() -> str:

@@ -12,12 +12,13 @@ if TYPE_CHECKING:
     from jinja2 import Environment
 
 
-def environment(language: Language, package: str) -> Environment:
+def environment(language: Language, package: str, **names: object) -> Environment:
     """Create a Jinja environment that escapes all values and formats them in a page's language.
 
     Args:
         language: The page's language.
         package: The dotted name of the package with the templates, which may extend ``page.html.j2``.
+        **names: Further globals for these templates.
 
     Returns:
         The environment, with ``tr`` and the formatting functions as globals.
@@ -39,6 +40,7 @@ def environment(language: Language, package: str) -> Environment:
         short=lambda seconds: f"{decimal(seconds, of=language)} s",
         decimal=lambda value, digits: decimal(value, digits, language),
         moment=lambda text: moment(text, language),
+        **names,
     )
     return jinja
 

@@ -23,7 +23,7 @@ LANGUAGES: tuple[Language, ...] = ("en", "fr")
 NARROW_NO_BREAK_SPACE = "\u202f"
 LOCALE = Path(__file__).parents[1] / "locale"
 
-_language_override: ContextVar[Language | None] = ContextVar("spoken", default=None)
+_language_override: ContextVar[Language | None] = ContextVar("language", default=None)
 
 
 def language() -> Language:
@@ -36,8 +36,7 @@ def language() -> Language:
     if override := _language_override.get():
         return override
     for variable in ("WORKSHOP_LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG"):
-        value = os.environ.get(variable)
-        if value:
+        if value := os.environ.get(variable):
             return "fr" if value.lower().startswith("fr") else "en"
     return "en"
 
@@ -87,9 +86,8 @@ def plural(singular_form: str, plural_form: str, count: int, /, **fields: object
     Returns:
         The translated message.
     """
-    return _format(
-        _catalogue(language()).ngettext(singular_form, plural_form, count), {"count": number(count), **fields}
-    )
+    template = _catalogue(language()).ngettext(singular_form, plural_form, count)
+    return _format(template, {"count": number(count), **fields})
 
 
 @dataclass(frozen=True, slots=True)

@@ -50,14 +50,13 @@ def validate_lab_name(name: str) -> str:
         UsageError: The name is not valid.
     """
     if not is_lab_name(name):
-        raise UsageError(
-            tr(
-                "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
-                " at most {longest} characters, such as 'scratch'.",
-                name=name,
-                longest=LONGEST_LAB_NAME,
-            )
+        message = tr(
+            "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
+            " at most {longest} characters, such as 'scratch'.",
+            name=name,
+            longest=LONGEST_LAB_NAME,
         )
+        raise UsageError(message)
     return name
 
 

@@ -13,7 +13,6 @@ For example::
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import datetime
 import json
@@ -73,15 +72,14 @@ class StateFileTooNewError(LabError):
 
     def __init__(self, path: Path, file_format: int, supported_format: int) -> None:
         self.path, self.format = path, file_format
-        super().__init__(
-            tr(
-                "{path} was written by a later version of the workshop (format {its}, this one knows {known}): it "
-                "stays as it is. Use that version.",
-                path=path,
-                its=file_format,
-                known=supported_format,
-            )
+        message = tr(
+            "{path} was written by a later version of the workshop (format {its}, this one knows {known}): it "
+            "stays as it is. Use that version.",
+            path=path,
+            its=file_format,
+            known=supported_format,
         )
+        super().__init__(message)
 
 
 def read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T:
@@ -134,7 +132,7 @@ def try_read(path: Path, kind: type[T], *, largest: int = LARGEST_BYTES) -> T | 
     except StateFileTooNewError as problem:
         report_once(problem)
     except PermissionError as problem:
-        report_once(LabError(_not_permitted(path, problem)))
+        report_once(LabError(tr("{path} can't be read ({reason}): it is ignored.", path=path, reason=problem.strerror)))
     return None
 
 
@@ -274,8 +272,7 @@ def write_text(path: Path, text: str | bytes, *, mode: int = 0o644, owner: os.st
     """
     path.parent.mkdir(parents=True, exist_ok=True)
     temporary = path.with_name(f".{path.name}.{os.getpid()}-{threading.get_ident()}.new")
-    with contextlib.suppress(FileNotFoundError):
-        temporary.unlink()  # left by a killed process with the same pid
+    temporary.unlink(missing_ok=True)  # left by a killed process with the same pid
     handle = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         with os.fdopen(handle, "wb") as file:
@@ -345,10 +342,6 @@ def read_bytes(path: Path, *, largest: int = LARGEST_BYTES) -> tuple[bytes, os.s
         raise StateFileDamagedError(path, problem.strerror or str(problem), file_stat) from problem
 
 
-def _not_permitted(path: Path, problem: OSError) -> str:
-    return tr("{path} can't be read ({reason}): it is ignored.", path=path, reason=problem.strerror)
-
-
 def _format_in(content: bytes) -> int:
     """Return the ``format`` field of a JSON document, or 0 if it has none."""
     try:
@@ -361,8 +354,5 @@ def _format_in(content: bytes) -> int:
 
 def _format_of(kind: type[Any]) -> int:
     """Return the ``format`` that this version writes: the default of the type's field, or 1 without that field."""
-    if dataclasses.is_dataclass(kind):
-        for field in dataclasses.fields(kind):
-            if field.name == "format" and isinstance(field.default, int):
-                return field.default
-    return 1
+    fields = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
+    return next((field.default for field in fields if field.name == "format" and isinstance(field.default, int)), 1)

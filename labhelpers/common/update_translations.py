@@ -61,20 +61,8 @@ def update() -> None:
     with tempfile.TemporaryDirectory() as directory:
         template = Path(directory) / "labhelpers.pot"
         extract(template)
-        _babel(
-            "update",
-            "-i",
-            template,
-            "-d",
-            LOCALE,
-            "-D",
-            "labhelpers",
-            "-w",
-            WIDTH,
-            "--previous",
-            "--ignore-obsolete",
-            "--ignore-pot-creation-date",
-        )
+        options = ("--previous", "--ignore-obsolete", "--ignore-pot-creation-date")
+        _babel("update", "-i", template, "-d", LOCALE, "-D", "labhelpers", "-w", WIDTH, *options)
     for source in LOCALE.rglob("*.po"):
         with source.open("rb") as po_file, source.with_suffix(".mo").open("wb") as mo_file:
             write_mo(mo_file, read_po(po_file))

@@ -79,8 +79,7 @@ def wait_until(
     scaled_timeout = bounded(timeout) * timeout_factor()
     deadline = time.monotonic() + scaled_timeout
     while True:
-        value = condition()
-        if value:
+        if value := condition():
             return value
         remaining = deadline - time.monotonic()
         if remaining <= 0:

@@ -67,17 +67,10 @@ def room(*, disk_mb: int, disk_mb_needed: int, memory_mb: int, lab_is_up: bool) 
     Yields:
         The result for the disk, then that for the memory.
     """
-    yield MachineFact(
-        tr("disk"),
-        tr("{disk_mb} MB free", disk_mb=disk_mb),
-        None if disk_mb >= disk_mb_needed else f"df -h {STATE.parent}   # {disk_mb_needed} MB",
-    )
-    enough = lab_is_up or memory_mb >= MEMORY_MB_NEEDED
-    yield MachineFact(
-        tr("memory"),
-        tr("{memory_mb} MB free", memory_mb=memory_mb),
-        None if enough else f"free -m   # {MEMORY_MB_NEEDED} MB",
-    )
+    remedy = None if disk_mb >= disk_mb_needed else f"df -h {STATE.parent}   # {disk_mb_needed} MB"
+    yield MachineFact(tr("disk"), tr("{disk_mb} MB free", disk_mb=disk_mb), remedy)
+    remedy = None if lab_is_up or memory_mb >= MEMORY_MB_NEEDED else f"free -m   # {MEMORY_MB_NEEDED} MB"
+    yield MachineFact(tr("memory"), tr("{memory_mb} MB free", memory_mb=memory_mb), remedy)
 
 
 def _root() -> MachineFact:
@@ -106,23 +99,12 @@ def firewall(lab: str, listing: str, devices: Path = preflight.NETWORK_DEVICES) 
     if not chains:
         return MachineFact(subject, tr("lets the nodes through"))
     chain_list = ", ".join(" ".join(place) for place in chains)
-    aliases = (device / "ifalias" for device in devices.iterdir())
-    bridge = next(
-        (
-            path.parent.name
-            for path in aliases
-            if path.exists() and path.read_text(encoding="utf-8").strip() == preflight.MARK + lab
-        ),
-        None,
-    )
-    if bridge is None:
-        return MachineFact(subject, tr("{where} drops; the lab adds its own rule there", where=chain_list))
-    rules = [rule for place in chains for rule in preflight.accept_rules(place, bridge, lab)]
-    return MachineFact(
-        subject,
-        tr("{where} cuts the nodes off from each other", where=chain_list),
-        " && ".join(f"sudo {shlex.join(rule)}" for rule in rules),
-    )
+    for alias in devices.glob("*/ifalias"):
+        if alias.read_text(encoding="utf-8").strip() == preflight.MARK + lab:
+            rules = [rule for place in chains for rule in preflight.accept_rules(place, alias.parent.name, lab)]
+            remedy = " && ".join(f"sudo {shlex.join(rule)}" for rule in rules)
+            return MachineFact(subject, tr("{where} cuts the nodes off from each other", where=chain_list), remedy)
+    return MachineFact(subject, tr("{where} drops; the lab adds its own rule there", where=chain_list))
 
 
 def kernel_facts(output: str) -> Iterator[MachineFact]:
@@ -136,11 +118,10 @@ def kernel_facts(output: str) -> Iterator[MachineFact]:
     """
     for feature, reason in kernel.missing(output):
         feature_text, incidents = f"{feature.title} ({reason})", ", ".join(feature.incidents)
-        finding = (
-            tr("lacks {what}; these incidents fail: {incidents}", what=feature_text, incidents=incidents)
-            if incidents
-            else tr("lacks {what}; no lab runs without it", what=feature_text)
-        )
+        if incidents:
+            finding = tr("lacks {what}; these incidents fail: {incidents}", what=feature_text, incidents=incidents)
+        else:
+            finding = tr("lacks {what}; no lab runs without it", what=feature_text)
         yield MachineFact(tr("kernel"), finding, feature.remedy)
 
 
@@ -158,11 +139,8 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
     yield MachineFact(tr("log file"), str(log_file() or tr("none; use --debug")))
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     missing = sorted({package for command, package in COMMANDS.items() if not shutil.which(command, path=path)})
-    yield MachineFact(
-        tr("packages"),
-        tr("missing: ") + ", ".join(missing) if missing else tr("all there"),
-        f"sudo apt install --no-install-recommends {' '.join(missing)}" if missing else None,
-    )
+    remedy = f"sudo apt install --no-install-recommends {' '.join(missing)}" if missing else None
+    yield MachineFact(tr("packages"), tr("missing: ") + ", ".join(missing) if missing else tr("all there"), remedy)
     root = _root()
     yield root
     if root.remedy is None:
@@ -172,20 +150,16 @@ def examine_machine(lab: str, *, lab_is_up: bool) -> Iterator[MachineFact]:
             yield MachineFact(tr("kernel"), tr("has all that the lab uses"))
     if root.remedy is None and "nftables" not in missing:
         yield firewall(lab, as_root(preflight.LIST_RULES, check=False).stdout)
-    yield from room(
-        disk_mb=preflight.megabytes_free(STATE),
-        disk_mb_needed=max(preflight.megabytes_needed(STATE, lab), preflight.SNAPSHOT_MEGABYTES),
-        memory_mb=_memory_mb(),
-        lab_is_up=lab_is_up,
-    )
+    free_mb = preflight.megabytes_free(STATE)
+    needed_mb = max(preflight.megabytes_needed(STATE, lab), preflight.SNAPSHOT_MEGABYTES)
+    yield from room(disk_mb=free_mb, disk_mb_needed=needed_mb, memory_mb=_memory_mb(), lab_is_up=lab_is_up)
     images = [image.name for image in (STATE / "images").glob("[!.]*")] if (STATE / "images").is_dir() else []
     yield MachineFact(tr("image"), ", ".join(images) or tr("not built yet"), None if images else f"{program()} warmup")
-    yield MachineFact(
-        f"lab {lab}", tr("up") if lab_is_up else tr("not up"), None if lab_is_up else command_hint("up", lab)
-    )
+    state, remedy = (tr("up"), None) if lab_is_up else (tr("not up"), command_hint("up", lab))
+    yield MachineFact(f"lab {lab}", state, remedy)
 
 
-def tell(lab: str, facts: list[MachineFact], *, as_json: bool) -> int:
+def print_facts(lab: str, facts: list[MachineFact], *, as_json: bool) -> int:
     """Print the results of the checks, with commands that can be copied.
 
     Args:
@@ -221,7 +195,7 @@ def main(argv: list[str]) -> int:
         The exit status: 1 if something needs repair, otherwise 0.
     """
     if argv != ["root"]:
-        return tell(MAIN, list(examine_machine(MAIN, lab_is_up=False)), as_json=argv == ["--json"])
+        return print_facts(MAIN, list(examine_machine(MAIN, lab_is_up=False)), as_json=argv == ["--json"])
     try:
         require_root_without_terminal()
     except RootNeedsPasswordError as problem:

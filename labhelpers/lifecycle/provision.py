@@ -17,8 +17,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from labhelpers.common import command_hints
 from labhelpers.common.child_environment import C_LOCALE, as_child
+from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import HostError
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
@@ -140,9 +140,7 @@ def warm_up(report: ProgressCallback = no_progress) -> Path:
         HostError: The build failed or timed out.
     """
     started = time.time()
-    output = _run_as_root(
-        [str(PLAYBOOK / "warmup.sh")], lambda line: None, lambda: report(_image_step(started), {}), WARMUP_SECONDS
-    )
+    output = _run_as_root([str(PLAYBOOK / "warmup.sh")], lambda: report(_image_step(started), {}))
     match = re.search(r"^image=(\w+)", output, re.MULTILINE)
     if not match:
         raise HostError(output.strip().splitlines()[-1])
@@ -154,9 +152,8 @@ def _image_step(started: float) -> str:
     log = STATE / "log" / "warmup.log"
     if not log.exists() or log.stat().st_mtime < started:
         return tr("Checking the image")
-    info_lines = "\n".join(
-        line for line in log.read_text(encoding="utf-8", errors="replace").splitlines() if line.startswith("I: ")
-    )
+    lines = log.read_text(encoding="utf-8", errors="replace").splitlines()
+    info_lines = "\n".join(line for line in lines if line.startswith("I: "))
     return tr("Building the image") + f"{tr(':')} {_work_on_image(info_lines)}"
 
 
@@ -169,8 +166,7 @@ def _work_on_image(log: str) -> str:
         "customize-image": tr("adding the packages for the chapters"),
         "success in": tr("finishing"),
     }
-    positions = [(log.rfind(marker), step) for marker, step in steps.items()]
-    position, last_step = max(positions)
+    position, last_step = max((log.rfind(marker), step) for marker, step in steps.items())
     return last_step if position >= 0 else tr("beginning")
 
 
@@ -191,9 +187,8 @@ def ansible_playbook() -> str:
     in_environment = Path(sysconfig.get_path("scripts")) / "ansible-playbook"
     program = str(in_environment) if in_environment.exists() else shutil.which("ansible-playbook")
     if program is None:
-        raise HostError(
-            tr("There is no ansible-playbook in this environment. Make it again: rm -r .venv && ./workshop up")
-        )
+        message = tr("There is no ansible-playbook in this environment. Make it again: rm -r .venv && ./workshop up")
+        raise HostError(message)
     return program
 
 
@@ -229,30 +224,14 @@ def play(playbook: str, topology: Topology, report: ProgressCallback, *, only: s
 
     def on_line(line: str) -> None:
         nonlocal current_task
-        task = re.match(r"TASK \[(.*?)\]", line)
-        if task:
+        if task := re.match(r"TASK \[(.*?)\]", line):
             current_task = steps.get(task[1], task[1])
 
-    argv = [
-        ansible_playbook(),
-        "-f",
-        str(len(topology.nodes)),
-        "-i",
-        str(INVENTORY),
-        str(PLAYBOOK / playbook),
-        "-e",
-        f"lab={topology.lab}",
-        "-e",
-        f"network={topology.network}",
-        "-e",
-        f"state={STATE}",
-        "--tags",
-        only,
-        *(["--skip-tags", without] if without else []),
-    ]
-    output = _run_as_root(argv, on_line, lambda: report(step(), containers.states()), timeout=WARMUP_SECONDS)
-    failure = _failure(output)
-    if failure:
+    argv = [ansible_playbook(), "-f", str(len(topology.nodes)), "-i", str(INVENTORY), str(PLAYBOOK / playbook)]
+    argv += ["-e", f"lab={topology.lab}", "-e", f"network={topology.network}", "-e", f"state={STATE}"]
+    argv += ["--tags", only, *(["--skip-tags", without] if without else [])]
+    output = _run_as_root(argv, lambda: report(step(), containers.states()), on_line)
+    if failure := _failure(output):
         if current_task == steps["Start the nodes"]:
             containers.require_not_refused("all")
         raise HostError(failure)
@@ -274,7 +253,7 @@ def _failure(output: str) -> str | None:
     return "; ".join(message.splitlines()[-5:])
 
 
-def _run_as_root(argv: list[str], on_line: Callable[[str], None], tick: Callable[[], None], timeout: float) -> str:
+def _run_as_root(argv: list[str], tick: Callable[[], None], on_line: Callable[[str], None] = lambda line: None) -> str:
     """Return the output of a command run as root, calling ``on_line`` for each line and ``tick`` while it runs."""
     settings = {
         "WORKSHOP_LANGUAGE": language(),
@@ -285,28 +264,25 @@ def _run_as_root(argv: list[str], on_line: Callable[[str], None], tick: Callable
         "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
         "PYTHONUNBUFFERED": "1",
     }
-    command = root_argv(
-        ["env", *(f"{name}={value}" for name, value in settings.items()), "bash", "-c", ENDS_WITH_US, "watched", *argv]
-    )
+    assignments = (f"{name}={value}" for name, value in settings.items())
+    command = root_argv(["env", *assignments, "bash", "-c", ENDS_WITH_US, "watched", *argv])
     output = OutputStream(on_line)
     exited = run_streaming(
         command,
         {"stdout": output},
-        timeout=timeout,
+        timeout=WARMUP_SECONDS,
         tick=tick,
         end=lambda process: process.wait(EXIT_TIMEOUT_SECONDS),
         stdin=subprocess.PIPE,
         **as_child(),
     )
     if exited is None:
-        doctor = command_hints.command_hint("doctor")
-        raise HostError(
-            tr(
-                "{program} did not finish within {timeout:g} s. Check this machine: {doctor}",
-                program=argv[0],
-                timeout=timeout,
-                doctor=doctor,
-            )
+        message = tr(
+            "{program} did not finish within {timeout:g} s. Check this machine: {doctor}",
+            program=argv[0],
+            timeout=WARMUP_SECONDS,
+            doctor=command_hint("doctor"),
         )
+        raise HostError(message)
     require_sudo_did_not_refuse(exited, output.text)
     return output.text

@@ -99,13 +99,8 @@ def others() -> dict[str, str]:
 def site_settings() -> dict[str, str]:
     """Return this site's index, certificate and proxy settings, as environment variables for pip."""
     pip_variables = {name: value for name, value in os.environ.items() if name.startswith("PIP_")}
-    result = subprocess.run(
-        [*PIP, "config", "list"],
-        env={**others(), **pip_variables, **LIST_ALL_FILES},
-        capture_output=True,
-        text=True,
-        check=True,
-    )
+    environment = {**others(), **pip_variables, **LIST_ALL_FILES}
+    result = subprocess.run([*PIP, "config", "list"], env=environment, capture_output=True, text=True, check=True)
     return settings_that_pass(result.stdout)
 
 

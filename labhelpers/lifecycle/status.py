@@ -12,7 +12,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
-from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis import Problem, diagnose
 from labhelpers.lab.nodes.container_states import State
 from labhelpers.lab.nodes.containers import Containers
@@ -48,7 +48,7 @@ class LabStatus:
         cluster: The course's cluster, or None if no Patroni answers.
         incidents: The incidents in the lab's journal.
         problems: The problems that the diagnosis found.
-        silence: The error message if Patroni refused to list the cluster; otherwise empty.
+        refusal: The error message if Patroni refused to list the cluster; otherwise empty.
         others: The clusters other than the course's.
     """
 
@@ -58,7 +58,7 @@ class LabStatus:
     cluster: Cluster | None
     incidents: tuple[Incident, ...]
     problems: tuple[Problem, ...] = ()
-    silence: str = ""
+    refusal: str = ""
     others: tuple[Cluster, ...] = ()
 
     @property
@@ -101,14 +101,14 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
     """
     containers = Containers(topology)
     states = containers.states()
-    cluster, silence = None, ""
+    cluster, refusal = None, ""
     patroni, nodes = Patroni(topology), Nodes(topology, containers)
     running = [name for name in topology.postgres if states[name] == "running"]
     if running:
         try:
             cluster = patroni.cluster(*running)
         except PatroniUnreachableError as error:  # a Patroni that refuses gives its reason
-            silence = str(error) if isinstance(error, PatroniRefusedError) else ""
+            refusal = str(error) if isinstance(error, PatroniRefusedError) else ""
     others = _other_clusters(topology, running, states) if cluster else ()
     problems: list[Problem] = []
     if find_problems and running:
@@ -126,7 +126,7 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         cluster=cluster,
         incidents=tuple(Journal(LabPaths(topology.lab).journal).entries()),
         problems=tuple(problems),
-        silence=silence,
+        refusal=refusal,
         others=others,
     )
 
@@ -144,16 +144,11 @@ def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[
 
 
 def _document(cluster: Cluster) -> json_schemas.ClusterJson:
-    return {
-        "leader": cluster.leader.name if cluster.leader else None,
-        "members": [
-            {
-                "name": member.name,
-                "role": member.role,
-                "state": member.state,
-                "timeline": member.timeline,
-                "lag_bytes": member.lag_bytes,
-            }
-            for member in cluster.members
-        ],
-    }
+    members = [_member_document(member) for member in cluster.members]
+    return {"leader": cluster.leader.name if cluster.leader else None, "members": members}
+
+
+def _member_document(member: Member) -> json_schemas.MemberJson:
+    return json_schemas.MemberJson(
+        name=member.name, role=member.role, state=member.state, timeline=member.timeline, lag_bytes=member.lag_bytes
+    )

@@ -7,19 +7,15 @@ SIGCONT (https://www.freedesktop.org/software/systemd/man/latest/systemd.kill.ht
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from labhelpers import incidents
 from labhelpers.common.i18n import tr
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress, report_during
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.operations import resume
 from labhelpers.lifecycle.snapshots.restore import STOP_SECONDS
 from labhelpers.recording.recording_lock import end_recording
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 
 def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
@@ -35,7 +31,7 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
         False if no node was running or frozen.
     """
     with locked(lab.name, say_waiting):
-        if is_cut_off(lab.paths):
+        if is_interrupted(lab.paths):
             resume(lab, progress)
         states = lab.containers.states()
         if "running" not in states.values() and "frozen" not in states.values():

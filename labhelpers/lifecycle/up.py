@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
@@ -14,7 +15,7 @@ from labhelpers.lab.nodes.host import network_is_up
 from labhelpers.lab.nodes.topology import LabConfigDamagedError, Topology, load_topology, read_lab_config
 from labhelpers.lifecycle.file_ownership import hand_over, is_mine
 from labhelpers.lifecycle.provision import ProgressCallback, image_is_there, is_up, no_progress, play, warm_up
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.operations import resume
 
 
@@ -88,14 +89,10 @@ def _finish_what_was_interrupted(lab: str, report: ProgressCallback) -> bool:
     Returns:
         Whether there was such an operation.
     """
-    existing_lab = open_lab(lab)
-    try:
-        if not is_cut_off(existing_lab.paths):
-            return False
-        resume(existing_lab, report)
-        return True
-    finally:
-        existing_lab.close()
+    with closing(open_lab(lab)) as existing_lab:
+        if was_interrupted := is_interrupted(existing_lab.paths):
+            resume(existing_lab, report)
+    return was_interrupted
 
 
 def _take_over(topology: Topology) -> None:

@@ -7,16 +7,13 @@ mirror, where apt checks their signatures. From then on they are available witho
 from __future__ import annotations
 
 import subprocess
-from typing import TYPE_CHECKING
 
 from labhelpers.common.child_environment import as_child, for_python
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.state_files import write_text
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh_command_line import for_any_shell, new_mark
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 RELEASES = {"postgresql-15": "bookworm", "patroni": "forky"}
 """The Debian release of each package. Its dependencies come from the nodes' own release where possible."""
@@ -79,11 +76,9 @@ def _run(lab: Lab, node: str, script: str, stdin: bytes = b"") -> bytes:
         if result.returncode == 0:
             return result.stdout.partition(mark.encode())[2]
         reason = result.stderr.decode(errors="replace").rpartition(mark)[2].strip().partition("\n")[0]
-    raise LabError(
-        tr(
-            "{node} could not get the packages ({reason}). The first time, this needs a network: connect, then try "
-            "again.",
-            node=node,
-            reason=reason,
-        )
+    message = tr(
+        "{node} could not get the packages ({reason}). The first time, this needs a network: connect, then try again.",
+        node=node,
+        reason=reason,
     )
+    raise LabError(message)

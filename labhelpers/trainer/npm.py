@@ -17,6 +17,7 @@ from pathlib import Path
 from urllib.request import urlopen
 
 from labhelpers.common.child_environment import for_kernel
+from labhelpers.common.logs import suppress_and_log
 
 CACHE = Path(sys.prefix, "share", "patroni-workshop", "npm")
 """Not in a home directory, so that a download by root or by the build of the container image serves every user."""
@@ -76,17 +77,14 @@ class NpmPackage:
 
     def _download(self) -> bytes:
         registry = os.environ.get("NPM_CONFIG_REGISTRY", REGISTRY).rstrip("/")
-        with urlopen(
-            f"{registry}/{self.name}/-/{self.name}-{self.version}.tgz", timeout=SOCKET_TIMEOUT_SECONDS
-        ) as response:
+        address = f"{registry}/{self.name}/-/{self.name}-{self.version}.tgz"
+        with urlopen(address, timeout=SOCKET_TIMEOUT_SECONDS) as response:
             return response.read()
 
 
 def _store(path: Path, archive: bytes) -> None:
     """Write the archive to the cache. A partial file is harmless, because each read checks the hash."""
-    try:
+    with suppress_and_log(OSError):
         if not path.exists() or path.read_bytes() != archive:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(archive)
-    except OSError as error:
-        logger.debug("%s is not cached: %s", path.name, error)

@@ -12,16 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from labhelpers.course.checks import chapters, checks_of
-from labhelpers.lab.progress_log import (
-    AnswerEntry,
-    ChallengeEntry,
-    CheckEntry,
-    HintEntry,
-    Line,
-    OutageEntry,
-    ShiftEntry,
-    SolutionEntry,
-)
+from labhelpers.lab import progress_log
+from labhelpers.lab.progress_log import AnswerEntry, ChallengeEntry, CheckEntry, HintEntry, Line, OutageEntry
 
 SECONDS = "s"
 """The unit of a predicted duration (``%outcome … --unit s``)."""
@@ -108,7 +100,7 @@ class Tally:
     challenges: tuple[ChallengeEntry, ...]
     answers: tuple[AnswerEntry, ...] = ()
     stuck: Stuck | None = None
-    shifts: tuple[ShiftEntry, ...] = ()
+    shifts: tuple[progress_log.ShiftEntry, ...] = ()
 
 
 def tally(lines: Sequence[Line]) -> Tally:
@@ -129,7 +121,7 @@ def tally(lines: Sequence[Line]) -> Tally:
         tuple(line for line in lines if isinstance(line, ChallengeEntry)),
         tuple(answers),
         stuck(lines),
-        tuple(line for line in lines if isinstance(line, ShiftEntry)),
+        tuple(line for line in lines if isinstance(line, progress_log.ShiftEntry)),
     )
 
 
@@ -200,12 +192,8 @@ def stuck(lines: Iterable[Line]) -> Stuck | None:
     if not failures:
         return None
     first = failures[0]
-    return Stuck(
-        first.name,
-        first.at,
-        failures=sum(line.name == first.name for line in failures),
-        hints=len(pending) - len(failures),
-    )
+    failure_count = sum(line.name == first.name for line in failures)
+    return Stuck(first.name, first.at, failures=failure_count, hints=len(pending) - len(failures))
 
 
 def _of_chapter(number: str, lines: Sequence[Line], answers: Sequence[AnswerEntry]) -> ChapterTally:
@@ -218,7 +206,7 @@ def _of_chapter(number: str, lines: Sequence[Line], answers: Sequence[AnswerEntr
         checks=len(names),
         passed=len(names & passed),
         hints=sum(isinstance(line, HintEntry) for line in entries),
-        solutions=sum(isinstance(line, SolutionEntry) for line in entries),
+        solutions=sum(isinstance(line, progress_log.SolutionEntry) for line in entries),
         right=sum(right),
         wrong=len(right) - sum(right),
         last=max((line.at for line in entries), default=None),

@@ -15,7 +15,7 @@ from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.overview_page import RELOAD_SECONDS, cards_page, class_page
 from tests.support.axe import serious_findings
 from tests.support.book_page import PHONE, reading
-from tests.support.example_class import NOW, example_class, seat
+from tests.support.example_class import NOW, example_class, example_host
 
 pytestmark = pytest.mark.browser
 
@@ -33,8 +33,8 @@ def pages(tmp_path_factory: pytest.TempPathFactory) -> Path:
             patch.setenv("WORKSHOP_LANGUAGE", language)
             for size in SIZES:
                 (directory / f"{language}-{size}.html").write_text(class_page(example_class(size), NOW))
-    seats = tuple(seat(number, LANGUAGES[number % 2]) for number in range(ON_A_SHEET))
-    (directory / "cards.html").write_text(cards_page(Classroom(Path("class.yml"), seats)))
+    hosts = tuple(example_host(number, LANGUAGES[number % 2]) for number in range(ON_A_SHEET))
+    (directory / "cards.html").write_text(cards_page(Classroom(Path("class.yml"), hosts)))
     return directory
 
 

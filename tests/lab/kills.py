@@ -20,7 +20,7 @@ import click
 from labhelpers.common.waiting import wait_until
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.records import read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.this_machine import WORKSHOP
@@ -74,7 +74,7 @@ def trials(lab: Lab, times: int, seed: int) -> Iterator[str]:
         time.sleep(dice.uniform(0, PAST_THE_SWITCH * usual_seconds[verb]))  # the moment is the test
         dice.choice([os.kill, os.killpg])(process.pid, signal.SIGKILL)
         process.wait(timeout=10)
-        switched, was_stopping = link.readlink() != before, is_cut_off(lab.paths)
+        switched, was_stopping = link.readlink() != before, is_interrupted(lab.paths)
         ensure_up(lab.name)
         assert marks(lab, leader) == {BASE if switched and verb == "goto" else old}
         new_snapshots = [snapshot for snapshot in read_snapshots(lab.paths) if snapshot not in old_snapshots]

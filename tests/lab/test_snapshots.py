@@ -29,7 +29,7 @@ from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disks import shift_uids
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError, UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.records import (
     AUTOMATIC_KEPT,
     FRESH,
@@ -229,7 +229,7 @@ def test_up_waits_for_a_goto_that_nobody_waited_for(lab: Lab, two: tuple[str, st
     result = workshop("up", "--lab", LAB)
     assert result.returncode == 0, result.stderr
     assert "'b' and was not ready yet" in result.stderr
-    assert not is_cut_off(lab.paths)
+    assert not is_interrupted(lab.paths)
     lab.nodes.close()
     assert marks(lab) == {"b"}
 
@@ -267,7 +267,7 @@ def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tupl
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    wait_until(lambda: is_cut_off(lab.paths), goal="the stop", timeout=60, every=0.01)
+    wait_until(lambda: is_interrupted(lab.paths), goal="the stop", timeout=60, every=0.01)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
     assert "workshop goto a. No disk was replaced." in workshop("status", "--lab", LAB).stdout
@@ -276,7 +276,7 @@ def test_goto_cut_off_by_a_reboot_leaves_the_old_state_to_up(lab: Lab, two: tupl
     assert result.returncode == 0, result.stderr
     lab.nodes.close()
     assert marks(lab) == {"precious"}
-    assert not is_cut_off(lab.paths) and not names(lab, "automatic")
+    assert not is_interrupted(lab.paths) and not names(lab, "automatic")
 
 
 def test_full_disk_is_refused_before_anything_changes(lab: Lab, two: tuple[str, str]) -> None:

@@ -36,7 +36,7 @@ EXPERIMENTS = (
 )
 
 
-def seat(number: int, language: Language = "en", trainee: str | None = None) -> TraineeHost:
+def example_host(number: int, language: Language = "en", trainee: str | None = None) -> TraineeHost:
     trainee = trainee or f"{NAMES[number % 10]} {SURNAMES[(number // 10 + number) % 10]}"
     return TraineeHost(f"seat-{number + 1:02}", trainee, language, "vm.example.org", "trainee", 2201 + number)
 
@@ -73,7 +73,7 @@ def example_class(size: int) -> list[HostStatus]:
 
 def _status(number: int, dice: random.Random) -> HostStatus:
     if number % 16 == 3:
-        return HostStatus(seat(number), False, "ssh: connect to host vm.example.org: Connection timed out")
+        return HostStatus(example_host(number), False, "ssh: connect to host vm.example.org: Connection timed out")
     frozen = {"id": "1", "kind": "primary-frozen", "nodes": ["pg-1"], "since": NOW.isoformat()}
     problem = {
         "kind": "no-leader",
@@ -84,7 +84,7 @@ def _status(number: int, dice: random.Random) -> HostStatus:
     }
     status = lab_document(incidents=[frozen] if number % 5 == 1 else [], troubles=[problem] if number % 24 == 0 else [])
     lines = list(_ledger(min(8, max(4, round(dice.gauss(7, 0.9)))), number % 12 == 0, dice))
-    return HostStatus(seat(number), True, "", status, progress_document(*lines))
+    return HostStatus(example_host(number), True, "", status, progress_document(*lines))
 
 
 def _ledger(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]:

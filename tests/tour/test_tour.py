@@ -33,7 +33,7 @@ from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.nodes.topology import scratch_lab_name
 from labhelpers.lifecycle.snapshots import operations
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.records import Snapshot, read_position, read_snapshots
 from labhelpers.lifecycle.up import ensure_up
 from tests.support.dice import dice
@@ -149,7 +149,7 @@ def test_a_goto_that_a_reboot_cut_off_goes_on_with_the_leader_first(lab: Lab, sw
         result = workshop("up", "--lab", LAB)
         assert result.returncode == 0, result.stderr
         assert target.name in result.stderr
-        assert not is_cut_off(lab.paths)
+        assert not is_interrupted(lab.paths)
         if not switched:
             lab.nodes.close()
             lab.nodes["pg-1"].run("test -e /root/before-the-goto")
@@ -213,7 +213,7 @@ def kill_goto(lab: Lab, target: Snapshot, *, switched: bool) -> None:
     wait_until(has_come_there, goal="the moment to kill it", timeout=120, every=0.005)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait(timeout=10)
-    assert is_cut_off(lab.paths)
+    assert is_interrupted(lab.paths)
 
 
 def test_a_chapter_that_is_done_is_told_so(lab: Lab) -> None:

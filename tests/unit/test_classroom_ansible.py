@@ -37,7 +37,7 @@ def inventory(tmp_path: Path, text: str) -> Path:
 
 
 def event(kind: str, **said: Any) -> dict[str, Any]:
-    return {"event": kind, "seat": "ada", "task": "goto 07", **said}
+    return {"event": kind, "host": "ada", "task": "goto 07", **said}
 
 
 def test_hosts_keep_the_order_of_the_inventory_and_its_variables(tmp_path: Path) -> None:
@@ -88,8 +88,8 @@ def test_an_unknown_machine_is_refused_before_anything_is_run(tmp_path: Path) ->
 
 @click.command()
 @hosts_argument()
-def chosen(seats: list[str]) -> None:
-    click.echo(seats)
+def chosen(hosts: list[str]) -> None:
+    click.echo(hosts)
 
 
 @pytest.mark.parametrize(

@@ -83,7 +83,7 @@ def test_the_last_batch_is_the_one_that_resume_means(classroom: Classroom) -> No
     with pytest.raises(UsageError, match="class run"):
         last_batch(classroom)
     batch = new_batch(classroom, ["bob"], ["06"], 3, "fr")
-    assert last_batch(classroom) == batch and batch.seats == ("bob",)
+    assert last_batch(classroom) == batch and batch.hosts == ("bob",)
     (batch.local_directory(classroom) / BATCH).write_text("{", encoding="utf-8")
     with pytest.raises(StateFileDamagedError, match=BATCH):
         last_batch(classroom)
@@ -96,7 +96,7 @@ def test_the_last_batch_is_the_one_that_resume_means(classroom: Classroom) -> No
         (BatchState(active=False, finished=True, exited=1, chapters=1), ""),
         (BatchState(active=False, finished=False, exited=-1, chapters=1), "the batch was interrupted"),
         (BatchState(active=False, finished=False, exited=130, chapters=1), "the batch was interrupted"),
-        (BatchState(active=False, finished=False, exited=1, chapters=1, said="workshop: No lab."), "No lab."),
+        (BatchState(active=False, finished=False, exited=1, chapters=1, last_line="workshop: No lab."), "No lab."),
     ],
 )
 def test_a_batch_that_has_no_result_says_why(state: BatchState, problem: str) -> None:

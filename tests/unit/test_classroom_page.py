@@ -24,8 +24,8 @@ from labhelpers.trainer.classroom.overview_page import cards_page, class_page, w
 from labhelpers.trainer.classroom.ssh_login import ssh_line
 from labhelpers.trainer.classroom.statistics import experiments, progress, questions
 from labhelpers.trainer.classroom.status import HostStatus
-from labhelpers.trainer.classroom.trainee_progress import TraineeProgress, standing
-from tests.support.example_class import NOW, example_class, lab_document, progress_document, seat
+from labhelpers.trainer.classroom.trainee_progress import TraineeProgress, progress_of
+from tests.support.example_class import NOW, example_class, example_host, lab_document, progress_document
 
 
 @pytest.fixture(autouse=True)
@@ -38,11 +38,11 @@ def ago(minutes: int) -> datetime.datetime:
 
 
 def at_work(number: int, *lines: Line, **lab: object) -> HostStatus:
-    return HostStatus(seat(number), True, "", lab_document(**lab), progress_document(*lines))
+    return HostStatus(example_host(number), True, "", lab_document(**lab), progress_document(*lines))
 
 
 def standings(*hosts: Sequence[Line]) -> list[TraineeProgress]:
-    return [standing(at_work(number, *lines)) for number, lines in enumerate(hosts)]
+    return [progress_of(at_work(number, *lines)) for number, lines in enumerate(hosts)]
 
 
 def frozen(seconds: float | None, lost: int | None = 0) -> OutageEntry:
@@ -60,14 +60,14 @@ def test_a_host_reports_its_chapter_and_its_lab() -> None:
         CheckEntry("05.leader", True, chapter="05", at=ago(9)),
         CheckEntry("00.nodes", True, chapter="00", at=ago(30)),
     ]
-    status = standing(at_work(0, *lines, nodes=nodes, incidents=[incident]))
+    status = progress_of(at_work(0, *lines, nodes=nodes, incidents=[incident]))
     assert status.present is not None and status.present.chapter == "05"
     assert (status.passed, status.lab, status.incidents) == (2, "running 2, frozen 1", ("Freeze the primary",))
 
 
 @pytest.mark.parametrize(("minutes", "is_stuck"), [(4, False), (5, True), (600, True)])
 def test_who_has_not_got_past_a_check_for_five_minutes_is_stuck(minutes: int, is_stuck: bool) -> None:
-    status = standing(at_work(0, CheckEntry("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
+    status = progress_of(at_work(0, CheckEntry("05.leader", False, chapter="05", at=ago(minutes)))).stuck(NOW)
     assert (status is not None) == is_stuck
 
 
@@ -76,7 +76,7 @@ def test_who_has_not_got_past_a_check_for_five_minutes_is_stuck(minutes: int, is
     [{"progress": {"lab": "main"}}, {"status": {"nodes": "seven"}}, {"progress": {"chapters": [{"no": 1}]}}],
 )
 def test_a_host_with_another_version_of_the_course_is_a_problem_of_its_own(documents: dict[str, Any]) -> None:
-    status = standing(replace(at_work(0), **documents))
+    status = progress_of(replace(at_work(0), **documents))
     assert "another version" in status.problem and status.tally is None
     assert "another version" in class_page([replace(at_work(0), **documents), at_work(1)], NOW)
 
@@ -95,7 +95,7 @@ def test_what_a_trainee_wrote_by_hand_does_not_keep_the_page_from_the_trainer(ou
     assert odd.progress is not None
     odd.progress["outages"][0] |= outage
     odd.progress["stuck"]["since"] = outage.get("at", odd.progress["stuck"]["since"])
-    assert seat(1).trainee in class_page([odd, at_work(1, frozen(31.0))], NOW)
+    assert example_host(1).trainee in class_page([odd, at_work(1, frozen(31.0))], NOW)
 
 
 def test_progress_counts_who_is_done_who_has_begun_and_who_is_here() -> None:
@@ -118,7 +118,7 @@ def test_everybodys_outage_of_the_same_experiment_is_on_one_axis() -> None:
         (40, 100, 0),
     ]
     assert (experiment.title, experiment.median, experiment.axis_end) == ("Freeze the primary", 30, 40)
-    assert (experiment.unfinished, experiment.losers, experiment.beyond) == ((seat(2).trainee,), 1, ())
+    assert (experiment.unfinished, experiment.losers, experiment.beyond) == ((example_host(2).trainee,), 1, ())
 
 
 def test_dots_on_the_same_place_stand_on_top_of_each_other() -> None:
@@ -152,7 +152,7 @@ def test_questions_have_their_text_and_the_answers_of_the_whole_class() -> None:
 
 def test_page_names_who_needs_help_the_longest_stuck_first() -> None:
     late, later = (CheckEntry("05.leader", False, chapter="05", at=ago(minutes)) for minutes in (8, 70))
-    away = HostStatus(seat(2), False, "No route to host")
+    away = HostStatus(example_host(2), False, "No route to host")
     page = BeautifulSoup(class_page([at_work(0, late), at_work(1, later), away, at_work(3)], NOW), "html.parser")
     rows = [row.get_text(" ", strip=True) for row in page.select("table[aria-labelledby=help] tbody tr")]
     assert [row.split()[0] for row in rows] == ["Grace", "Ada", "Linus"]
@@ -161,7 +161,7 @@ def test_page_names_who_needs_help_the_longest_stuck_first() -> None:
 
 
 def test_page_of_a_class_that_has_not_begun_says_that_all_is_well() -> None:
-    page = class_page([HostStatus(seat(0), True, "", lab_document(), progress_document())], NOW)
+    page = class_page([HostStatus(example_host(0), True, "", lab_document(), progress_document())], NOW)
     assert "Nobody is stuck" in page and "Progress by chapter" not in page
 
 
@@ -180,9 +180,11 @@ def test_what_comes_from_a_trainees_machine_is_text() -> None:
         AnswerEntry(bad, "", "", False, chapter=bad),
         CheckEntry(bad, False, at=ago(9)),
     ]
-    status = replace(at_work(0, *lines, troubles=[{"text": bad}], incidents=[{"kind": bad}]), seat=seat(0, trainee=bad))
+    status = replace(
+        at_work(0, *lines, troubles=[{"text": bad}], incidents=[{"kind": bad}]), host=example_host(0, trainee=bad)
+    )
     assert bad not in class_page([status, replace(status, reachable=False, problem=bad)], NOW)
-    assert bad not in cards_page(Classroom(Path("class.yml"), (seat(0, trainee=bad),)))
+    assert bad not in cards_page(Classroom(Path("class.yml"), (example_host(0, trainee=bad),)))
 
 
 def test_page_is_in_the_trainers_language(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -192,14 +194,16 @@ def test_page_is_in_the_trainers_language(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 def test_each_card_is_in_the_trainees_language() -> None:
-    cards = BeautifulSoup(cards_page(Classroom(Path("class.yml"), (seat(0), seat(1, "fr")))), "html.parser")
+    cards = BeautifulSoup(
+        cards_page(Classroom(Path("class.yml"), (example_host(0), example_host(1, "fr")))), "html.parser"
+    )
     english, french = cards.select("section")
     assert "In a terminal on your computer" in english.text and french["lang"] == "fr"
     assert "ssh -p 2202 -L 8888:localhost:8888 trainee@vm.example.org" in french.text and "Le lendemain" in french.text
 
 
 def test_ssh_line_leaves_out_what_goes_without_saying() -> None:
-    assert ssh_line(replace(seat(0), port=22, user=None)) == "ssh vm.example.org"
+    assert ssh_line(replace(example_host(0), port=22, user=None)) == "ssh vm.example.org"
 
 
 def test_user_data_clones_the_course_and_builds_the_lab() -> None:

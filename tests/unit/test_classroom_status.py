@@ -13,7 +13,7 @@ from paramiko import AuthenticationException, ECDSAKey, HostKeys, SSHException
 from paramiko.ssh_exception import NoValidConnectionsError
 
 from labhelpers.trainer.classroom.inventory import TraineeHost
-from labhelpers.trainer.classroom.status import NO_COURSE, Limit, _ask, _connection, _known_hosts, host_status
+from labhelpers.trainer.classroom.status import NO_COURSE, Limit, _connection, _known_hosts, _run_on_group, host_status
 
 ADA = TraineeHost("ada", "Ada", "en", "10.9.0.1", "trainee", 22)
 
@@ -59,7 +59,7 @@ def test_a_trainees_greeting_is_no_part_of_the_answer(tmp_path: Path) -> None:
             settings = {"HOME": str(tmp_path), "SSH_CLIENT": "192.0.2.1 50000 22", "PATH": "/usr/bin:/bin"}
             return {ADA: Context().run(command, env=settings, replace_env=True, **options)}
 
-    [response] = _ask(cast("Group", Here()), "\nprintf '{}'; exit 3").values()
+    [response] = _run_on_group(cast("Group", Here()), "\nprintf '{}'; exit 3").values()
     assert (response.stdout, response.stderr, response.exited) == ("{}", "", 3)
 
 

@@ -26,12 +26,12 @@ HELP_TEXTS = """
 import gettext
 import json
 from labhelpers.cli.main import workshop
-from labhelpers.cli.help_format import summary
+
 from labhelpers.cli.main import COMMANDS
 texts = {"": workshop.help}
 for name in COMMANDS:
     command = workshop.get_command(None, name)
-    texts[name], texts[f"{name}, in the list"] = command.help, summary(command)
+    texts[name], texts[f"{name}, in the list"] = command.help, command.short_help
     texts |= {f"{name} {each.opts[0]}": each.help for each in command.params if hasattr(each, "help")}
 print(json.dumps(texts))
 """

@@ -19,8 +19,8 @@ from labhelpers.trainer.batch.resume import (
     RunRequest,
     begin,
     held,
-    is_cut_off,
-    last_cut_off,
+    is_interrupted,
+    last_unfinished,
     read_record,
     read_request,
     require_something_to_do,
@@ -69,10 +69,10 @@ def test_an_order_and_a_record_are_read_as_they_were_written(tmp_path: Path) -> 
         (("failed", "skipped"), False),
     ],
 )
-def test_a_run_is_cut_off_while_a_chapter_has_no_result_of_its_own(
+def test_a_run_is_interrupted_while_a_chapter_has_no_result_of_its_own(
     tmp_path: Path, outcomes: tuple[Outcome, ...], cut_off: bool
 ) -> None:
-    assert is_cut_off(REQUEST, read_record(begun(tmp_path, *outcomes))) is cut_off
+    assert is_interrupted(REQUEST, read_record(begun(tmp_path, *outcomes))) is cut_off
 
 
 def test_the_last_run_that_was_cut_off_is_found(tmp_path: Path) -> None:
@@ -81,11 +81,11 @@ def test_the_last_run_that_was_cut_off_is_found(tmp_path: Path) -> None:
     finished_run = begun(tmp_path / "3", "passed", "failed")
     for age, directory in enumerate((finished_run, newer, older)):
         os.utime(directory / "order.json", (1000 - age, 1000 - age))
-    assert last_cut_off(tmp_path) == newer
+    assert last_unfinished(tmp_path) == newer
     begun(tmp_path / "2", "passed", "passed")
     begun(tmp_path / "1", "passed", "passed")
     with pytest.raises(NothingToResumeError, match="has finished"):
-        last_cut_off(tmp_path)
+        last_unfinished(tmp_path)
 
 
 def test_a_failure_can_be_resumed_by_name_and_a_success_not(tmp_path: Path) -> None:
@@ -94,7 +94,7 @@ def test_a_failure_can_be_resumed_by_name_and_a_success_not(tmp_path: Path) -> N
         require_something_to_do(REQUEST, begun(tmp_path / "passed", "passed", "passed"))
 
 
-def test_each_run_of_several_has_its_directory_and_the_order_is_cut_off_until_the_last(tmp_path: Path) -> None:
+def test_each_run_of_several_has_its_directory_and_the_order_is_interrupted_until_the_last(tmp_path: Path) -> None:
     request = dataclasses.replace(REQUEST, repeat=12)
     begin(request, tmp_path)
     first, *_, last = request.directories(tmp_path)

@@ -35,7 +35,7 @@ from labhelpers.lifecycle.snapshots import compatibility
 from labhelpers.lifecycle.snapshots.disks.layer_usage import collect, keep_named
 from labhelpers.lifecycle.snapshots.records import NOTHING_EXPECTED, Position, Snapshot, read_position, read_snapshots
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch
-from labhelpers.trainer.batch.resume import RunRequest, last_cut_off, read_record, read_request
+from labhelpers.trainer.batch.resume import RunRequest, last_unfinished, read_record, read_request
 from labhelpers.trainer.classroom.batches import Batch
 from labhelpers.trainer.classroom.lab_transfer import Guest
 from tests.support.disk_lab import go, make_lab
@@ -248,7 +248,7 @@ def test_a_damaged_run_is_a_sentence_and_another_one_is_resumed(tmp_path: Path, 
         read_request(tmp_path / "two")
     with pytest.raises(NothingToResumeError, match=r"report\.json can't be read"):
         read_record(tmp_path / "three")
-    assert last_cut_off(tmp_path) == tmp_path / "one"
+    assert last_unfinished(tmp_path) == tmp_path / "one"
 
 
 @pytest.mark.parametrize("name", ["keys/known_hosts", "keys/app.secret", "serial", "hosts", "resolv.conf"])

@@ -36,7 +36,7 @@ from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_unchanged
 from labhelpers.lifecycle.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     Position,
@@ -47,7 +47,7 @@ from labhelpers.lifecycle.snapshots.records import (
     write_position,
 )
 from labhelpers.lifecycle.snapshots.restore import Transition
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, tell
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, notify
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -264,7 +264,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
     if not missing_chapters:
         return Transition(lab, progress).goto(nearest, keep=keep)
     refuse_in_exam(lab.paths)
-    tell(not_there_yet(chapter_code.number, [entry.number for entry in missing_chapters]))
+    notify(not_there_yet(chapter_code.number, [entry.number for entry in missing_chapters]))
     result = RestoreResult(nearest, None, 0.0, {})
     if not _can_build_here(lab, chain[:length]):
         result = Transition(lab, progress).goto(nearest, keep=keep)
@@ -277,7 +277,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
 def _can_build_here(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
     """Return whether the lab is already in the state that these chapters build, as it is just after its first start."""
     with locked(lab.name, say_waiting):
-        return not is_cut_off(lab.paths) and not _has_incident(lab) and _is_at(lab, chain)
+        return not is_interrupted(lab.paths) and not _has_incident(lab) and _is_at(lab, chain)
 
 
 def not_there_yet(chapter: str, missing: Sequence[str]) -> str:

@@ -13,31 +13,20 @@ import json
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.cluster_state import health
+from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
 from labhelpers.lifecycle.snapshots.disk_generations import is_from_earlier_version
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
+from labhelpers.lifecycle.snapshots.disks.build_generation import AUTHORIZED, HOST_KEY
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, read_position, read_snapshots
 
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 HEARTBEATS = ("/leader", "/status", "/optime/leader")
-OWN_FILES = frozenset(
-    (
-        "etc/hostname",
-        "etc/hosts",
-        "etc/resolv.conf",
-        "etc/machine-id",
-        "root/.ssh/authorized_keys",
-        "etc/ssh/ssh_host_ed25519_key",
-        "etc/ssh/ssh_host_ed25519_key.pub",
-    )
-)
+OWN_FILES = {"etc/hostname", "etc/hosts", "etc/resolv.conf", "etc/machine-id", AUTHORIZED, HOST_KEY, f"{HOST_KEY}.pub"}
 """The node's own files, which even a fresh node has written."""
 
 
@@ -66,11 +55,9 @@ def is_kept(lab: Lab) -> bool:
         True if the lab is unchanged, and the snapshot that it is at still exists.
     """
     position = read_position(lab.paths)
-    return (
-        position is None
-        or position.save == FRESH
-        or any(snapshot.id == position.save for snapshot in read_snapshots(lab.paths))
-    ) and is_unchanged(lab)
+    if position and position.save not in (FRESH, *(snapshot.id for snapshot in read_snapshots(lab.paths))):
+        return False
+    return is_unchanged(lab)
 
 
 def fingerprint(lab: Lab) -> str | None:
@@ -91,16 +78,12 @@ def fingerprint(lab: Lab) -> str | None:
             etcd = _etcd_digest(lab) if expected.etcd else None
             database = _database(lab) if expected.replicas is not None else None
             files = scan_future.result()
-        if has_unreadable_data(files, expected):
-            return None
-        facts = {
-            "files": {node: scan["digest"] for node, scan in files.items()},
-            "expected": asdict(expected),
-            "etcd": etcd,
-            "database": database,
-        }
-    except (LabError, DiskError):
+    except LabError:
         return None
+    if has_unreadable_data(files, expected):
+        return None
+    digests = {node: scan["digest"] for node, scan in files.items()}
+    facts = {"files": digests, "expected": asdict(expected), "etcd": etcd, "database": database}
     return hashlib.sha256(json.dumps(facts, sort_keys=True).encode()).hexdigest()
 
 
@@ -133,11 +116,8 @@ def is_fresh(lab: Lab) -> bool:
         scans = call(lab.paths, "scan", {"nodes": list(lab.topology.names)})
     except DiskError:
         return False
-    hosts = lab.paths.root / "hosts"
-    return all(
-        OWN_FILES.issuperset(scan["names"]) and scan["hosts"] == hosts.read_text(encoding="utf-8", errors="replace")
-        for scan in scans.values()
-    )
+    hosts = (lab.paths.root / "hosts").read_text(encoding="utf-8", errors="replace")
+    return all(OWN_FILES.issuperset(scan["names"]) and scan["hosts"] == hosts for scan in scans.values())
 
 
 def expectations(lab: Lab) -> Expected:
@@ -151,16 +131,12 @@ def expectations(lab: Lab) -> Expected:
     """
     states = lab.containers.states()
     etcd = all(states[node] == "running" for node in lab.topology.etcd) and lab.etcd.has_quorum()
-    replicas = first = None
     if etcd:
-        try:
-            cluster = lab.patroni.cluster()
-        except LabError:
-            cluster = None
-        cluster_health = health(cluster, ()) if cluster else None
-        if cluster_health and cluster_health.leader:
-            first, replicas = cluster_health.leader.node, len(cluster_health.streaming)
-    return Expected(etcd, replicas, first)
+        with suppress_and_log(LabError):
+            cluster_health = health(lab.patroni.cluster(), ())
+            if cluster_health.leader:
+                return Expected(etcd, len(cluster_health.streaming), cluster_health.leader.node)
+    return Expected(etcd)
 
 
 def _etcd_digest(lab: Lab) -> str:
@@ -186,16 +162,16 @@ def digest_of(keys_by_node: Mapping[str, Mapping[str, str]]) -> str:
         The SHA-256 in hexadecimal.
     """
     stable_keys = {
-        node: {
-            key: value
-            for key, value in keys.items()
-            if not (key.startswith("/postgresql-common/") and (key.endswith(HEARTBEATS) or "/members/" in key))
-        }
+        node: {key: value for key, value in keys.items() if not _is_heartbeat(key)}
         for node, keys in keys_by_node.items()
     }
     first = next(iter(stable_keys.values()))
     are_equal = all(keys == first for keys in stable_keys.values())
     return hashlib.sha256(json.dumps(first if are_equal else stable_keys, sort_keys=True).encode()).hexdigest()
+
+
+def _is_heartbeat(key: str) -> bool:
+    return key.startswith("/postgresql-common/") and (key.endswith(HEARTBEATS) or "/members/" in key)
 
 
 def _database(lab: Lab) -> list[Any]:
@@ -206,8 +182,5 @@ def _database(lab: Lab) -> list[Any]:
         raise DiskError("no leader")
     command = 'psql -XAtc "select pg_snapshot_xmax(pg_current_snapshot())"'
     next_xid = lab.nodes[leader.node].run(command, user="postgres", timeout=10).stdout.strip()
-    return [
-        next_xid,
-        [(member.name, member.role, member.timeline, member.pending_restart) for member in cluster.members],
-        cluster.paused,
-    ]
+    members = [(member.name, member.role, member.timeline, member.pending_restart) for member in cluster.members]
+    return [next_xid, members, cluster.paused]

@@ -15,29 +15,16 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, LabNotFoundError
 from labhelpers.common.i18n import tr
 from labhelpers.common.paths import STATE, LabPaths
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.topology import LabConfig, read_lab_config
-from labhelpers.lifecycle.snapshots import disk_generations
-from labhelpers.lifecycle.snapshots.records import (
-    FORMAT,
-    FRESH,
-    NOTHING_EXPECTED,
-    Expected,
-    Snapshot,
-    SnapshotKind,
-    are_secrets,
-    new_id,
-    now,
-)
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots import disk_generations, records
+from labhelpers.lifecycle.snapshots.records import FORMAT, FRESH, Expected, Snapshot, SnapshotKind
 
 ROOM_BYTES = 512 << 20
 """The free space that the nodes need to continue: for logs, WAL and a chapter's packages."""
@@ -167,12 +154,12 @@ def new_snapshot(
     config = lab_config(lab)
     image = config.image
     if layers is None:
-        layers, image = (new_id(), *present_layers(lab)), present_image(lab)
+        layers, image = (records.new_id(), *present_layers(lab)), present_image(lab)
     return Snapshot(
         id=disk_generations.current(lab.paths.root),
         name=name,
         kind=kind,
-        created_at=now(),
+        created_at=records.now(),
         network=lab.topology.network,
         image=image,
         packages=packages_of(image),
@@ -195,13 +182,13 @@ def fresh(lab: Lab) -> Snapshot:
     Returns:
         The record named ``fresh``.
     """
-    return replace(new_snapshot(lab, FRESH, "state", NOTHING_EXPECTED, layers=()), id=FRESH)
+    return replace(new_snapshot(lab, FRESH, "state", records.NOTHING_EXPECTED, layers=()), id=FRESH)
 
 
 def _secrets(paths: LabPaths) -> dict[str, str]:
     """Return the lab's secrets, without damaged ones, which nobody could use."""
     secrets = {path.stem: path.read_text(encoding="ascii", errors="replace") for path in paths.keys.glob("*.secret")}
-    return {name: secret for name, secret in secrets.items() if are_secrets({name: secret})}
+    return {name: secret for name, secret in secrets.items() if records.are_secrets({name: secret})}
 
 
 def why_unusable(lab: Lab, snapshot: Snapshot) -> str | None:
@@ -254,17 +241,14 @@ def require_usable(lab: Lab, snapshot: Snapshot) -> None:
     Raises:
         LabError: It can't be used; the message has the reason.
     """
-    reason = why_unusable(lab, snapshot)
-    if reason:
-        list_hint = command_hint("snapshots", lab.name)
-        raise LabError(
-            tr(
-                "The snapshot {name!r} can't be used here: {why}. See the others: {snapshots}",
-                name=snapshot.name,
-                why=reason,
-                snapshots=list_hint,
-            )
+    if reason := why_unusable(lab, snapshot):
+        message = tr(
+            "The snapshot {name!r} can't be used here: {why}. See the others: {snapshots}",
+            name=snapshot.name,
+            why=reason,
+            snapshots=command_hint("snapshots", lab.name),
         )
+        raise LabError(message)
 
 
 def require_room(lab: Lab, free: FreeBytes) -> None:
@@ -279,14 +263,12 @@ def require_room(lab: Lab, free: FreeBytes) -> None:
     """
     available = free(lab.paths.root)
     if available < ROOM_BYTES:
-        delete = command_hint(tr("snapshots --delete NAME"), lab.name)
-        raise LabError(
-            tr(
-                "Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed."
-                " Make room: {delete}",
-                free=available >> 20,
-                directory=lab.paths.root,
-                needed=ROOM_BYTES >> 20,
-                delete=delete,
-            )
+        message = tr(
+            "Only {free} MB are free in {directory}, and the nodes need {needed} MB to go on; nothing was changed."
+            " Make room: {delete}",
+            free=available >> 20,
+            directory=lab.paths.root,
+            needed=ROOM_BYTES >> 20,
+            delete=command_hint(tr("snapshots --delete NAME"), lab.name),
         )
+        raise LabError(message)

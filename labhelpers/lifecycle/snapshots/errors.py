@@ -23,10 +23,8 @@ class UnknownSnapshotError(UsageError):
     def __init__(self, name: str, snapshots: Iterable[str]) -> None:
         self.name, self.snapshots = name, tuple(snapshots)
         names = ", ".join(self.snapshots) or tr("none")
-        super().__init__(
-            tr("There is no snapshot {name!r}. Snapshots: {names}.", name=name, names=names)
-            + did_you_mean(name, self.snapshots)
-        )
+        message = tr("There is no snapshot {name!r}. Snapshots: {names}.", name=name, names=names)
+        super().__init__(message + did_you_mean(name, self.snapshots))
 
 
 class BadArchiveError(LabError):

@@ -15,34 +15,24 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import megabytes, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import LARGEST_BYTES, decode, write
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
+from labhelpers.lifecycle.snapshots import records
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, lab_config, require_room, require_usable
 from labhelpers.lifecycle.snapshots.disks import DiskError, call
 from labhelpers.lifecycle.snapshots.disks.layer_usage import IMPORT
 from labhelpers.lifecycle.snapshots.disks.shift_uids import ID_RANGE
 from labhelpers.lifecycle.snapshots.errors import BadArchiveError
-from labhelpers.lifecycle.snapshots.records import (
-    ID,
-    NAME,
-    Snapshot,
-    are_secrets,
-    name_is_taken,
-    new_id,
-    read_snapshots,
-    record_path,
-)
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots.records import ID, NAME, Snapshot, new_id, read_snapshots, record_path
 
 SUFFIX = ".tar.gz"
 TAR_SECONDS = 900.0
@@ -79,54 +69,35 @@ def export(
     if file.is_dir():
         file = file / f"{snapshot.name}{SUFFIX}"
     if not file.parent.is_dir():
-        raise LabError(
-            tr(
-                "There is no directory {directory}; nothing was written. Make it first: mkdir -p {directory}",
-                directory=file.parent,
-            )
+        message = tr(
+            "There is no directory {directory}; nothing was written. Make it first: mkdir -p {directory}",
+            directory=file.parent,
         )
+        raise LabError(message)
     if not os.access(file.parent, os.W_OK | os.X_OK):
-        raise LabError(
-            tr(
-                "You are not allowed to write to {directory}; nothing was written. Name a file in a directory of your "
-                "own.",
-                directory=file.parent,
-            )
+        message = tr(
+            "You are not allowed to write to {directory}; nothing was written. Name a file in a directory of your own.",
+            directory=file.parent,
         )
+        raise LabError(message)
     layer_sizes = call(paths, "sizes", {})
     included = [layer for layer in snapshot.layers if layer not in without]
     needed_bytes, available_bytes = sum(int(layer_sizes[layer]) for layer in included), free(file.parent)
     if available_bytes < needed_bytes:
-        raise LabError(
-            tr(
-                "The snapshot may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a "
-                "file on another disk.",
-                needed=needed_bytes >> 20,
-                free=available_bytes >> 20,
-                directory=file.parent,
-            )
+        message = tr(
+            "The snapshot may need {needed} MB, and {free} MB are free in {directory}; nothing was written. Name a "
+            "file on another disk.",
+            needed=needed_bytes >> 20,
+            free=available_bytes >> 20,
+            directory=file.parent,
         )
+        raise LabError(message)
     part = file.resolve().with_name(f"{file.name}.part")
     with tempfile.TemporaryDirectory() as directory, locked(paths.lab, say_waiting):
         write(Path(directory, "save.json"), snapshot)
         layers = [f"layers/{layer}/{node}" for layer in included for node in snapshot.nodes]  # a layer may be a link
-        argv = [
-            "tar",
-            *ATTRIBUTES,
-            "--sparse",
-            "--format=posix",
-            "--sort=name",
-            "-I",
-            "gzip -1",
-            "-cf",
-            "-",
-            "-C",
-            directory,
-            "save.json",
-            "-C",
-            str(paths.snapshots),
-            *layers,
-        ]
+        argv = ["tar", *ATTRIBUTES, "--sparse", "--format=posix", "--sort=name", "-I", "gzip -1", "-cf", "-"]
+        argv += ["-C", directory, "save.json", "-C", str(paths.snapshots), *layers]
         progress(tr("Packing {needed}", needed=megabytes(needed_bytes)), {})
         try:
             as_root(["rm", "-f", str(part)])  # an interrupted export may have left it, an earlier version as root's
@@ -167,7 +138,7 @@ def take(lab: Lab, file: Path, *, progress: ProgressCallback = no_progress) -> S
     require_usable(lab, snapshot)
     if any(existing.name == snapshot.name for existing in read_snapshots(lab.paths)):  # before the whole file is read
         delete = command_hint(f"snapshots --delete {snapshot.name}", lab.name)
-        raise name_is_taken(snapshot.name, tr("Remove it first: {delete}", delete=delete))
+        raise records.name_is_taken(snapshot.name, tr("Remove it first: {delete}", delete=delete))
     size = judge(file, snapshot, free_bytes(lab.paths.root))
     require_room(lab, lambda directory: free_bytes(directory) - size)
     snapshots_dir = lab.paths.snapshots
@@ -203,11 +174,8 @@ def _unpack(file: Path, part: Path, paths: LabPaths, snapshot: Snapshot, archive
     """Unpack the file and check the result. After a ``BadArchiveError``, the caller removes the unpacked files."""
     try:
         as_root(["tar", *ATTRIBUTES, "-I", "gzip", "-xpf", str(file.resolve()), "-C", str(part)], timeout=TAR_SECONDS)
-        call(
-            paths,
-            "judge",
-            {"part": part.name, "layers": snapshot.layers, "nodes": snapshot.nodes, "base": archive_base},
-        )
+        allowed = {"layers": snapshot.layers, "nodes": snapshot.nodes, "base": archive_base}
+        call(paths, "judge", {"part": part.name, **allowed})
     except RootCommandFailedError as error:
         raise BadArchiveError(file, (error.stderr.strip() or str(error)).splitlines()[0]) from error
     except DiskError as error:
@@ -233,11 +201,8 @@ def record_in(file: Path) -> Snapshot:
             raise BadArchiveError(file, tr("it does not begin with save.json"))
         snapshot = decode(record_file.read(LARGEST_BYTES), Snapshot)
         has_valid_names = all(ID.fullmatch(layer) for layer in snapshot.layers) and NAME.fullmatch(snapshot.name)
-        if (
-            not has_valid_names
-            or not are_secrets(snapshot.secrets)
-            or snapshot.expected.first not in (None, *snapshot.nodes)
-        ):
+        has_valid_leader = snapshot.expected.first in (None, *snapshot.nodes)
+        if not (has_valid_names and has_valid_leader and records.are_secrets(snapshot.secrets)):
             raise BadArchiveError(file, tr("it contains unexpected names"))
         if snapshot.id_base is not None and snapshot.id_base < ID_RANGE:
             raise BadArchiveError(file, tr("its files would belong to users of this machine"))
@@ -262,8 +227,7 @@ def judge(file: Path, snapshot: Snapshot, room: int) -> int:
     with _readable(file) as archive:
         archive.next()
         while size <= room and (member := archive.next()):
-            reason = _why_not(member, snapshot)
-            if reason:
+            if reason := _why_not(member, snapshot):
                 raise BadArchiveError(file, f"{member.name}: {reason}")
             parts: Any = member.sparse  # for a sparse file: the offset and length of each part
             size += member.size if parts is None else sum(length for _, length in parts)

@@ -10,7 +10,7 @@ from labhelpers.lifecycle.snapshots.disk_generations import is_from_earlier_vers
 from labhelpers.lifecycle.snapshots.records import read_position
 
 
-def is_cut_off(paths: LabPaths) -> bool:
+def is_interrupted(paths: LabPaths) -> bool:
     """Return whether an interrupted command has left something to resume.
 
     Args:
@@ -40,6 +40,5 @@ def unfinished_text(lab: str) -> str | None:
         return tr("Under way: {what}.", what=command)
     if position.leaving:
         return tr("Interrupted: {what}. No disk was replaced. Start the nodes again: {up}", what=command, up=up)
-    return tr(
-        "The lab was put at {name!r} and has not become healthy yet. Wait for it: {up}", name=position.name, up=up
-    )
+    name = position.name
+    return tr("The lab was put at {name!r} and has not become healthy yet. Wait for it: {up}", name=name, up=up)

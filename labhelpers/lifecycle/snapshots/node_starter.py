@@ -8,16 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import NodesRefusedError
 from labhelpers.lab.nodes.host import RootCommandFailedError
 from labhelpers.lifecycle.provision import ssh_answers
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 READY_SECONDS = 120.0
 POLL_SECONDS = 0.1
@@ -36,7 +34,7 @@ class NodeStarter:
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
         self._pool = ThreadPoolExecutor(max_workers=len(lab.topology.names))
-        self._last_error = ""
+        self._error = ""
         """The latest reason why a node has not started, for the message after a timeout."""
         self._refusals: dict[str, str] = {}
 
@@ -68,13 +66,13 @@ class NodeStarter:
         list(self._pool.map(self._hold, nodes))
         self._require_none_refused()
 
-    def start_until(self, nodes: Sequence[str], condition: Callable[[], bool], description: str) -> None:
+    def start_until(self, nodes: Sequence[str], condition: Callable[[], bool], goal: str) -> None:
         """Start the stopped nodes, repeatedly, until a condition holds.
 
         Args:
             nodes: The names of the nodes.
             condition: Returns true when the wait is over.
-            description: The awaited condition in words, for the error message.
+            goal: The awaited condition in words, for the error message.
 
         Raises:
             WaitTimeoutError: The condition does not hold after ``READY_SECONDS``.
@@ -85,11 +83,7 @@ class NodeStarter:
             return condition()
 
         wait_until(
-            start_and_check,
-            goal=description,
-            timeout=READY_SECONDS,
-            every=POLL_SECONDS,
-            last_state=lambda: self._last_error,
+            start_and_check, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS, last_state=lambda: self._error
         )
 
     def start_until_ssh_answers(self) -> None:
@@ -102,12 +96,11 @@ class NodeStarter:
         node_named = self._lab.topology.node
 
         def all_answer() -> bool:
-            self._last_error = ""
+            self._error = ""
             self.start(pending)
             answers = list(self._pool.map(lambda node: ssh_answers(node_named(node).address), pending))
             pending[:] = [node for node, answer in zip(pending, answers, strict=True) if not answer]
-            node_list = ", ".join(pending)
-            self._last_error = self._last_error or tr("no SSH server on {listed}", listed=node_list)
+            self._error = self._error or tr("no SSH server on {listed}", listed=", ".join(pending))
             return not pending
 
         self.start_until((), all_answer, tr("SSH on all nodes"))
@@ -116,9 +109,8 @@ class NodeStarter:
         if self._refusals:
             names = self._lab.topology.names
             self._start_each([node for node in names if node not in self._refusals])
-            raise NodesRefusedError(
-                {node: self._refusals[node] for node in names if node in self._refusals}, self._lab.name
-            )
+            refusals = {node: self._refusals[node] for node in names if node in self._refusals}
+            raise NodesRefusedError(refusals, self._lab.name)
 
     def _start_each(self, nodes: Sequence[str]) -> None:
         stopped = [node for node in nodes if self._lab.containers.state(node) == "stopped"]
@@ -130,7 +122,7 @@ class NodeStarter:
         except NodesRefusedError as error:
             self._refusals |= error.refusals
         except RootCommandFailedError as error:
-            self._last_error = str(error)
+            self._error = str(error)
 
     def _hold(self, node: str) -> None:
         self._start(node)

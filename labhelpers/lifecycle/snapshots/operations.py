@@ -11,30 +11,19 @@ is in the old state or in the new one. Taking or restoring a snapshot first fini
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
 
 from labhelpers.common.paths import LabPaths
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lifecycle.provision import ProgressCallback, is_up, no_progress
+from labhelpers.lifecycle.snapshots import records
 from labhelpers.lifecycle.snapshots.change_detection import is_kept
 from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, fresh
 from labhelpers.lifecycle.snapshots.disks import call
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.records import (
-    FRESH,
-    Snapshot,
-    automatic_name,
-    checked_name,
-    free_name,
-    read_position,
-    read_snapshots,
-    record_path,
-)
+from labhelpers.lifecycle.snapshots.records import FRESH, Snapshot, checked_name, read_position, read_snapshots
 from labhelpers.lifecycle.snapshots.restore import LONGEST_CHAIN, Transition
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 
 def goto(
@@ -97,11 +86,10 @@ def save(
         finished = _finish(lab, name, progress)
         if finished is None:
             checked_name(name, read_snapshots(lab.paths), replace=replace)
-    result = (
-        RestoreResult(finished, None, time.monotonic() - started_at, {})
-        if finished
-        else Transition(lab, progress, free, longest_chain).save(name, "named")
-    )
+    if finished:
+        result = RestoreResult(finished, None, time.monotonic() - started_at, {})
+    else:
+        result = Transition(lab, progress, free, longest_chain).save(name, "named")
     for replaced in _all_named(lab.paths, name)[:-1]:
         _delete(lab.paths, replaced)
     return result
@@ -110,15 +98,11 @@ def save(
 def _finish(lab: Lab, name: str, progress: ProgressCallback) -> Snapshot | None:
     """Resume an interrupted command; return its snapshot if it was taking ``name`` and the lab is up again."""
     position = read_position(lab.paths)
-    if (
-        not resume(lab, progress)
-        or position is None
-        or position.leaving
-        or position.command not in (f"snapshot {name}", f"save {name}")  # earlier versions wrote the latter
-        or not is_up(lab.topology)
-    ):
-        return None
-    return next(reversed(_all_named(lab.paths, name)), None)
+    commands = (f"snapshot {name}", f"save {name}")  # earlier versions wrote the latter
+    was_taken = position is not None and not position.leaving and position.command in commands
+    if resume(lab, progress) and was_taken and is_up(lab.topology):
+        return next(reversed(_all_named(lab.paths, name)), None)
+    return None
 
 
 def keep_to_return(lab: Lab, name: str | None = None, *, progress: ProgressCallback = no_progress) -> Snapshot:
@@ -142,7 +126,7 @@ def keep_to_return(lab: Lab, name: str | None = None, *, progress: ProgressCallb
         if position and is_kept(lab) and (name is None or find(lab, position.save).kind != "automatic"):
             return find(lab, position.save)
         taken = {snapshot.name for snapshot in read_snapshots(lab.paths)}
-        new_name = free_name(name, taken) if name else automatic_name(taken)
+        new_name = records.free_name(name, taken) if name else records.automatic_name(taken)
     new_snapshot = Transition(lab, progress).save(new_name, "named" if name else "automatic").snapshot
     assert new_snapshot is not None
     return new_snapshot
@@ -170,7 +154,7 @@ def delete(lab_name: str, name: str) -> Snapshot:
 
 def _delete(paths: LabPaths, snapshot: Snapshot) -> None:
     with locked(paths.lab, say_waiting):
-        record_path(paths, snapshot).unlink(missing_ok=True)
+        records.record_path(paths, snapshot).unlink(missing_ok=True)
         call(paths, "collect", {})
 
 

@@ -113,7 +113,7 @@ class Position:
         name: The snapshot's name.
         state: The snapshot's ``state``.
         settled: Whether the wait for healthy nodes has ended.
-        fingerprint: The lab's fingerprint at that moment (``inspection``); None if unknown, which counts as changed.
+        fingerprint: The lab's fingerprint at that moment (``change_detection``); None counts as changed.
         expected: The services to wait for when the nodes start.
         command: While the lab is not settled, the command in progress, such as ``snapshot mine``.
         leaving: Whether that command is still stopping the nodes.
@@ -248,23 +248,21 @@ def checked_name(name: str, existing: Iterable[Snapshot], *, replace: bool = Fal
     reserved = next((prefix for prefix in RESERVED if name.startswith(prefix)), None)
     hint = command_hint(f"snapshot {_proposed(name)}")
     if reserved:
-        raise UsageError(
-            tr(
-                "Names that begin with {reserved!r} are reserved for the workshop's own snapshots. You can use this "
-                "one: {snapshot}",
-                reserved=reserved,
-                snapshot=hint,
-            )
+        message = tr(
+            "Names that begin with {reserved!r} are reserved for the workshop's own snapshots. You can use this "
+            "one: {snapshot}",
+            reserved=reserved,
+            snapshot=hint,
         )
+        raise UsageError(message)
     if not NAME.fullmatch(name):
-        raise UsageError(
-            tr(
-                "{name!r} can't be a snapshot's name: a lower-case letter, then lower-case letters, digits, '.', '_' "
-                "or '-', at most 40 characters. This one can: {snapshot}",
-                name=name,
-                snapshot=hint,
-            )
+        message = tr(
+            "{name!r} can't be a snapshot's name: a lower-case letter, then lower-case letters, digits, '.', '_' "
+            "or '-', at most 40 characters. This one can: {snapshot}",
+            name=name,
+            snapshot=hint,
         )
+        raise UsageError(message)
     if not replace and any(snapshot.name == name for snapshot in existing):
         force = command_hint(f"snapshot --force {name}")
         raise name_is_taken(name, tr("Take another name, or replace it: {force}", force=force))

@@ -1,6 +1,6 @@
 """Restores a snapshot or takes one, by switching the lab to a new generation of disks.
 
-The link ``current`` names the generation in use (see ``generations``). A ``goto`` has these phases:
+The link ``current`` names the generation in use (see ``disk_generations``). A ``goto`` has these phases:
 
 - look: checks the target, and finds out whether a snapshot already has the present state.
 - build: lets root make the next generation, with empty disks above the target's layers. The nodes still run.
@@ -24,7 +24,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError
@@ -36,43 +35,19 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.lab.clients.patroni_responses import streamed_to
 from labhelpers.lab.cluster_state import WRITABLE_ROLES
 from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK
 from labhelpers.lifecycle.provision import ProgressCallback, ensure_network, no_progress
-from labhelpers.lifecycle.snapshots import disk_generations
+from labhelpers.lifecycle.snapshots import compatibility, disk_generations, records
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_kept
-from labhelpers.lifecycle.snapshots.compatibility import (
-    FreeBytes,
-    free_bytes,
-    image_for,
-    lab_config,
-    new_snapshot,
-    require_room,
-    require_usable,
-)
+from labhelpers.lifecycle.snapshots.compatibility import FreeBytes, free_bytes, new_snapshot, require_room
 from labhelpers.lifecycle.snapshots.disks import call
-from labhelpers.lifecycle.snapshots.node_starter import READY_SECONDS, NodeStarter
-from labhelpers.lifecycle.snapshots.records import (
-    FRESH,
-    NOTHING_EXPECTED,
-    Expected,
-    Position,
-    Snapshot,
-    SnapshotKind,
-    automatic_name,
-    new_id,
-    outdated,
-    read_position,
-    read_snapshots,
-    record_path,
-    write_position,
-)
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, naming_left_state, tell
+from labhelpers.lifecycle.snapshots.node_starter import POLL_SECONDS, READY_SECONDS, NodeStarter
+from labhelpers.lifecycle.snapshots.records import FRESH, Expected, Position, Snapshot, read_position, write_position
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, naming_left_state, notify
 from labhelpers.recording.recording_lock import end_recording
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 LONGEST_CHAIN = 30
 """The maximum number of layers above the image before they are merged, because each lookup searches all of them.
@@ -80,7 +55,7 @@ LONGEST_CHAIN = 30
 A mount allows 87 (``lab/playbook/files/mount-node.sh``).
 """
 
-POLL_SECONDS = 0.1
+
 STOP_SECONDS = 40
 """The time that a node may take for a clean stop before it is killed."""
 
@@ -126,7 +101,7 @@ class Transition:
         refuse_in_exam(lab.paths)
         with locked(lab.name, say_waiting):
             self.resume()
-            automatic = self._look(target, keep)
+            automatic = self._inspect(target, keep)
             self._report(tr("Going to {name}", name=target.name), lab.containers.states())
             generation = self._build(command, target, automatic)
             with naming_kept_snapshot(lab.paths, automatic) if automatic else naming_left_state(lab.paths):
@@ -134,7 +109,7 @@ class Transition:
                 self._switch_and_start(generation, automatic)
         return RestoreResult(target, automatic, self._ready_at - self._started_at, self._parts)
 
-    def save(self, name: str, kind: SnapshotKind, *, state: str | None = None) -> RestoreResult:
+    def save(self, name: str, kind: records.SnapshotKind, *, state: str | None = None) -> RestoreResult:
         """Take a snapshot and continue from it. The nodes stop in order: replicas, leader, then etcd.
 
         Args:
@@ -154,9 +129,8 @@ class Transition:
             self.resume()
             require_room(lab, self._free)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
-            self._stop(
-                command, snapshot.expected, partial(self._shut_down, tr("Taking the snapshot {name}", name=name))
-            )
+            step = tr("Taking the snapshot {name}", name=name)
+            self._stop(command, snapshot.expected, partial(self._shut_down, step))
             try:
                 generation = self._build(command, snapshot, snapshot)
             except LabError:
@@ -183,16 +157,14 @@ class Transition:
         if position is None or position.settled:
             return None
         if position.leaving:
-            tell(
-                message := tr(
-                    "`{what}` did not finish: the lab returns to the state that it had.", what=position.command
-                )
-            )
-            holder = _key_holder(lab)  # another may have taken over since
+            message = tr("`{what}` did not finish: the lab returns to the state that it had.", what=position.command)
+            notify(message)
+            holder = _leader_key_holder(lab)  # another may have taken over since
             first = holder if holder in lab.topology.postgres else position.expected.first
             self._stop(position.command, replace(position.expected, first=first), _kill)
         else:
-            tell(message := tr("The lab had been put at {where!r} and was not ready yet.", where=position.name))
+            message = tr("The lab had been put at {where!r} and was not ready yet.", where=position.name)
+            notify(message)
         # If a state does not become healthy, it must still be possible to leave it.
         with suppress_and_log(LabError), self._failure_is_final():
             self._start()
@@ -203,23 +175,23 @@ class Transition:
 
     # --- the phases ---------------------------------------------------------------------------------------------------
 
-    def _look(self, target: Snapshot, keep: bool) -> Snapshot | None:
+    def _inspect(self, target: Snapshot, keep: bool) -> Snapshot | None:
         """Check the target and the free space, and return the automatic snapshot to take, if any."""
         lab = self._lab
         with self._timed("look"):
-            require_usable(lab, target)
+            compatibility.require_usable(lab, target)
             require_room(lab, self._free)
             end_recording(lab.paths.recordings, "goto")
             self._report(tr("Looking at the present state"), lab.containers.states())
             if not keep or is_kept(lab):
                 return None
-            name = automatic_name(snapshot.name for snapshot in read_snapshots(lab.paths))
+            name = records.automatic_name(snapshot.name for snapshot in records.read_snapshots(lab.paths))
             return new_snapshot(lab, name, "automatic", expectations(lab), before=target.name)
 
     def _build(self, command: str, target: Snapshot, new: Snapshot | None) -> str:
         """Make the next generation and return its id. The snapshot ``new`` counts from the switch on."""
-        lab, paths, generation = self._lab, self._lab.paths, new_id()
-        image = image_for(lab, target)
+        lab, paths, generation = self._lab, self._lab.paths, records.new_id()
+        image = compatibility.image_for(lab, target)
         assert image is not None
         with self._timed("build"):
             record = paths.snapshots / f"{disk_generations.current(paths.root)}.json"
@@ -234,7 +206,7 @@ class Transition:
                 "layers": target.layers,
                 "secrets": target.secrets,
                 "image_root": str(STATE / "images" / image / "root"),
-                "id_base": lab_config(lab).id_base,
+                "id_base": compatibility.lab_config(lab).id_base,
                 "nodes": {node.name: node.address for node in lab.topology.nodes},
                 "merge": len(target.layers) > self._longest_chain,
                 "new_layers": {new.layers[0]: new.id} if new else {},
@@ -296,12 +268,11 @@ class Transition:
                 # Before the leader: a Patroni that does not find etcd asks again only five seconds later
                 # (get_etcd_client in https://github.com/patroni/patroni/blob/master/patroni/dcs/etcd.py).
                 with self._timed("etcd"):
-                    first, description = _started_first(lab, leader), tr("etcd's majority")
-                    nodes.start_until(first, lab.etcd.has_quorum, description)
+                    nodes.start_until(_started_first(lab, leader), lab.etcd.has_quorum, tr("etcd's majority"))
             if leader:
                 with self._timed("leader"):
                     description = tr("{leader} to hold the leader key", leader=leader)
-                    nodes.start_until([leader], lambda: _key_holder(lab) == leader, description)
+                    nodes.start_until([leader], lambda: _leader_key_holder(lab) == leader, description)
                 lab.containers.release(*replicas)
             with self._timed("others"):
                 nodes.start_until_ssh_answers()
@@ -310,11 +281,9 @@ class Transition:
         """Wait until the lab is as healthy as when the snapshot was taken."""
         lab, replicas = self._lab, self._expected().replicas
         if replicas is not None:
-            description = tr("{wanted} replicas that the leader sees streaming", wanted=replicas)
+            goal = tr("{wanted} replicas that the leader sees streaming", wanted=replicas)
             with self._timed("streaming"):
-                wait_until(
-                    lambda: _streaming(lab) >= replicas, goal=description, timeout=READY_SECONDS, every=POLL_SECONDS
-                )
+                wait_until(lambda: _streaming(lab) >= replicas, goal=goal, timeout=READY_SECONDS, every=POLL_SECONDS)
             with self._timed("listed"):  # Patroni's loop updates the DCS some seconds later
                 lab.patroni.wait_for_healthy(timeout=READY_SECONDS, replicas=replicas)
         self._ready_at = time.monotonic()
@@ -323,11 +292,10 @@ class Transition:
 
     def _expected(self) -> Expected:
         position = read_position(self._lab.paths)
-        return position.expected if position else NOTHING_EXPECTED
+        return position.expected if position else records.NOTHING_EXPECTED
 
     def _note_settled(self, lab_fingerprint: str | None) -> None:
-        position = read_position(self._lab.paths)
-        if position:
+        if position := read_position(self._lab.paths):
             write_position(self._lab.paths, replace(position, settled=True, fingerprint=lab_fingerprint, leaving=False))
 
     @contextmanager
@@ -381,7 +349,7 @@ def _started_first(lab: Lab, leader: str | None) -> list[str]:
     return [node for node in lab.topology.names if leader is None or node not in lab.topology.postgres]
 
 
-def _key_holder(lab: Lab) -> str | None:
+def _leader_key_holder(lab: Lab) -> str | None:
     try:
         return lab.etcd.get(lab.etcd.leader_key_path)
     except LabError:
@@ -406,5 +374,5 @@ def _prune(lab: Lab) -> None:
     Without a new one, none is deleted: the state that was just left may be one of them.
     """
     position = read_position(lab.paths)
-    for snapshot in outdated(read_snapshots(lab.paths), position.save if position else None):
-        record_path(lab.paths, snapshot).unlink(missing_ok=True)
+    for snapshot in records.outdated(records.read_snapshots(lab.paths), position.save if position else None):
+        records.record_path(lab.paths, snapshot).unlink(missing_ok=True)

@@ -41,9 +41,7 @@ class RestoreResult:
             return tr("This chapter starts from any state: the lab stays as it is.")
         duration = in_seconds(self.ready_seconds)
         message = tr("The lab is at {snapshot!r} ({took}).", snapshot=self.snapshot.name, took=duration)
-        if self.automatic is None:
-            return message
-        return f"{message} {_kept_text(self.automatic)}"
+        return f"{message} {_kept_text(self.automatic)}" if self.automatic else message
 
 
 def _kept_text(automatic: Snapshot, lab: str | None = None) -> str:
@@ -51,7 +49,7 @@ def _kept_text(automatic: Snapshot, lab: str | None = None) -> str:
     return tr("The earlier state is kept as {kept!r}; return to it: {back}", kept=automatic.name, back=goto_hint)
 
 
-def tell(sentence: str) -> None:
+def notify(sentence: str) -> None:
     """Print a message to stderr, where the next progress line does not overwrite it.
 
     Args:
@@ -72,7 +70,7 @@ def naming_kept_snapshot(paths: LabPaths, automatic: Snapshot | None) -> Iterato
         yield
     except BaseException:
         if automatic and record_path(paths, automatic).exists() and automatic.id != current(paths.root):
-            tell(_kept_text(automatic, paths.lab))
+            notify(_kept_text(automatic, paths.lab))
         raise
 
 
@@ -91,5 +89,5 @@ def naming_left_state(paths: LabPaths) -> Iterator[None]:
         name = before.name if before else FRESH
         if after and after.save != (before.save if before else FRESH):
             goto_hint = command_hint(f"goto {name}", paths.lab)
-            tell(tr("The lab was at {name!r} before; return to it: {back}", name=name, back=goto_hint))
+            notify(tr("The lab was at {name!r} before; return to it: {back}", name=name, back=goto_hint))
         raise

@@ -7,18 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
 from labhelpers.course.authoring.chapter_source import Chapter
 from labhelpers.course.authoring.start_state_cells import all_chapter_code, required_chapters
 from labhelpers.course.execution import start_states
-from labhelpers.lab.lab import open_lab
+from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.trainer.batch.versions import lab_versions
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 Say = Callable[[str], None]
 Prepare = Callable[..., RestoreResult | None]

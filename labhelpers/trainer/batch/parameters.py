@@ -49,13 +49,10 @@ def require_known(parameters: Mapping[str, Any], notebooks: Iterable[Path]) -> N
     for name in parameters:
         if name not in declared:
             listed = ", ".join(sorted(declared)) or "-"
-            raise UsageError(
-                tr(
-                    "No chosen chapter has a parameter {name!r}. The parameters are: {listed}.",
-                    name=name,
-                    listed=listed,
-                )
+            message = tr(
+                "No chosen chapter has a parameter {name!r}. The parameters are: {listed}.", name=name, listed=listed
             )
+            raise UsageError(message)
     require_in_range(parameters)
 
 
@@ -86,16 +83,13 @@ def require_in_range(parameters: Mapping[str, Any]) -> None:
         ordinary_client(parameters["pace"])
     etcd_nodes = load_topology().etcd
     if target and target not in etcd_nodes:
-        listed = ", ".join(etcd_nodes)
-        raise UsageError(
-            tr(
-                "{name} is {value!r}, which is not an etcd node. The etcd nodes are: {listed}.",
-                name="target",
-                value=target,
-                listed=listed,
-            )
-            + did_you_mean(str(target), etcd_nodes)
+        message = tr(
+            "{name} is {value!r}, which is not an etcd node. The etcd nodes are: {listed}.",
+            name="target",
+            value=target,
+            listed=", ".join(etcd_nodes),
         )
+        raise UsageError(message + did_you_mean(str(target), etcd_nodes))
 
 
 def typed(pairs: Iterable[tuple[str, str]]) -> dict[str, Any]:

@@ -39,8 +39,7 @@ class Lines:
         self._last = ""
 
     def _print(self, text: str) -> None:
-        now = datetime.datetime.now().strftime("%H:%M:%S")
-        print(f"{now} {text}", flush=True)
+        print(f"{datetime.datetime.now():%H:%M:%S} {text}", flush=True)
 
     def chapter_started(self, chapter: Chapter, position: int, total: int) -> None:
         """Print the chapter's position and title."""
@@ -112,11 +111,6 @@ def watcher() -> Iterator[Lines | Display]:
     if not sys.stdout.isatty():
         yield Lines()
         return
-    with Progress(
-        TextColumn("{task.description}"),
-        BarColumn(bar_width=24),
-        MofNCompleteColumn(),
-        TimeElapsedColumn(),
-        TextColumn("{task.fields[detail]}", markup=False),
-    ) as progress:
+    columns = (TextColumn("{task.description}"), BarColumn(bar_width=24), MofNCompleteColumn(), TimeElapsedColumn())
+    with Progress(*columns, TextColumn("{task.fields[detail]}", markup=False)) as progress:
         yield Display(progress)

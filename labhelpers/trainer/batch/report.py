@@ -120,21 +120,18 @@ def report_html(record: RunRecord, directory: Path) -> str:
     checks = list(_of_kind(record, "check"))
     chapter_charts = [(c, charts_of(directory / c.notebook)) for c in record.chapters if c.notebook]
     charts = [(chapter, figures) for chapter, figures in chapter_charts if figures]
-    return (
-        _environment(record.language)
-        .get_template("report.html.j2")
-        .render(
-            run=record,
-            marks=MARKS,
-            started=html_templates.moment(record.started_at, record.language),
-            outages=outages,
-            longest=max([item.seconds or 0.0 for _, item in outages], default=0.0) or 1.0,
-            checks=checks,
-            of_chapter=lambda pairs, chapter: [item for owner, item in pairs if owner is chapter],
-            charts=charts,
-            plotly=plotly_js() if charts else "",
-            logs=[(c, _end_of(directory / c.log)) for c in record.chapters if c.log and (directory / c.log).exists()],
-        )
+    template = _environment(record.language).get_template("report.html.j2")
+    return template.render(
+        run=record,
+        marks=MARKS,
+        started=html_templates.moment(record.started_at, record.language),
+        outages=outages,
+        longest=max([item.seconds or 0.0 for _, item in outages], default=0.0) or 1.0,
+        checks=checks,
+        of_chapter=lambda pairs, chapter: [item for owner, item in pairs if owner is chapter],
+        charts=charts,
+        plotly=plotly_js() if charts else "",
+        logs=[(c, _end_of(directory / c.log)) for c in record.chapters if c.log and (directory / c.log).exists()],
     )
 
 
@@ -157,9 +154,7 @@ def _outcomes(language: Language) -> dict[Outcome, str]:
 
 @cache
 def _environment(language: Language) -> Environment:
-    environment = html_templates.environment(language, "labhelpers.trainer.batch")
-    environment.globals.update(outcomes=_outcomes(language))
-    return environment
+    return html_templates.environment(language, "labhelpers.trainer.batch", outcomes=_outcomes(language))
 
 
 def _of_kind(record: RunRecord, kind: str) -> Iterator[tuple[ChapterRecord, ReportItem]]:

@@ -116,7 +116,7 @@ def _read(path: Path, kind: type[T]) -> T | None:
         raise NothingToResumeError(path.parent, message) from None
 
 
-def is_cut_off(request: RunRequest, record: RunRecord | None) -> bool:
+def is_interrupted(request: RunRequest, record: RunRecord | None) -> bool:
     """Return whether a run is incomplete.
 
     Args:
@@ -145,10 +145,10 @@ def is_unfinished(request: RunRequest, directory: Path) -> bool:
     Raises:
         NothingToResumeError: A report cannot be read.
     """
-    return any(is_cut_off(request, read_record(run_directory)) for run_directory in request.directories(directory))
+    return any(is_interrupted(request, read_record(run_directory)) for run_directory in request.directories(directory))
 
 
-def last_cut_off(runs: Path) -> Path:
+def last_unfinished(runs: Path) -> Path:
     """Find the latest unfinished batch. A batch with a damaged file is reported and skipped.
 
     Args:
@@ -181,7 +181,7 @@ def require_something_to_do(request: RunRequest, directory: Path) -> None:
         NothingToResumeError: Every chapter of every run has passed, or a report cannot be read.
     """
     records = [read_record(run_directory) for run_directory in request.directories(directory)]
-    if not any(record is None or not record.passed or is_cut_off(request, record) for record in records):
+    if not any(record is None or not record.passed or is_interrupted(request, record) for record in records):
         raise NothingToResumeError(directory, tr("every chapter passed"))
 
 
@@ -197,11 +197,9 @@ def held(directory: Path) -> Iterator[None]:
     """
     lock = take(directory / LOCK, "run")
     if lock is None:
-        raise BusyError(
-            tr(
-                "The run in {directory} is still under way. Wait for its end, or stop it with Ctrl-C.",
-                directory=directory,
-            )
+        message = tr(
+            "The run in {directory} is still under way. Wait for its end, or stop it with Ctrl-C.", directory=directory
         )
+        raise BusyError(message)
     with lock:
         yield

@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import FrameType
 from typing import Any, Protocol, TypeVar
 
 from labhelpers.common.errors import LabError
@@ -172,9 +171,8 @@ class _Batch:
     ) -> RunRecord:
         base = dataclasses.replace(earlier, chapters=(), resumed=earlier.resumed + 1) if earlier else self._empty()
         base = dataclasses.replace(base, planned=len(chosen), interrupted=False)
-        passed = (
-            {chapter.name: chapter for chapter in earlier.chapters if chapter.outcome == "passed"} if earlier else {}
-        )
+        earlier_chapters = earlier.chapters if earlier else ()
+        passed = {chapter.name: chapter for chapter in earlier_chapters if chapter.outcome == "passed"}
         records: list[ChapterRecord] = []
         record = base
         for position, (file, chapter) in enumerate(chosen, start=1):
@@ -273,23 +271,13 @@ class _Batch:
             except LabError as error:
                 # The chapter itself passed; only a later return to its end will take longer.
                 say(str(error))
-        return dataclasses.replace(
-            result,
-            checkpoint=checkpoint,
-            notebook=executed.name if executed.exists() else None,
-            log=log.name if log.exists() else None,
-        )
+        notebook_name, log_name = (path.name if path.exists() else None for path in (executed, log))
+        return dataclasses.replace(result, checkpoint=checkpoint, notebook=notebook_name, log=log_name)
 
     def _not_started(self, chapter: Chapter, outcome: Outcome, reason: str) -> ChapterRecord:
+        title = chapter.title[self.language]
         return ChapterRecord(
-            number=chapter.number,
-            name=chapter.name,
-            title=chapter.title[self.language],
-            language=self.language,
-            outcome=outcome,
-            seconds=0.0,
-            started_at=None,
-            reason=reason,
+            chapter.number, chapter.name, title, self.language, outcome, seconds=0.0, started_at=None, reason=reason
         )
 
 
@@ -300,10 +288,7 @@ def _terminate_is_interrupt() -> Iterator[None]:
         yield
         return
 
-    def interrupt(number: int, frame: FrameType | None) -> None:
-        raise KeyboardInterrupt
-
-    previous_handler = signal.signal(signal.SIGTERM, interrupt)
+    previous_handler = signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         yield
     finally:

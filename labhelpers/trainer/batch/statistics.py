@@ -170,19 +170,11 @@ def outage_statistics(runs: Sequence[RunRecord]) -> list[OutageStatistics]:
                 key = (chapter.number, str(finding.get("name")))
                 durations.setdefault(key, []).append(float(seconds))
                 titles.setdefault(key, str(finding.get("title") or finding.get("name")))
-    return [
-        OutageStatistics(
-            chapter=key[0],
-            name=key[1],
-            title=titles[key],
-            count=len(values),
-            least=min(values),
-            median=nearest_rank(values, 50),
-            percentile_95=nearest_rank(values, 95),
-            most=max(values),
-        )
-        for key, values in sorted(durations.items(), key=lambda item: item[0][0])
-    ]
+    statistics = []
+    for key, values in sorted(durations.items(), key=lambda item: item[0][0]):
+        least, median, percentile_95, most = (nearest_rank(values, percent) for percent in (0, 50, 95, 100))
+        statistics.append(OutageStatistics(*key, titles[key], len(values), least, median, percentile_95, most))
+    return statistics
 
 
 def causes(runs: Sequence[RunRecord]) -> list[Cause]:

@@ -6,14 +6,11 @@ import importlib.metadata
 import platform
 import subprocess
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from labhelpers.common.child_environment import for_child
 from labhelpers.course.authoring.chapter_index import clone_root
+from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_image
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 PACKAGES = ("jupyterlab", "papermill", "nbval", "ipykernel", "fabric", "psycopg", "plotly", "pandas")
 
@@ -49,10 +46,8 @@ def lab_versions(lab: Lab) -> dict[str, str]:
 
 def packages() -> dict[str, str]:
     """Return the version of every package of this Python environment, by name."""
-    by_name = {
-        distribution.metadata["Name"]: distribution.version for distribution in importlib.metadata.distributions()
-    }
-    return dict(sorted(by_name.items(), key=lambda item: item[0].lower()))
+    pairs = ((package.metadata["Name"], package.version) for package in importlib.metadata.distributions())
+    return dict(sorted(pairs, key=lambda pair: pair[0].lower()))
 
 
 def versions() -> dict[str, str]:

@@ -84,14 +84,11 @@ def build_book(
     _require_ours(output)
     all_editions, unreadable = editions(read_course(notebooks), sources, notebooks)
     if not any(edition.executed_at for edition in all_editions):
-        listed, run_command = ", ".join(str(directory) for directory in sources), command_hint("run")
-        raise UsageError(
-            tr(
-                "No executed notebook of the course is in {listed}. Execute the course first: {run}",
-                listed=listed,
-                run=run_command,
-            )
+        listed, run = ", ".join(map(str, sources)), command_hint("run")
+        message = tr(
+            "No executed notebook of the course is in {listed}. Execute the course first: {run}", listed=listed, run=run
         )
+        raise UsageError(message)
     staging = output.with_name(f".{output.name}.{os.getpid()}")
     try:
         staging.mkdir(parents=True)
@@ -103,36 +100,29 @@ def build_book(
         finally:
             shutil.rmtree(staging, ignore_errors=True)
     except OSError as error:
-        raise _not_writable(output, error.strerror or str(error)) from error
+        raise _not_writable(output, error) from error
     return Book(output, tuple(all_editions), tuple(unreadable))
 
 
 def _require_ours(output: Path) -> None:
     try:
-        is_replaceable = _is_free(output) or _is_book(output)
+        is_replaceable = not output.is_symlink() and _is_absent_or_ours(output)
     except OSError as error:
-        raise _not_writable(output, error.strerror or str(error)) from error
+        raise _not_writable(output, error) from error
     if not is_replaceable:
-        raise UsageError(
-            tr(
-                "{directory} exists and is not a book of this course, so it stays as it is. Name an empty or new "
-                "directory: --output DIR",
-                directory=output,
-            )
+        message = tr(
+            "{directory} exists and is not a book of this course, so it stays as it is. Name an empty or new "
+            "directory: --output DIR",
+            directory=output,
         )
+        raise UsageError(message)
 
 
-def _is_free(output: Path) -> bool:
-    if output.is_symlink():
-        return False
-    return not output.exists() or (output.is_dir() and not any(output.iterdir()))
-
-
-def _is_book(output: Path) -> bool:
-    if output.is_symlink() or not output.is_dir():
-        return False
+def _is_absent_or_ours(output: Path) -> bool:
+    if not output.is_dir():
+        return not output.exists()
     try:
-        return read(output / MARK, dict).get("kind") == KIND
+        return not any(output.iterdir()) or read(output / MARK, dict).get("kind") == KIND
     except (FileNotFoundError, StateFileDamagedError):
         return False
 
@@ -157,9 +147,8 @@ def _write(
             on_page(edition, position, len(all_editions))
             notebook = read_notebook(edition.notebook)
             chapter = render_chapter(notebook, language, edition.page, terms, glossary.page)
-            (pages / edition.page).write_text(
-                chapter_page(edition, chapter, translated, has_simulator=has_simulator), encoding="utf-8"
-            )
+            html = chapter_page(edition, chapter, translated, has_simulator=has_simulator)
+            (pages / edition.page).write_text(html, encoding="utf-8")
             chapters.append((edition, chapter))
         (pages / "index.html").write_text(contents_page(translated, has_simulator=has_simulator), encoding="utf-8")
         (assets / f"index-{language}.js").write_text(search_index(chapters), encoding="utf-8")
@@ -171,9 +160,8 @@ def _add_simulator(directory: Path, all_editions: Sequence[Edition]) -> None:
     simulator.write_tables(directory / "assets")
     has_pyodide = pyodide.put_into(directory / PYODIDE)
     for language in LANGUAGES:
-        page = simulator_page(
-            [edition for edition in all_editions if edition.language == language], has_pyodide=has_pyodide
-        )
+        translated = [edition for edition in all_editions if edition.language == language]
+        page = simulator_page(translated, has_pyodide=has_pyodide)
         (directory / language / simulator.PAGE).write_text(page, encoding="utf-8")
 
 
@@ -202,11 +190,8 @@ def _put(staging: Path, output: Path) -> None:
         shutil.rmtree(old, ignore_errors=True)
 
 
-def _not_writable(directory: Path, reason: str) -> UsageError:
+def _not_writable(directory: Path, error: OSError) -> UsageError:
+    why = error.strerror or str(error)
     return UsageError(
-        tr(
-            "{directory} can't be written ({why}). Name another directory: --output DIR",
-            directory=directory,
-            why=reason,
-        )
+        tr("{directory} can't be written ({why}). Name another directory: --output DIR", directory=directory, why=why)
     )

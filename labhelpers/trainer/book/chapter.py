@@ -161,8 +161,7 @@ def _drop_notebook_markup(soup: BeautifulSoup) -> None:
 
 def _rewrite_links(soup: BeautifulSoup) -> None:
     for link in soup.select("a[href]"):
-        match = NOTEBOOK_LINK.fullmatch(str(link["href"]))
-        if match:
+        if match := NOTEBOOK_LINK.fullmatch(str(link["href"])):
             anchor = f"#{match['anchor']}" if match["anchor"] else ""
             link["href"] = f"{match['page']}.html{anchor}"
 
@@ -172,8 +171,7 @@ def _sections(soup: BeautifulSoup) -> Iterator[Section]:
     anchor, title, level = "", "", 1
     texts: list[str] = []
     for cell in soup.select("section.cell"):
-        heading = _heading(cell)
-        if heading:
+        if heading := _heading(cell):
             if anchor:
                 yield Section(anchor, title, level, " ".join(texts))
             anchor, title, level, texts = str(cell["id"]), heading.get_text(), int(heading.name[1]), []
@@ -216,9 +214,8 @@ def _add_heading_links(soup: BeautifulSoup, language: Language, page: str) -> No
         label = LazyText("Link to “{title}”").translate(language, title=title.get_text())
         self_link = soup.new_tag("a", attrs={"class": "place", "href": f"#{cell['id']}", "aria-label": label})
         self_link.string = "#"
-        translation_link = soup.new_tag(
-            "a", attrs={"class": "place", "href": f"../{other_language}/{page}#{cell['id']}", "lang": other_language}
-        )
+        address = f"../{other_language}/{page}#{cell['id']}"
+        translation_link = soup.new_tag("a", attrs={"class": "place", "href": address, "lang": other_language})
         translation_link["aria-label"] = LazyText("The same place in English").translate(other_language)
         translation_link.string = other_language
         wrapper.extend([self_link, translation_link])
@@ -230,10 +227,8 @@ def _make_scrollable(soup: BeautifulSoup, language: Language) -> None:
     for table in soup.select("table"):
         label = {"class": "scroll", "tabindex": "0", "role": "region", "aria-label": name}
         table.wrap(soup.new_tag("div", attrs=label))
-    for block in soup.select("pre"):
+    for block in soup.select("pre, figure.chart .canvas"):
         block["tabindex"] = "0"
-    for canvas in soup.select("figure.chart .canvas"):
-        canvas["tabindex"] = "0"
 
 
 def best_form(data: Mapping[str, Any]) -> str:

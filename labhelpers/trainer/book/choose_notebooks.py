@@ -155,7 +155,4 @@ def state_of(notebook: Mapping[str, Any]) -> State:
 
 def _executed_at(path: Path, notebook: Mapping[str, Any]) -> str:
     end_time = notebook["metadata"].get("papermill", {}).get("end_time")
-    if end_time:
-        return str(end_time)
-    modified_at = datetime.datetime.fromtimestamp(path.stat().st_mtime, datetime.UTC)
-    return modified_at.isoformat()
+    return str(end_time or datetime.datetime.fromtimestamp(path.stat().st_mtime, datetime.UTC).isoformat())

@@ -36,9 +36,8 @@ def chapter_page(edition: Edition, chapter: ChapterHtml, editions: Sequence[Edit
     position = editions.index(edition)
     return _page(
         "chapter.html.j2",
-        edition.language,
-        page=edition.page,
-        editions=editions,
+        edition.page,
+        editions,
         edition=edition,
         previous=editions[position - 1] if position else None,
         next=editions[position + 1] if position + 1 < len(editions) else None,
@@ -61,14 +60,7 @@ def contents_page(editions: Sequence[Edition], *, has_simulator: bool) -> str:
     Returns:
         The page's HTML.
     """
-    return _page(
-        "contents.html.j2",
-        editions[0].language,
-        page="index.html",
-        editions=editions,
-        sections=(),
-        has_simulator=has_simulator,
-    )
+    return _page("contents.html.j2", "index.html", editions, sections=(), has_simulator=has_simulator)
 
 
 def simulator_page(editions: Sequence[Edition], *, has_pyodide: bool) -> str:
@@ -81,22 +73,13 @@ def simulator_page(editions: Sequence[Edition], *, has_pyodide: bool) -> str:
     Returns:
         The page's HTML.
     """
-    language = editions[0].language
-    return _page(
-        "simulator.html.j2",
-        language,
-        page=simulator.PAGE,
-        editions=editions,
-        has_simulator=True,
-        times=TIMES,
-        has_pyodide=has_pyodide,
-        controls=simulator.controls(language),
-    )
+    values = {"times": TIMES, "controls": simulator.controls(editions[0].language), "has_pyodide": has_pyodide}
+    return _page("simulator.html.j2", simulator.PAGE, editions, has_simulator=True, **values)
 
 
 def first_page() -> str:
     """Return the HTML of the page that asks for the language."""
-    return _page("choose.html.j2", "en")
+    return _environment("en").get_template("choose.html.j2").render()
 
 
 def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
@@ -122,10 +105,10 @@ def search_index(chapters: Sequence[tuple[Edition, ChapterHtml]]) -> str:
     return f"window.bookIndex = {json.dumps(entries, ensure_ascii=False, separators=(',', ':'))};\n"
 
 
-def _page(template: str, language: Language, **values: Any) -> str:
-    return _environment(language).get_template(template).render(there=other(language), kernels=KERNELS, **values)
+def _page(template: str, page: str, editions: Sequence[Edition], **values: Any) -> str:
+    return _environment(editions[0].language).get_template(template).render(page=page, editions=editions, **values)
 
 
 @functools.cache
 def _environment(language: Language) -> Environment:
-    return html_templates.environment(language, "labhelpers.trainer.book")
+    return html_templates.environment(language, "labhelpers.trainer.book", there=other(language), kernels=KERNELS)

@@ -54,9 +54,8 @@ def _pack(path: Path) -> None:
         for file in (file for name in DISTRIBUTIONS for file in files(name) or ()):
             if file.suffix == ".py" or file.name.startswith("LICENSE"):
                 site.write(file.locate(), str(file))
-        for source in (
-            source for pattern in PACKAGE_PATTERNS for source in PACKAGE_PARENT.glob(f"labhelpers/{pattern}")
-        ):
-            site.write(source, source.relative_to(PACKAGE_PARENT))
+        for pattern in PACKAGE_PATTERNS:
+            for source in PACKAGE_PARENT.glob(f"labhelpers/{pattern}"):
+                site.write(source, source.relative_to(PACKAGE_PARENT))
         for source in IN_BROWSER.glob("*.py"):
             site.write(source, source.name)

@@ -135,10 +135,10 @@ def play(
     results: dict[str, HostResult] = {}
 
     def on_line(line: str) -> None:
-        event = _event(line)
-        if event is None:
+        if not line.startswith('{"event":'):  # one of Ansible's own lines, such as a warning
             return
-        name = event["seat"]
+        event = json.loads(line)
+        name = event["host"]
         if event["event"] == "start":
             report(name, event["task"])
         else:
@@ -147,17 +147,9 @@ def play(
                 report(name, "")
 
     output, errors = OutputStream(on_line), OutputStream()
-    argv = [
-        ansible_playbook(),
-        "-i",
-        str(classroom.file),
-        "--forks",
-        str(min(len(hosts), FORKS)),
-        *(["--limit", ",".join(hosts)] if only else []),
-        "-e",
-        json.dumps({**AS_THE_USER, "spoken": language(), **(variables or {})}),
-        str(PLAYBOOKS / playbook),
-    ]
+    extra_variables = json.dumps({**AS_THE_USER, "workshop_language": language(), **(variables or {})})
+    argv = [ansible_playbook(), "-i", str(classroom.file), "--forks", str(min(len(hosts), FORKS))]
+    argv += [*(["--limit", ",".join(hosts)] if only else []), "-e", extra_variables, str(PLAYBOOKS / playbook)]
     exited = run_streaming(
         argv,
         {"stdout": output, "stderr": errors},
@@ -168,9 +160,8 @@ def play(
         start_new_session=True,
     )
     if exited not in COMPLETED_STATUSES or set(hosts) != set(results):
-        reason = "; ".join((errors.text or output.text).strip().splitlines()[-3:]) or tr(
-            "exit status {exited}", exited=exited
-        )
+        last_lines = (errors.text or output.text).strip().splitlines()[-3:]
+        reason = "; ".join(last_lines) or tr("exit status {exited}", exited=exited)
         raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=reason))
     return {name: results[name] for name in hosts}
 
@@ -179,14 +170,6 @@ def _terminate(process: subprocess.Popen[bytes]) -> None:
     """Terminate Ansible's process group, because its workers ignore a signal that only their parent gets."""
     os.killpg(process.pid, signal.SIGTERM)
     process.wait(EXIT_TIMEOUT_SECONDS)
-
-
-def _event(line: str) -> dict[str, Any] | None:
-    """Parse the event on a line; return None for one of Ansible's own lines, such as a warning."""
-    if not line.startswith('{"event":'):
-        return None
-    event: dict[str, Any] = json.loads(line)
-    return event
 
 
 def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
@@ -208,10 +191,8 @@ def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
 
 
 def _json(text: str) -> Any:
-    if not text.startswith(("{", "[")):
-        return None
     try:
-        return json.loads(text)
+        return json.loads(text) if text.startswith(("{", "[")) else None
     except ValueError:
         return None
 
@@ -227,9 +208,9 @@ def why_unreachable(host: TraineeHost, message: str) -> str:
         The reason and what to do about it.
     """
     if "HOST IDENTIFICATION HAS CHANGED" in message or "Host key for server" in message:
+        address = host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'"
         return tr(
-            "it is another machine than last time. If you have replaced it: ssh-keygen -R {address}",
-            address=host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'",
+            "it is another machine than last time. If you have replaced it: ssh-keygen -R {address}", address=address
         )
     if "Permission denied" in message or "Authentication" in message:
         return tr("it refuses the user or the key. Try it by hand: {ssh}", ssh=ssh_line(host, key=True))

@@ -28,7 +28,7 @@ from labhelpers.trainer.batch.statistics import MachineOutages, Summary, outage_
 from labhelpers.trainer.classroom.ansible import HostProgressCallback, HostResult, no_progress, play
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost
-from labhelpers.trainer.classroom.status import Lookout, without_answer
+from labhelpers.trainer.classroom.status import HostConnections, without_answer
 
 UNREADABLE = (NothingToResumeError, tarfile.TarError, zlib.error, EOFError, OSError, ValueError, KeyError)
 """The exceptions that a damaged archive or report raises."""
@@ -56,26 +56,25 @@ lines = read("log").strip().splitlines()
 finished = (directory / "order.json").exists() and not is_unfinished(read_request(directory), directory)
 print(json.dumps({{"active": unit, "finished": finished, "exited": int(read("exited") or -1),
                   "chapters": sum(chapter["outcome"] in ("passed", "failed") for report in reports
-                                  for chapter in report["chapters"]), "said": lines[-1] if lines else ""}}))
+                                  for chapter in report["chapters"]), "last_line": lines[-1] if lines else ""}}))
 END
 """
 """A script that prints a ``BatchState`` as JSON."""
 
 
-@dataclass(frozen=True, slots=True)
-class Batch:
+class Batch(msgspec.Struct, frozen=True, rename={"hosts": "seats"}):
     """The request to run chapters on machines of a class.
 
     Attributes:
         name: The batch's name, which is the time of its creation.
-        seats: The names of the machines.
+        hosts: The names of the machines; ``seats`` in the file.
         chapters: The chapters' names, as in ``workshop run``; empty for all.
         repeat: The number of runs on each machine.
         language: The language of the notebooks.
     """
 
     name: str
-    seats: tuple[str, ...]
+    hosts: tuple[str, ...]
     chapters: tuple[str, ...]
     repeat: int
     language: Language
@@ -111,14 +110,14 @@ class BatchState:
         finished: True if every chapter of every run has a result, even a failure.
         exited: The exit status of ``workshop run``; -1 if there is none yet.
         chapters: The number of chapters with a result, over all runs.
-        said: The last line of its log.
+        last_line: The last line of its log.
     """
 
     active: bool
     finished: bool
     exited: int
     chapters: int
-    said: str = ""
+    last_line: str = ""
 
     @property
     def problem(self) -> str:
@@ -127,7 +126,7 @@ class BatchState:
             return ""
         if self.exited in (-1, INTERRUPTED):
             return tr("the batch was interrupted")
-        return self.said.removeprefix("workshop: ") or tr("exit status {exited}", exited=self.exited)
+        return self.last_line.removeprefix("workshop: ") or tr("exit status {exited}", exited=self.exited)
 
 
 def new_batch(
@@ -171,13 +170,11 @@ def last_batch(classroom: Classroom) -> Batch:
     runs = classroom.directory / RUNS
     files = sorted(runs.glob(f"*/{BATCH}"))
     if not files:
-        raise UsageError(
-            tr(
-                "This class has run no batch yet ({directory} has none). Begin one: {run}",
-                directory=runs,
-                run=class_command("run"),
-            )
+        run = class_command("run")
+        message = tr(
+            "This class has run no batch yet ({directory} has none). Begin one: {run}", directory=runs, run=run
         )
+        raise UsageError(message)
     return state_files.read(files[-1], Batch)
 
 
@@ -196,23 +193,21 @@ def start(classroom: Classroom, batch: Batch, report: HostProgressCallback = no_
     """
     words = [*batch.chapters, "--language", batch.language, "--repeat", str(batch.repeat)]
     variables = {"directory": batch.remote_directory, "words": words, "busy": tr("another batch is under way there")}
-    return play(classroom, "start_batch.yml", variables, only=batch.seats, report=report)
+    return play(classroom, "start_batch.yml", variables, only=batch.hosts, report=report)
 
 
-def states(lookout: Lookout, batch: Batch) -> dict[str, BatchState | str]:
+def states(connections: HostConnections, batch: Batch) -> dict[str, BatchState | str]:
     """Ask each machine for the progress of a batch.
 
     Args:
-        lookout: The connections to the machines.
+        connections: The connections to the machines.
         batch: The batch to ask about.
 
     Returns:
         For each machine's name, its state, or a sentence that says why the state is unknown.
     """
-    return {
-        host.name: _state(host, result)
-        for host, result in lookout.ask(STATE.format(directory=batch.remote_directory)).items()
-    }
+    results = connections.run(STATE.format(directory=batch.remote_directory))
+    return {host.name: _state(host, result) for host, result in results.items()}
 
 
 def _state(host: TraineeHost, result: Any) -> BatchState | str:
@@ -226,16 +221,13 @@ def _state(host: TraineeHost, result: Any) -> BatchState | str:
         return tr("no answer")
 
 
-def collect(
-    classroom: Classroom, batch: Batch, hosts: Sequence[str], report: HostProgressCallback = no_progress
-) -> dict[str, HostResult]:
+def collect(classroom: Classroom, batch: Batch, hosts: Sequence[str]) -> dict[str, HostResult]:
     """Fetch the reports of several machines, each into a directory with the machine's name.
 
     Args:
         classroom: The class that ran the batch.
         batch: The batch whose reports are fetched.
         hosts: The names of the machines.
-        report: Receives each step of the playbook.
 
     Returns:
         The result for each machine, by name. A machine whose reports cannot be read counts as failed.
@@ -245,7 +237,7 @@ def collect(
     """
     directory = batch.local_directory(classroom)
     variables = {"directory": batch.remote_directory, "into": str(directory)}
-    results = play(classroom, "collect_batch.yml", variables, only=hosts, report=report)
+    results = play(classroom, "collect_batch.yml", variables, only=hosts)
     for name, result in results.items():
         if result.ok:
             archive = directory / f"{name}.tar.gz"
@@ -287,12 +279,8 @@ def _unpack(archive: Path, directory: Path) -> None:
         for member in tar:
             content = tar.extractfile(member) if member.isfile() else None
             path = PurePosixPath(member.name)
-            if (
-                content is None
-                or path.is_absolute()
-                or ".." in path.parts
-                or not any(map(path.match, UNPACKED_PATTERNS))
-            ):
+            is_below = not path.is_absolute() and ".." not in path.parts
+            if content is None or not is_below or not any(map(path.match, UNPACKED_PATTERNS)):
                 continue
             total_bytes += member.size
             if total_bytes > MAX_UNPACKED_BYTES:
@@ -309,8 +297,7 @@ def _write_pages(batch: Batch, directory: Path) -> None:
     ``UNREADABLE`` here.
     """
     for run in batch.request.directories(directory):
-        record = read_record(run)
-        if record is not None:
+        if record := read_record(run):
             chapters = tuple(replace(chapter, notebook=None, log=_log_link(chapter.log)) for chapter in record.chapters)
             state_files.write_text(run / "report.html", report_html(replace(record, chapters=chapters), run))
 
@@ -335,14 +322,13 @@ def class_summary(classroom: Classroom, batch: Batch) -> Summary:
     request = batch.request
     records: dict[str, list[RunRecord]] = {}
     directories: list[str] = []
-    for name in batch.seats:
+    for name in batch.hosts:
         for directory in request.directories(root / name):
-            record = read_record(directory)
-            if record is not None:
+            if record := read_record(directory):
                 records.setdefault(name, []).append(record)
                 directories.append(str(directory.relative_to(root)))
     runs = [record for host_runs in records.values() for record in host_runs]
-    summary = summarise(runs, batch.repeat * len(batch.seats))
+    summary = summarise(runs, batch.repeat * len(batch.hosts))
     machines = [MachineOutages(name, tuple(outage_statistics(host_runs))) for name, host_runs in records.items()]
     by_machine = {machine.machine: [msgspec.to_builtins(outage) for outage in machine.outages] for machine in machines}
     state_files.write(root / "summary.json", {**summary.to_json(), "machines": by_machine})

@@ -7,7 +7,6 @@ same one.
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Sequence
 from pathlib import Path
 
 from labhelpers.common.child_environment import as_child
@@ -64,35 +63,23 @@ def course_commit() -> str:
 
 def _git(*arguments: str) -> str:
     clone = clone_root()
-    argv: Sequence[str] = ["git", "-c", f"safe.directory={clone}", "-C", str(clone), *arguments]
+    argv = ["git", "-c", f"safe.directory={clone}", "-C", str(clone), *arguments]
     try:
         return subprocess.run(argv, capture_output=True, text=True, check=True, **as_child()).stdout.strip()
     except FileNotFoundError:
         raise HostError(tr("There is no git on this machine: sudo apt install git")) from None
     except subprocess.CalledProcessError as error:
         reason = (error.stderr.strip().splitlines() or [str(error.returncode)])[-1]
-        raise HostError(
-            tr("{clone} can't be shipped ({why}). The course must be a git clone.", clone=clone, why=reason)
-        ) from None
+        message = tr("{clone} can't be shipped ({why}). The course must be a git clone.", clone=clone, why=reason)
+        raise HostError(message) from None
 
 
 def _pack(image: Path, archive: Path) -> None:
     """Pack the image as root, who alone can read it, with gzip, because a fresh Debian has nothing better."""
     part = archive.with_suffix(".part")
     part.unlink(missing_ok=True)
-    argv = [
-        "tar",
-        "-C",
-        str(image.parent),
-        "--numeric-owner",
-        "--xattrs",
-        "--xattrs-include=*",
-        "-I",
-        "gzip -1",
-        "-cf",
-        "-",
-        image.name,
-    ]
+    options = ["--numeric-owner", "--xattrs", "--xattrs-include=*", "-I", "gzip -1"]
+    argv = ["tar", "-C", str(image.parent), *options, "-cf", "-", image.name]
     with part.open("xb") as packed:
         as_root(argv, output=packed, timeout=PACK_TIMEOUT_SECONDS)
     part.replace(archive)

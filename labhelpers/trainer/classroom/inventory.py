@@ -96,14 +96,10 @@ class Classroom:
         for name in names:
             if name not in host_names:
                 listed = ", ".join(host_names)
-                raise UsageError(
-                    tr(
-                        "There is no machine {name!r} in this class. The machines are: {listed}.",
-                        name=name,
-                        listed=listed,
-                    )
-                    + did_you_mean(name, host_names)
+                message = tr(
+                    "There is no machine {name!r} in this class. The machines are: {listed}.", name=name, listed=listed
                 )
+                raise UsageError(message + did_you_mean(name, host_names))
         return tuple(host for host in self.hosts if not names or host.name in names)
 
 
@@ -129,13 +125,9 @@ def read_class(file: Path) -> Classroom:
 
 def _run_ansible(file: Path, program: str, *arguments: str) -> str:
     """Run an Ansible program on the inventory and return its output; raise ``UsageError`` if it fails."""
+    argv = [str(Path(ansible_playbook()).with_name(program)), "-i", str(file.resolve()), *arguments]
     process = subprocess.run(
-        [str(Path(ansible_playbook()).with_name(program)), "-i", str(file.resolve()), *arguments],
-        env={**os.environ, **STRICT},
-        capture_output=True,
-        text=True,
-        timeout=READ_TIMEOUT_SECONDS,
-        check=False,
+        argv, env=os.environ | STRICT, capture_output=True, text=True, timeout=READ_TIMEOUT_SECONDS
     )
     if process.returncode:
         raise _inventory_error(file, _first_error(process.stderr + process.stdout))
@@ -166,11 +158,9 @@ def _first_error(output: str) -> str:
     """Return Ansible's error in one line, without its advice."""
     lines = [line.strip() for line in output.splitlines() if line.strip()]
     errors = [line for line in lines if "Failed to parse" in line or line.startswith("[ERROR]")] or lines
-    return (
-        errors[0].removeprefix("[ERROR]:").removeprefix("[WARNING]:").strip(" :.")
-        if errors
-        else tr("Ansible refuses it")
-    )
+    if not errors:
+        return tr("Ansible refuses it")
+    return errors[0].removeprefix("[ERROR]:").removeprefix("[WARNING]:").strip(" :.")
 
 
 def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
@@ -195,24 +185,21 @@ def hosts_in(listing: Mapping[str, Any], file: Path) -> tuple[TraineeHost, ...]:
     for host in hosts:
         other = names_by_address.setdefault((host.address, host.port), host.name)
         if other != host.name:
-            raise _inventory_error(
-                file,
-                tr(
-                    "{first} and {second} are the same machine, {address}",
-                    first=other,
-                    second=host.name,
-                    address=host.address,
-                ),
+            reason = tr(
+                "{first} and {second} are the same machine, {address}",
+                first=other,
+                second=host.name,
+                address=host.address,
             )
+            raise _inventory_error(file, reason)
     return hosts
 
 
 def _host(name: str, variables: Mapping[str, Any], file: Path) -> TraineeHost:
     host_language = variables.get("language", language())
     if host_language not in LANGUAGES:
-        raise _inventory_error(
-            file, tr("{name}: the language {language!r} is neither en nor fr", name=name, language=host_language)
-        )
+        reason = tr("{name}: the language {language!r} is neither en nor fr", name=name, language=host_language)
+        raise _inventory_error(file, reason)
     port = variables.get("ansible_port", SSH_PORT)
     if not str(port).isdecimal():
         raise _inventory_error(file, tr("{name}: {port!r} is not a port", name=name, port=port))
@@ -229,11 +216,9 @@ def _host(name: str, variables: Mapping[str, Any], file: Path) -> TraineeHost:
 
 
 def _inventory_error(file: Path, reason: str) -> UsageError:
-    return UsageError(
-        tr(
-            "{file}: {why}. It is an Ansible inventory; docs/trainers.md has an example. Another file: "
-            "--inventory FILE",
-            file=file,
-            why=reason,
-        )
+    message = tr(
+        "{file}: {why}. It is an Ansible inventory; docs/trainers.md has an example. Another file: --inventory FILE",
+        file=file,
+        why=reason,
     )
+    return UsageError(message)

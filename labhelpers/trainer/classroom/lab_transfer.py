@@ -9,7 +9,6 @@ The file comes from a trainee's machine, so it is imported like any untrusted sn
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
 from pathlib import Path
 
 import msgspec
@@ -44,17 +43,16 @@ class _Snapshots(msgspec.Struct, frozen=True):
     saves: tuple[_Snapshot, ...] = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Guest:
+class Guest(msgspec.Struct, frozen=True, rename={"host": "seat"}):
     """The record of the trainee's lab that was fetched last.
 
     Attributes:
-        seat: The name of the trainee's machine.
+        host: The name of the trainee's machine; ``seat`` in the file.
         layer: A disk layer that the nodes have as long as the trainer's lab is in the trainee's state.
         own: The name of the snapshot with the trainer's own state.
     """
 
-    seat: str
+    host: str
     layer: str
     own: str
 
@@ -73,9 +71,8 @@ def fetch(
         The playbook's result, and the path of the file.
     """
     directory = _directory(classroom)
-    results = ansible.play(
-        classroom, "give_lab.yml", {"snapshot": FETCHED, "into": str(directory)}, only=[host], report=report
-    )
+    variables = {"snapshot": FETCHED, "into": str(directory)}
+    results = ansible.play(classroom, "give_lab.yml", variables, only=[host], report=report)
     return results[host], directory / f"{host}.tar.gz"
 
 
@@ -147,18 +144,17 @@ def require_guest(classroom: Classroom, lab: Lab, host: str) -> Guest:
         UsageError: The lab is in the trainer's own state or in another trainee's.
     """
     record = guest(classroom, lab)
-    if record is None or record.seat != host:
-        fetch_command = class_command(f"fetch {host}")
-        raise UsageError(
-            tr(
-                "The lab that stands here is that of {guest}, not of {seat}. Fetch it: {fetch}",
-                guest=record.seat,
-                seat=host,
-                fetch=fetch_command,
-            )
-            if record
-            else tr("The lab of {seat} is not here. Fetch it: {fetch}", seat=host, fetch=fetch_command)
+    hint = class_command(f"fetch {host}")
+    if record is None:
+        raise UsageError(tr("The lab of {host} is not here. Fetch it: {fetch}", host=host, fetch=hint))
+    if record.host != host:
+        message = tr(
+            "The lab that stands here is that of {guest}, not of {host}. Fetch it: {fetch}",
+            guest=record.host,
+            host=host,
+            fetch=hint,
         )
+        raise UsageError(message)
     return record
 
 
@@ -195,14 +191,13 @@ def pack(
     """
     record = require_guest(classroom, lab, host)
     try:
-        remote_layers = {
-            layer for snapshot in msgspec.convert(listing.document, _Snapshots).saves for layer in snapshot.layers
-        }
+        remote_snapshots = msgspec.convert(listing.document, _Snapshots).saves
     except msgspec.ValidationError:
-        remote_layers = set()  # another version of the course; the whole lab is sent
+        remote_snapshots = ()  # another version of the course; the whole lab is sent
+    remote_layers = {layer for snapshot in remote_snapshots for layer in snapshot.layers}
     operations.save(lab, RETURNED, replace=True, progress=report)
     snapshot, file = operations.find(lab, RETURNED), _directory(classroom) / f"{host}-returned.tar.gz"
-    note_guest(classroom, replace(record, layer=present_layers(lab)[0]))
+    note_guest(classroom, Guest(host, present_layers(lab)[0], record.own))
     return export_import.export(snapshot, lab.paths, file, without=remote_layers, progress=report)
 
 
@@ -227,7 +222,7 @@ def give_back(
     return result
 
 
-def take_up_own(classroom: Classroom, lab: Lab, report: ProgressCallback = no_progress) -> RestoreResult:
+def restore_own_state(classroom: Classroom, lab: Lab, report: ProgressCallback = no_progress) -> RestoreResult:
     """Restore the trainer's own state, and delete the snapshots of the trainee's lab, which was returned.
 
     Args:

@@ -26,7 +26,7 @@ from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import Classroom
 from labhelpers.trainer.classroom.ssh_login import CLONE, ssh_line
 from labhelpers.trainer.classroom.status import HostStatus
-from labhelpers.trainer.classroom.trainee_progress import STUCK_AFTER, standing
+from labhelpers.trainer.classroom.trainee_progress import STUCK_AFTER, progress_of
 from labhelpers.trainer.progress_summary import calibration
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ def class_page(statuses: Sequence[HostStatus], now: datetime.datetime, every_sec
     Returns:
         The page's HTML.
     """
-    trainees = [standing(status) for status in statuses]
+    trainees = [progress_of(status) for status in statuses]
     texts = titles(language())
     stuck = [(trainee, check) for trainee in trainees if (check := trainee.stuck(now))]
     progress = statistics.progress(trainees, texts)
@@ -68,33 +68,27 @@ def class_page(statuses: Sequence[HostStatus], now: datetime.datetime, every_sec
     questions = statistics.questions(trainees, texts)
     answers = [answer for trainee in trainees if trainee.tally for answer in trainee.tally.answers]
     busiest = max(progress, key=lambda chapter: chapter.here, default=None)
-    return (
-        _environment(language())
-        .get_template("class.html.j2")
-        .render(
-            now=now,
-            every_seconds=every_seconds,
-            look_again_seconds=RELOAD_SECONDS,
-            watch=class_command("status --watch"),
-            standings=trainees,
-            stuck=sorted(stuck, key=lambda pair: pair[1].since),
-            stuck_after=STUCK_AFTER.seconds // 60,
-            problems=[trainee for trainee in trainees if trainee.problem or not trainee.reachable],
-            progress=progress,
-            titles=texts.chapters,
-            most=busiest if busiest and busiest.here else None,
-            checks_passed=nearest_rank((trainee.passed for trainee in trainees if trainee.tally), 50)
-            if progress
-            else None,
-            experiments=experiments,
-            open_chapter=_latest(
-                [experiment.chapter for experiment in experiments], busiest.chapter if busiest else ""
-            ),
-            questions=questions,
-            surprising=sorted((item for item in questions if item.share < 1), key=lambda item: item.share),
-            most_surprising=MOST_SURPRISING,
-            calibration=calibration(answers),
-        )
+    passed_counts = [trainee.passed for trainee in trainees if trainee.tally]
+    template = _environment(language()).get_template("class.html.j2")
+    return template.render(
+        now=now,
+        every_seconds=every_seconds,
+        look_again_seconds=RELOAD_SECONDS,
+        watch=class_command("status --watch"),
+        trainees=trainees,
+        stuck=sorted(stuck, key=lambda pair: pair[1].since),
+        stuck_after=STUCK_AFTER.seconds // 60,
+        problems=[trainee for trainee in trainees if trainee.problem or not trainee.reachable],
+        progress=progress,
+        titles=texts.chapters,
+        most=busiest if busiest and busiest.here else None,
+        checks_passed=nearest_rank(passed_counts, 50) if progress else None,
+        experiments=experiments,
+        open_chapter=_latest([experiment.chapter for experiment in experiments], busiest.chapter if busiest else ""),
+        questions=questions,
+        surprising=sorted((item for item in questions if item.share < 1), key=lambda item: item.share),
+        most_surprising=MOST_SURPRISING,
+        calibration=calibration(answers),
     )
 
 
@@ -105,11 +99,14 @@ def _latest(chapters: Sequence[str], until: str) -> str:
 
 @cache
 def _environment(page_language: Language) -> Environment:
-    environment = html_templates.environment(page_language, "labhelpers.trainer.classroom")
-    environment.globals.update(
-        check_title=_check_title, ssh_line=ssh_line, ticks=_ticks, clock=_clock, how_long=_elapsed
-    )
-    return environment
+    helpers = {
+        "check_title": _check_title,
+        "ssh_line": ssh_line,
+        "ticks": _ticks,
+        "clock": _clock,
+        "how_long": _elapsed,
+    }
+    return html_templates.environment(page_language, "labhelpers.trainer.classroom", **helpers)
 
 
 def _ticks(end: float) -> list[tuple[float, str]]:
@@ -148,4 +145,4 @@ def cards_page(classroom: Classroom) -> str:
     Returns:
         The page's HTML.
     """
-    return _environment(language()).get_template("cards.html.j2").render(seats=classroom.hosts, clone=CLONE)
+    return _environment(language()).get_template("cards.html.j2").render(hosts=classroom.hosts, clone=CLONE)

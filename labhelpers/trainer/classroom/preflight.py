@@ -84,9 +84,9 @@ def _why_unfit(result: HostResult) -> str:
     if not result.ok:
         return result.problem
     machine = facts(result)
-    return (
-        "; ".join(problems(machine)) if machine else tr("its answer can't be read; log in there and see what it prints")
-    )
+    if machine is None:
+        return tr("its answer can't be read; log in there and see what it prints")
+    return "; ".join(problems(machine))
 
 
 def problems(machine: MachineFacts) -> Iterator[str]:
@@ -109,11 +109,8 @@ def problems(machine: MachineFacts) -> Iterator[str]:
         yield tr(
             "its user can't become root without a password; add a line to /etc/sudoers.d: USER ALL=(ALL) NOPASSWD:ALL"
         )
-    if abs(machine.clock_seconds) > CLOCK_SECONDS:
-        yield tr(
-            "its clock is off by {seconds}; there: sudo timedatectl set-ntp true",
-            seconds=duration(abs(machine.clock_seconds)),
-        )
+    if (offset := abs(machine.clock_seconds)) > CLOCK_SECONDS:
+        yield tr("its clock is off by {seconds}; there: sudo timedatectl set-ntp true", seconds=duration(offset))
 
 
 def disk_mb_needed(machine: MachineFacts) -> int:
@@ -127,9 +124,8 @@ def disk_mb_needed(machine: MachineFacts) -> int:
     """
     if machine.lab:
         return SNAPSHOT_MEGABYTES
-    return (
-        COURSE_MEGABYTES + (0 if machine.image else IMAGE_MEGABYTES) + (0 if machine.commit else ENVIRONMENT_MEGABYTES)
-    )
+    image_mb = 0 if machine.image else IMAGE_MEGABYTES
+    return COURSE_MEGABYTES + image_mb + (0 if machine.commit else ENVIRONMENT_MEGABYTES)
 
 
 def course_text(machine: MachineFacts, commit: str) -> str:

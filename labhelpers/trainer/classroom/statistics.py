@@ -169,7 +169,7 @@ def experiments(trainees: Sequence[TraineeProgress]) -> list[Experiment]:
     for trainee in trainees:
         for outage in trainee.tally.outages if trainee.tally else ():
             title = known_title(outage.fault) or outage.fault
-            by_experiment[outage.chapter or "", outage.name, title][trainee.seat] = outage
+            by_experiment[outage.chapter or "", outage.name, title][trainee.host] = outage
     return [
         Experiment(
             chapter,

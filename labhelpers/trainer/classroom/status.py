@@ -62,14 +62,14 @@ class HostStatus:
     """The state of one trainee's machine, as it reported it.
 
     Attributes:
-        seat: The trainee's machine.
+        host: The trainee's machine.
         reachable: True if SSH reached the machine.
         problem: The reason why there is no ``status``, in one sentence; otherwise empty.
         status: The output of ``workshop status --json`` there, decoded.
         progress: The output of ``workshop progress --json`` there, decoded; None if there is no lab.
     """
 
-    seat: TraineeHost
+    host: TraineeHost
     reachable: bool
     problem: str = ""
     status: dict[str, Any] | None = None
@@ -84,7 +84,7 @@ class _StatusOutput(msgspec.Struct, frozen=True):
     error: str = ""
 
 
-class Lookout:
+class HostConnections:
     """SSH connections to the trainees' machines, which stay open from one poll to the next.
 
     Args:
@@ -100,11 +100,11 @@ class Lookout:
         self._hosts = {_connection(host, known_hosts): host for host in hosts}
         self._group = ThreadingGroup.from_connections(self._hosts)
 
-    def look(self) -> list[HostStatus]:
+    def poll(self) -> list[HostStatus]:
         """Return the current status of each machine, in the order in which the machines were given."""
-        return [host_status(host, result) for host, result in self.ask(STATUS_SCRIPT).items()]
+        return [host_status(host, result) for host, result in self.run(STATUS_SCRIPT).items()]
 
-    def ask(self, script: str) -> dict[TraineeHost, Any]:
+    def run(self, script: str) -> dict[TraineeHost, Any]:
         """Run a bash script on each machine. It is retried once on a machine whose connection broke.
 
         Args:
@@ -116,9 +116,9 @@ class Lookout:
         from fabric import ThreadingGroup
         from paramiko import SSHException
 
-        results = _ask(self._group, script)
+        results = _run_on_group(self._group, script)
         broken = [connection for connection, result in results.items() if isinstance(result, SSHException | EOFError)]
-        results.update(_ask(ThreadingGroup.from_connections(broken), script))
+        results.update(_run_on_group(ThreadingGroup.from_connections(broken), script))
         return {host: results[connection] for connection, host in self._hosts.items()}
 
     def close(self) -> None:
@@ -136,7 +136,7 @@ class Limit(StreamWatcher):
         return ()
 
 
-def _ask(group: Group, script: str) -> dict[Connection, Any]:
+def _run_on_group(group: Group, script: str) -> dict[Connection, Any]:
     from fabric.exceptions import GroupException
 
     mark = new_mark()
@@ -176,15 +176,11 @@ def _connection(host: TraineeHost, known_hosts: HostKeys) -> Connection:
     """Prepare a connection as ``ssh`` would: with the user's own SSH configuration, agent and known hosts."""
     from fabric import Connection
 
+    options: dict[str, Any] = {"key_filename": host.key} if host.key else {}
+    options |= dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), HANDSHAKE_TIMEOUT_SECONDS)
+    port = None if host.port == SSH_PORT else host.port
     connection = Connection(
-        host.address,
-        user=host.user,
-        port=None if host.port == SSH_PORT else host.port,
-        connect_timeout=CONNECT_TIMEOUT_SECONDS,
-        connect_kwargs={
-            **({"key_filename": host.key} if host.key else {}),
-            **dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), HANDSHAKE_TIMEOUT_SECONDS),
-        },
+        host.address, user=host.user, port=port, connect_timeout=CONNECT_TIMEOUT_SECONDS, connect_kwargs=options
     )
     # The configuration may name another host and port, and known_hosts has those.
     name = connection.host if connection.port == SSH_PORT else f"[{connection.host}]:{connection.port}"
@@ -218,7 +214,7 @@ def host_status(host: TraineeHost, result: Any) -> HostStatus:
 
 
 def without_answer(host: TraineeHost, error: BaseException) -> HostStatus:
-    """Interpret an exception that ``Lookout.ask`` returned for a machine.
+    """Interpret an exception that ``HostConnections.run`` returned for a machine.
 
     Args:
         host: The machine that did not answer.

@@ -46,7 +46,7 @@ class _Lab(msgspec.Struct, frozen=True):
 
     nodes: tuple[_Named, ...] = ()
     incidents: tuple[_Incident, ...] = ()
-    troubles: tuple[_Problem, ...] = ()
+    problems: tuple[_Problem, ...] = msgspec.field(default=(), name="troubles")
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,21 +54,21 @@ class TraineeProgress:
     """The state of one trainee's work and lab.
 
     Attributes:
-        seat: The trainee's machine.
+        host: The trainee's machine.
         reachable: True if SSH reached the machine.
         problem: The reason why part of the state is unknown; empty if nothing is.
         lab: The state of the nodes, in words; empty if unknown.
         incidents: The titles of the active incidents.
-        troubles: The cluster's problems, one sentence each.
+        cluster_problems: The cluster's problems, one sentence each.
         tally: The summary of the trainee's progress log; None if unknown.
     """
 
-    seat: TraineeHost
+    host: TraineeHost
     reachable: bool
     problem: str = ""
     lab: str = ""
     incidents: tuple[str, ...] = ()
-    troubles: tuple[str, ...] = ()
+    cluster_problems: tuple[str, ...] = ()
     tally: Tally | None = field(default=None, repr=False)
 
     @property
@@ -95,7 +95,7 @@ class TraineeProgress:
         return check if check and now - check.since >= STUCK_AFTER else None
 
 
-def standing(status: HostStatus) -> TraineeProgress:
+def progress_of(status: HostStatus) -> TraineeProgress:
     """Interpret the documents of a machine's status. This never raises.
 
     Args:
@@ -112,14 +112,14 @@ def standing(status: HostStatus) -> TraineeProgress:
         readable = False
     if not readable:
         message = tr("It has another version of the course: its answers can't be read.")
-        return TraineeProgress(status.seat, status.reachable, status.problem or message)
+        return TraineeProgress(status.host, status.reachable, status.problem or message)
     return TraineeProgress(
-        status.seat,
+        status.host,
         status.reachable,
         status.problem,
         lab=_state_of(lab) if lab else "",
         incidents=tuple(known_title(incident.kind) or incident.kind for incident in lab.incidents) if lab else (),
-        troubles=tuple(problem.text for problem in lab.troubles) if lab else (),
+        cluster_problems=tuple(problem.text for problem in lab.problems) if lab else (),
         tally=tally,
     )
 

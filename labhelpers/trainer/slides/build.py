@@ -61,12 +61,8 @@ def make_decks(
     course = [chapter for chapter in read_course(notebooks) if chapter.name in names]
     decks, _ = editions([chapter for chapter in course if chapter.slides], sources, notebooks)
     if not decks:
-        raise UsageError(
-            tr(
-                "No slides are marked in {listed}. CONTRIBUTING.md says how to mark them.",
-                listed=" ".join([chapter.number for chapter in course]),
-            )
-        )
+        listed = " ".join(chapter.number for chapter in course)
+        raise UsageError(tr("No slides are marked in {listed}. CONTRIBUTING.md says how to mark them.", listed=listed))
     reveal = reveal_files()
     incomplete = [edition for edition in decks if _write(edition, output, reveal)]
     left_out = tuple(chapter.number for chapter in course if not chapter.slides)

@@ -24,10 +24,9 @@ def reveal_files() -> dict[str, str]:
     """
     files = PACKAGE.read(*FILES)
     if files is None:
-        raise HostError(
-            tr(
-                "The slides need reveal.js, which could not be downloaded. Connect to a network, then run: {warmup}",
-                warmup=command_hint("warmup"),
-            )
+        message = tr(
+            "The slides need reveal.js, which could not be downloaded. Connect to a network, then run: {warmup}",
+            warmup=command_hint("warmup"),
         )
+        raise HostError(message)
     return {path: content.decode() for path, content in files.items()}

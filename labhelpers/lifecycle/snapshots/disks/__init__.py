@@ -14,7 +14,7 @@
 
 - *Root in a node* (a trainee, or an intruder) can create any names, links and owners on the node's disk, also while it
   is being read. They must not be able to read, write or run anything on this machine. So their files are opened without
-  following links (``nofollow``), and a host key is used only if OpenSSH could use it (``build``).
+  following links (``read_without_symlinks``), and a host key is used only if OpenSSH could use it.
 - *Another user of this machine* could run a node's set-user-id files, and become root of all nodes. So the directories
   ``nodes`` and ``saves`` and the images are closed to them (``labhelpers.lifecycle.file_ownership``).
 - *A trainee of the same class* may hand out a snapshot as a file. They control everything in it: record, names, owners,
@@ -25,7 +25,7 @@ damaged one does not block every command.
 
 A node's disk is an overlay (``labhelpers.lifecycle.snapshots.disk_generations``). A layer may record that a directory
 had another path in the layers below (``redirect_dir``); code that reads layers follows such a redirect as the kernel
-does (``overlay``), and never out of the layers.
+does (``overlay_lookup``), and never out of the layers.
 
     call(lab.paths, "sizes", {})  # {'5f0c1a2b': 41230336}
 """
@@ -59,12 +59,7 @@ def call(paths: LabPaths, verb: str, document: dict[str, Any]) -> dict[str, Any]
     Raises:
         DiskError: The program failed; the message is the last line of its error output.
     """
-    settings = {
-        **PYTHON,
-        "PYTHONDONTWRITEBYTECODE": "1",
-        "WORKSHOP_LANGUAGE": language(),
-        "WORKSHOP_LAB": shell_lab(),
-    }
+    settings = {**PYTHON, "PYTHONDONTWRITEBYTECODE": "1", "WORKSHOP_LANGUAGE": language(), "WORKSHOP_LAB": shell_lab()}
     assignments = [f"{name}={value}" for name, value in settings.items()]  # by `env`, because sudo removes them
     argv = ["env", *assignments, *python_argv("labhelpers.lifecycle.snapshots.disks", verb)]
     request = json.dumps({**document, "lab_dir": str(paths.root)})
@@ -72,8 +67,7 @@ def call(paths: LabPaths, verb: str, document: dict[str, Any]) -> dict[str, Any]
         result = as_root(argv, input=request, timeout=LONGEST_WORK_SECONDS)
     except RootCommandFailedError as error:
         raise DiskError((error.stderr.strip() or str(error)).splitlines()[-1]) from error
-    answer: dict[str, Any] = json.loads(result.stdout)
-    return answer
+    return json.loads(result.stdout)
 
 
 __all__ = ["DiskError", "call"]

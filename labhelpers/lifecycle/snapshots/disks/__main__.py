@@ -14,22 +14,20 @@ from typing import Any
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.locks import held
-from labhelpers.lifecycle.snapshots.disks import (
-    LONGEST_WORK_SECONDS,
-    archive_check,
-    build_generation,
-    layer_usage,
-    shift_uids,
-)
+from labhelpers.lifecycle.snapshots.disks import LONGEST_WORK_SECONDS
+from labhelpers.lifecycle.snapshots.disks.archive_check import judge
+from labhelpers.lifecycle.snapshots.disks.build_generation import build
+from labhelpers.lifecycle.snapshots.disks.layer_usage import LOCK, collect, keep_named, scan, sizes
+from labhelpers.lifecycle.snapshots.disks.shift_uids import shift
 
 VERBS: dict[str, Callable[[Any], object]] = {
-    "build": build_generation.build,
-    "scan": layer_usage.scan,
-    "sizes": layer_usage.sizes,
-    "collect": layer_usage.collect,
-    "named": layer_usage.keep_named,
-    "judge": archive_check.judge,
-    "shift": shift_uids.shift,
+    "build": build,
+    "scan": scan,
+    "sizes": sizes,
+    "collect": collect,
+    "named": keep_named,
+    "judge": judge,
+    "shift": shift,
 }
 
 
@@ -38,15 +36,12 @@ def main() -> None:
     document = json.load(sys.stdin)
     try:
         # A command that was killed may have left this program running.
-        with held(Path(document["lab_dir"], layer_usage.LOCK), sys.argv[1], timeout=LONGEST_WORK_SECONDS):
+        with held(Path(document["lab_dir"], LOCK), sys.argv[1], timeout=LONGEST_WORK_SECONDS):
             print(json.dumps(VERBS[sys.argv[1]](document)))
     except FileNotFoundError as error:
+        file, reason = error.filename, error.strerror
         sys.exit(
-            tr(
-                "The lab's own file {file} can't be read ({reason}). Nothing was changed.",
-                file=error.filename,
-                reason=error.strerror,
-            )
+            tr("The lab's own file {file} can't be read ({reason}). Nothing was changed.", file=file, reason=reason)
         )
     except (LabError, OSError) as error:
         sys.exit(str(error))

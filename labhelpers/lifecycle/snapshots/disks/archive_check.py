@@ -54,8 +54,7 @@ def judge(document: dict[str, Any]) -> dict[str, Any]:
     for parent, folders, files in os.walk(part):
         for path in (Path(parent, name) for name in (*folders, *files)):
             name, status = str(path.relative_to(part)), path.lstat()
-            reason = _why_not(path, Path(name).parts, status, document)
-            if reason:
+            if reason := _why_not(path, Path(name).parts, status, document):
                 raise DiskError(f"{name}: {reason}")
             if status.st_nlink > 1 and not stat.S_ISDIR(status.st_mode):
                 name_counts[status.st_ino] += 1

@@ -89,18 +89,16 @@ def build(order: Order) -> dict[str, Any]:
 
 def _checked_layers(order: Order) -> list[Path]:
     if not all(map(ID.fullmatch, order["layers"])) or not are_secrets(order["secrets"]):
-        raise DiskError(
-            tr(
-                "The record of {name!r} is damaged: it contains unexpected names or secrets. Nothing was changed.",
-                name=order["name"],
-            )
+        message = tr(
+            "The record of {name!r} is damaged: it contains unexpected names or secrets. Nothing was changed.",
+            name=order["name"],
         )
+        raise DiskError(message)
     layers = [Path(order["lab_dir"], "saves", "layers", layer) for layer in order["layers"]]
     for layer in layers:
         if not all(is_directory(layer / node) for node in order["nodes"]):
-            raise DiskError(
-                tr("The snapshot's layer {layer} is missing, so the snapshot can't be used.", layer=layer.name)
-            )
+            message = tr("The snapshot's layer {layer} is missing, so the snapshot can't be used.", layer=layer.name)
+            raise DiskError(message)
     return layers
 
 
@@ -142,11 +140,10 @@ def _own_files(order: Order, node: str, layers: list[Path]) -> dict[str, tuple[b
     words = key.split()
     if len(words) > 1 and words[1] in authorized_keys:
         return host_key_files
-    existing_lines = (
-        authorized_keys if authorized_keys.endswith(b"\n") or not authorized_keys else authorized_keys + b"\n"
-    )
+    if authorized_keys and not authorized_keys.endswith(b"\n"):
+        authorized_keys += b"\n"
     resolver = (lab / "resolv.conf").read_bytes()
-    return {AUTHORIZED: (existing_lines + key, 0o600), "etc/resolv.conf": (resolver, 0o644), **host_key_files}
+    return {AUTHORIZED: (authorized_keys + key, 0o600), "etc/resolv.conf": (resolver, 0o644), **host_key_files}
 
 
 def _write_own_file(order: Order, upper: Path, name: str, content: bytes, mode: int) -> None:
@@ -178,13 +175,12 @@ def _take_over_keys(order: Order, layers: list[Path], keys: Path) -> None:
             write_text(keys / "host" / node, private_key, mode=0o600)
             write_text(keys / "host" / f"{node}.pub", f"{public}\n")
         if not (lab_public_key := key_of(keys, node, None)):
-            raise DiskError(
-                tr(
-                    "The lab's own SSH host key of {node} is damaged: {lab}/keys/host/{node}. Nothing was changed.",
-                    node=node,
-                    lab=order["lab_dir"],
-                )
+            message = tr(
+                "The lab's own SSH host key of {node} is damaged: {lab}/keys/host/{node}. Nothing was changed.",
+                node=node,
+                lab=order["lab_dir"],
             )
+            raise DiskError(message)
         known_hosts += f"{node},{address} {lab_public_key}\n"
     write_text(keys / "known_hosts", known_hosts)
     for name, secret in order["secrets"].items():
@@ -202,10 +198,8 @@ def own_host_key(lab: Path, node: str) -> dict[str, tuple[bytes, int]]:
         The content and the mode of the private and the public key, by their paths on the node.
     """
     key_file = lab / "keys" / "host" / node
-    return {
-        HOST_KEY: (key_file.read_bytes(), 0o600),
-        f"{HOST_KEY}.pub": (f"{key_of(lab / 'keys', node, None)}\n".encode(), 0o644),
-    }
+    public = f"{key_of(lab / 'keys', node, None)}\n".encode()
+    return {HOST_KEY: (key_file.read_bytes(), 0o600), f"{HOST_KEY}.pub": (public, 0o644)}
 
 
 def key_of(keys: Path, node: str, private_key: bytes | None) -> str | None:

@@ -173,10 +173,8 @@ def collect(document: Document) -> Document:
     snapshots_dir = lab / "saves"
     records = [*snapshots_dir.glob("*.json"), *set_aside_of(snapshots_dir / "*.json")]
     lists = [*lab.glob("generations/*/layers"), *lab.glob("nodes/*/layers")]  # the latter before there were generations
-    references = [
-        *(read_without_symlinks.read(snapshots_dir, record.name) or b"" for record in records),
-        *(layers.read_bytes() for layers in lists),
-    ]
+    references = [read_without_symlinks.read(snapshots_dir, record.name) or b"" for record in records]
+    references += [layers.read_bytes() for layers in lists]
     removed_layers, used_disks = [], []
     for layer in (snapshots_dir / "layers").glob("*"):
         if any(layer.name.encode() in reference for reference in references):

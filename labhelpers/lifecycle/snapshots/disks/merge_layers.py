@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, REDIRECT, Folder, Overlay, open_directory
+from labhelpers.lifecycle.snapshots.disks.overlay_lookup import OPAQUE, REDIRECT, Folder, Overlay
+from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import open_directory
 
 
 def merge(layers: Sequence[Path], image: Path, target: Path) -> None:

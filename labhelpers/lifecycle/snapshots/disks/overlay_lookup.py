@@ -18,7 +18,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import DIRECTORY, content
+from labhelpers.lifecycle.snapshots.disks.read_without_symlinks import content, open_directory
 
 OPAQUE = "trusted.overlay.opaque"
 """The mark of a directory that hides those of lower layers (https://docs.kernel.org/filesystems/overlayfs.html)."""
@@ -92,7 +92,7 @@ def shown(layers: Sequence[Path], path: str) -> bytes | None:
         path: The file's path, relative to the layers' root.
 
     Returns:
-        The content; None if there is no such file, a link leads to it, or it is too large (as for ``nofollow.read``).
+        The content; None if there is no such file, a link leads to it, or it is too large (``OWN_FILE_BYTES``).
     """
     *parents, basename = path.split("/")
     with ExitStack() as stack, suppress(OSError):
@@ -126,22 +126,6 @@ def _in_layer(start: int, path: str, stack: ExitStack) -> tuple[int | None, str 
         else:
             below, is_hidden = f"{below}{slash}{redirect or name}", is_hidden or opaque
     return start, None if is_hidden else below
-
-
-def open_directory(name: str | Path, parent: int | None, stack: ExitStack) -> int:
-    """Open a directory, but not through a link.
-
-    Args:
-        name: The directory's name or path.
-        parent: The descriptor to which ``name`` is relative, or None.
-        stack: Closes the directory when it exits.
-
-    Returns:
-        The descriptor.
-    """
-    handle = os.open(name, DIRECTORY, dir_fd=parent)
-    stack.callback(os.close, handle)
-    return handle
 
 
 def is_opaque(directory: int) -> bool:

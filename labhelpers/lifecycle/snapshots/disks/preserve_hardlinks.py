@@ -41,9 +41,8 @@ def keep_together(layer: Path, upper: Path) -> None:
     pack = ["tar", *ATTRIBUTES, "--sparse", "--format=posix", "--no-recursion", "--null", "-cf", "-", "-T", "-"]
     unpack = ["tar", *ATTRIBUTES, "-xpf", "-", "-C", str(upper)]
     copy = ["bash", "-o", "pipefail", "-c", f"{shlex.join(pack)} | {shlex.join(unpack)}"]
-    result = subprocess.run(
-        copy, cwd=layer, input=b"\0".join([*sorted(parents), *linked_names]), capture_output=True, check=False
-    )
+    members = b"\0".join([*sorted(parents), *linked_names])
+    result = subprocess.run(copy, cwd=layer, input=members, capture_output=True, check=False)
     if result.returncode:
         reason = result.stderr.decode(errors="replace").strip().splitlines()[0]
         raise DiskError(tr("Files with several names could not be copied ({reason}).", reason=reason))

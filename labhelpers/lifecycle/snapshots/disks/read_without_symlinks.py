@@ -22,6 +22,22 @@ OWN_FILE_BYTES = 1 << 20
 """Larger than any key, host table or list of keys."""
 
 
+def open_directory(name: str | Path, parent: int | None, stack: ExitStack) -> int:
+    """Open a directory, but not through a link.
+
+    Args:
+        name: The directory's name or path.
+        parent: The descriptor to which ``name`` is relative, or None.
+        stack: Closes the directory when it exits.
+
+    Returns:
+        The descriptor.
+    """
+    handle = os.open(name, DIRECTORY, dir_fd=parent)
+    stack.callback(os.close, handle)
+    return handle
+
+
 def read(directory: Path, path: str) -> bytes | None:
     """Read a regular file without following any link.
 
@@ -36,8 +52,7 @@ def read(directory: Path, path: str) -> bytes | None:
     with ExitStack() as stack, suppress(OSError):
         descriptor = None
         for name in (str(directory), *parents):
-            descriptor = os.open(name, DIRECTORY, dir_fd=descriptor)
-            stack.callback(os.close, descriptor)
+            descriptor = open_directory(name, descriptor, stack)
         return content(basename, descriptor)
     return None
 
@@ -86,12 +101,8 @@ def has(directory: Path, pattern: str) -> bool:
     Returns:
         False also if the directory can't be read.
     """
-    with suppress(OSError):
-        handle = os.open(directory, DIRECTORY)
-        try:
-            return _has(handle, Path(pattern).parts)
-        finally:
-            os.close(handle)
+    with ExitStack() as stack, suppress(OSError):
+        return _has(open_directory(directory, None, stack), Path(pattern).parts)
     return False
 
 
@@ -100,15 +111,13 @@ def _has(directory: int, parts: tuple[str, ...]) -> bool:
     for name in fnmatch.filter(os.listdir(directory), first):
         if not rest:
             return True
-        try:
-            subdirectory = os.open(name, DIRECTORY, dir_fd=directory)
-        except OSError:
-            continue
-        try:
+        with ExitStack() as stack:
+            try:
+                subdirectory = open_directory(name, directory, stack)
+            except OSError:
+                continue
             if _has(subdirectory, tuple(rest)):
                 return True
-        finally:
-            os.close(subdirectory)
     return False
 
 

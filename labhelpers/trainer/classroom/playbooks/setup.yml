@@ -5,7 +5,7 @@
   gather_facts: false
   strategy: free
   environment:
-    WORKSHOP_LANGUAGE: "{{ spoken | default('en') }}"
+    WORKSHOP_LANGUAGE: "{{ workshop_language | default('en') }}"
   vars:
     images: /var/lib/patroni-workshop/images
   tasks:

@@ -36,7 +36,7 @@
           as_root=; [ "$(id -u)" = 0 ] || as_root=sudo
           $as_root systemd-run --quiet --collect --unit $unit --description "$directory" \
             --uid "$(id -u)" --gid "$(id -g)" --working-directory "$PWD" \
-            --setenv HOME="$HOME" --setenv WORKSHOP_LANGUAGE={{ spoken | default('en') }} \
+            --setenv HOME="$HOME" --setenv WORKSHOP_LANGUAGE={{ workshop_language | default('en') }} \
             sh -c 'directory=$1; shift; ./workshop run "$@" >"$directory/log" 2>&1; echo $? >"$directory/exited"' \
             batch "$directory" "$@"
       changed_when: true

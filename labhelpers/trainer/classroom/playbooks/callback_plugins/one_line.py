@@ -30,7 +30,7 @@ class CallbackModule(CallbackBase):
 
     def _print_event(self, event: str, host: Any, task: Any, result: Any = None) -> None:
         fields = {name: result[name] for name in RESULT_FIELDS if name in result} if result else {}
-        line = {"event": event, "seat": host.get_name(), "task": task.get_name(), **fields}
+        line = {"event": event, "host": host.get_name(), "task": task.get_name(), **fields}
         self._display.display(json.dumps(line, default=str))
 
     def v2_runner_on_start(self, host: Any, task: Any) -> None:
