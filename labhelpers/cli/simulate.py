@@ -120,7 +120,7 @@ def simulate(
     from labhelpers.cli import simulate_output as printing
     from labhelpers.recording.charts.simulation_page import require_place, write_page
     from labhelpers.simulation.report.clamped_settings import effective_settings
-    from labhelpers.simulation.report.cluster_spec import Wishes, describe, describe_other
+    from labhelpers.simulation.report.cluster_spec import ClusterOptions, describe, describe_other
     from labhelpers.simulation.report.process_pool import SimulationJob, require_all, results
     from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
 
@@ -128,9 +128,9 @@ def simulate(
         raise UsageError(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
     if page:
         require_place(page)
-    wishes = Wishes(**cluster_options)
-    spec = describe(sources, wishes)
-    specs = (spec, describe_other(against, wishes, spec)) if against else (spec,)
+    options = ClusterOptions(**cluster_options)
+    spec = describe(sources, options)
+    specs = (spec, describe_other(against, options, spec)) if against else (spec,)
     scenarios = (scenario_named(spec, tell),) if tell else scenarios_for(spec)
     jobs = [SimulationJob(variant, scenario, runs) for scenario in scenarios for variant in specs]
     with results(jobs) as result_stream:

@@ -27,7 +27,7 @@ from labhelpers.incidents.prediction.worker import answer
 from labhelpers.jupyter.widgets.panel_model import panel_state
 from labhelpers.simulation import Fault
 from labhelpers.simulation.model import RUNS
-from labhelpers.simulation.report.cluster_spec import Wishes, describe
+from labhelpers.simulation.report.cluster_spec import ClusterOptions, describe
 from labhelpers.simulation.report.formatting import span_text
 from labhelpers.simulation.report.process_pool import SimulationJob
 from labhelpers.simulation.report.scenarios import scenario_named
@@ -83,7 +83,7 @@ def test_panel_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_pa
     prediction = engine.inject(name).prediction
     file = tmp_path / "settings.yml"
     file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")
-    description = describe([str(file)], Wishes(etcd_has_two_names=True))
+    description = describe([str(file)], ClusterOptions(etcd_has_two_names=True))
     [effect] = SimulationJob(description, scenario_named(description, name), RUNS).run().effects
     span = effect.outage or effect.stops_after
     assert predict(card.question) == prediction

@@ -18,7 +18,7 @@ from labhelpers.cli.main import main
 from labhelpers.common import json_schemas
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.simulation.report.clamped_settings import Correction, effective_settings
-from labhelpers.simulation.report.cluster_spec import ClusterSpec, Wishes, describe, describe_other
+from labhelpers.simulation.report.cluster_spec import ClusterOptions, ClusterSpec, describe, describe_other
 from labhelpers.simulation.report.scenarios import scenarios_for
 from tests.support.documents import read_document
 
@@ -50,8 +50,8 @@ def written(directory: Path, text: str, name: str = "patroni.yml") -> str:
     return str(path)
 
 
-def described(directory: Path, text: str, **wishes: Any) -> ClusterSpec:
-    return describe([written(directory, text)], Wishes(**wishes))
+def described(directory: Path, text: str, **options: Any) -> ClusterSpec:
+    return describe([written(directory, text)], ClusterOptions(**options))
 
 
 def answer(capfd: pytest.CaptureFixture[str], *words: str) -> tuple[int, str]:
@@ -89,7 +89,7 @@ def test_the_files_of_all_members_are_one_cluster(tmp_path: Path) -> None:
         written(tmp_path, f"{{name: {name}, tags: {{nofailover: {tag}}}}}", f"{name}.yml")
         for name, tag in (("ada", "true"), ("bob", "false"), ("eve", "false"), ("kim", "false"))
     ]
-    description = describe(files, Wishes())
+    description = describe(files, ClusterOptions())
     assert (list(description.cluster.members), description.leader) == (["ada", "bob", "eve", "kim"], "bob")
     assert description.cluster.members["ada"]["tags"] == {"nofailover": True}
 
@@ -104,7 +104,7 @@ def test_sites_can_be_lost_and_cut_off(tmp_path: Path) -> None:
 
 def test_other_settings_go_with_the_same_nodes(tmp_path: Path) -> None:
     first = described(tmp_path, MEMBER, members=4)
-    other = describe_other(written(tmp_path, "ttl: 60", "new.yml"), Wishes(), first)
+    other = describe_other(written(tmp_path, "ttl: 60", "new.yml"), ClusterOptions(), first)
     assert other.cluster.members == first.cluster.members and other.cluster.settings == {"ttl": 60}
 
 
@@ -191,7 +191,7 @@ def living() -> Iterator[str]:
 
 
 def test_a_living_cluster_is_only_read(living: str) -> None:
-    description = describe([f"http://me:{SECRET}@{living}"], Wishes())
+    description = describe([f"http://me:{SECRET}@{living}"], ClusterOptions())
     assert (list(description.cluster.members), description.leader, description.cluster.settings["ttl"]) == (
         ["ada", "bob"],
         "bob",
@@ -203,7 +203,7 @@ def test_a_living_cluster_is_only_read(living: str) -> None:
 
 def test_a_silent_address_is_named_without_its_password() -> None:
     with pytest.raises(LabError, match=r"http://127\.0\.0\.1:1 ") as silent:
-        describe([f"http://me:{SECRET}@127.0.0.1:1"], Wishes())
+        describe([f"http://me:{SECRET}@127.0.0.1:1"], ClusterOptions())
     assert SECRET not in str(silent.value)
 
 

@@ -2,7 +2,7 @@
 
 Start with ``cluster_spec``, which reads the configuration. The steps are::
 
-    spec = describe(["patroni.yml"], Wishes(members=3))
+    spec = describe(["patroni.yml"], ClusterOptions(members=3))
     jobs = [SimulationJob(spec, scenario, runs=8) for scenario in scenarios_for(spec)]
     with results(jobs) as scenario_results:
         for result in scenario_results:

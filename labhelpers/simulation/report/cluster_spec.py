@@ -1,7 +1,7 @@
 """Derives the cluster to simulate from a user's configuration: its members, etcd nodes, settings and sites.
 
-A file describes one member, and rarely says how many there are. Unless ``Wishes`` gives them, the numbers of members
-and etcd nodes are guessed from the files, with ``USUAL_NODES`` as the default. These guesses are not listed in
+A file describes one member, and rarely says how many there are. Unless ``ClusterOptions`` gives them, the numbers of
+members and etcd nodes are guessed from the files, with ``USUAL_NODES`` as the default. These guesses are not listed in
 ``ClusterSpec.assumed``, which only notes settings taken from ``bootstrap.dcs`` and, for a REST API, the assumptions
 about etcd and watchdogs.
 """
@@ -58,7 +58,7 @@ class ClusterSpec:
 
 
 @dataclass(frozen=True, slots=True)
-class Wishes:
+class ClusterOptions:
     """The user's command-line options, which take precedence over the configuration.
 
     Attributes:
@@ -76,41 +76,41 @@ class Wishes:
     etcd_has_two_names: bool = False
 
 
-def describe(sources: Sequence[str], wishes: Wishes) -> ClusterSpec:
+def describe(sources: Sequence[str], options: ClusterOptions) -> ClusterSpec:
     """Read the description of a cluster from files or from its REST API.
 
     Args:
         sources: The paths of one or all members' files or of the output of ``patronictl show-config``; or the URL of
             one member's REST API.
-        wishes: The options that override the sources.
+        options: The options that override the sources.
 
     Returns:
         The cluster to simulate.
 
     Raises:
         UsageError: Patroni would reject a file, the sources do not belong together, or the cluster lacks a node that
-            ``wishes`` names.
+            ``options`` names.
         LabError: The REST API does not respond.
         NotSimulatedError: The cluster cannot be simulated.
     """
     urls = list(filter(_is_address, sources))
     if urls and len(sources) > 1:
         raise UsageError(tr("The address of one member is enough: its cluster knows the rest."))
-    return _from_rest_api(urls[0], wishes) if urls else _from_files([Path(source) for source in sources], wishes)
+    return _from_rest_api(urls[0], options) if urls else _from_files([Path(source) for source in sources], options)
 
 
-def describe_other(source: str, wishes: Wishes, first: ClusterSpec) -> ClusterSpec:
+def describe_other(source: str, options: ClusterOptions, first: ClusterSpec) -> ClusterSpec:
     """Read a second configuration of the same cluster, for comparison. Raises the same errors as ``describe``.
 
     Args:
         source: The path of a file, or the URL of a REST API.
-        wishes: The options that override the source.
+        options: The options that override the source.
         first: The cluster from the first configuration, whose size and leader are kept.
 
     Returns:
         The cluster with the second configuration.
     """
-    same_shape = replace(wishes, members=len(first.cluster.members), etcd=len(first.cluster.etcd), leader=first.leader)
+    same_shape = replace(options, members=len(first.cluster.members), etcd=len(first.cluster.etcd), leader=first.leader)
     if not _is_address(source) and not _is_member_file(document := read_file(Path(source))):
         cluster = replace(first.cluster, settings=settings_of(document))
         return replace(first, cluster=cluster, not_simulated=tuple(not_simulated({}, document)), assumed=())
@@ -121,7 +121,7 @@ def _is_address(source: str) -> bool:
     return re.match("https?://", source, re.IGNORECASE) is not None
 
 
-def _from_files(paths: Sequence[Path], wishes: Wishes) -> ClusterSpec:
+def _from_files(paths: Sequence[Path], options: ClusterOptions) -> ClusterSpec:
     documents = [read_file(path) for path in paths]
     dynamic_configs = [document for document in documents if not _is_member_file(document)]
     files = [document for document in documents if _is_member_file(document)]
@@ -137,13 +137,13 @@ def _from_files(paths: Sequence[Path], wishes: Wishes) -> ClusterSpec:
             )
         )
     etcd_hosts, is_colocated = _etcd_of(files)
-    members = _members(files, wishes.members or max(len(files), len(etcd_hosts) if is_colocated else USUAL_NODES))
-    etcd = _etcd_nodes(wishes.etcd or len(etcd_hosts) or USUAL_NODES, list(members) if is_colocated else [])
+    members = _members(files, options.members or max(len(files), len(etcd_hosts) if is_colocated else USUAL_NODES))
+    etcd = _etcd_nodes(options.etcd or len(etcd_hosts) or USUAL_NODES, list(members) if is_colocated else [])
     left_out = dict.fromkeys(
         name for document in files or [{}] for name in not_simulated(document, settings)
     )  # each once, in their order
     local_parameters = next((section(document, "postgresql", "parameters") for document in files), {})
-    return _build_spec(members, etcd, settings, wishes, tuple(left_out), local_parameters, tuple(assumptions))
+    return _build_spec(members, etcd, settings, options, tuple(left_out), local_parameters, tuple(assumptions))
 
 
 def _is_member_file(document: Mapping[Any, Any]) -> bool:
@@ -199,7 +199,7 @@ def _etcd_nodes(node_count: int, machines: Sequence[str]) -> tuple[str, ...]:
     return tuple((*machines, *(f"e{number}" for number in range(1, node_count + 1)))[:node_count])
 
 
-def _from_rest_api(url: str, wishes: Wishes) -> ClusterSpec:
+def _from_rest_api(url: str, options: ClusterOptions) -> ClusterSpec:
     api = RestApi(url)
     settings, cluster = api.get("/config"), api.get("/cluster")
     entries = [member for member in cluster.get("members") or [] if isinstance(member, dict)]
@@ -209,25 +209,25 @@ def _from_rest_api(url: str, wishes: Wishes) -> ClusterSpec:
     leader = next(
         (str(member["name"]) for member in entries if member.get("role") in ("leader", "standby_leader")), None
     )
-    if wishes.members:
-        members = dict(list(members.items())[: wishes.members])
-        members |= _members([{"name": name} for name in members], wishes.members) | members
+    if options.members:
+        members = dict(list(members.items())[: options.members])
+        members |= _members([{"name": name} for name in members], options.members) | members
     assumptions = (
         tr(
             "The REST API tells nothing of etcd and of watchdogs: assumed are {etcd} etcd nodes of their own "
             "(--etcd), and no watchdog.",
-            etcd=wishes.etcd or USUAL_NODES,
+            etcd=options.etcd or USUAL_NODES,
         ),
     )
-    etcd = _etcd_nodes(wishes.etcd or USUAL_NODES, [])
-    return _build_spec(members, etcd, settings, wishes, tuple(not_simulated({}, settings)), {}, assumptions, leader)
+    etcd = _etcd_nodes(options.etcd or USUAL_NODES, [])
+    return _build_spec(members, etcd, settings, options, tuple(not_simulated({}, settings)), {}, assumptions, leader)
 
 
 def _build_spec(
     members: Mapping[str, Mapping[str, Any]],
     etcd: tuple[str, ...],
     settings: Mapping[Any, Any],
-    wishes: Wishes,
+    options: ClusterOptions,
     left_out: tuple[str, ...],
     local_parameters: Mapping[Any, Any],
     assumptions: tuple[str, ...],
@@ -237,16 +237,16 @@ def _build_spec(
         name for name, config in members.items() if config.get("watchdog", {}).get("mode") not in _NO_WATCHDOG
     )
     cluster = SimulatedCluster(
-        members, etcd, settings_of(settings), frozenset(with_watchdog), wishes.etcd_has_two_names
+        members, etcd, settings_of(settings), frozenset(with_watchdog), options.etcd_has_two_names
     )
-    if wishes.leader and wishes.leader not in members:
-        raise UnknownNodeError(wishes.leader, members)
-    for name in (name for site in wishes.sites.values() for name in site):
+    if options.leader and options.leader not in members:
+        raise UnknownNodeError(options.leader, members)
+    for name in (name for site in options.sites.values() for name in site):
         if name not in cluster.machines:
             raise UnknownNodeError(name, cluster.machines)
-    leader = wishes.leader or leader or _first_to_lead(members)
+    leader = options.leader or leader or _first_to_lead(members)
     return ClusterSpec(
-        cluster, leader, wishes.sites, left_out, chosen(local_parameters, SHARED_PARAMETERS), assumptions
+        cluster, leader, options.sites, left_out, chosen(local_parameters, SHARED_PARAMETERS), assumptions
     )
 
 
