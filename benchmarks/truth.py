@@ -44,7 +44,7 @@ from tests.support.options import lab_to_break
 from tests.trials.outcomes import EVERY_SECONDS, PAUSE_SECONDS, judge
 from tests.trials.predictions import QUICK, Result, passed, settings
 
-START = "before-each-cut"
+START = "before-each-partition"
 """The snapshot to return to: the first node is the leader, both replicas stream, and the lease is the shortest that
 Patroni takes."""
 SYNCHRONOUS: Mapping[str, Mapping[str, Any]] = {
@@ -62,7 +62,7 @@ SETTLE_SECONDS = PAUSE_SECONDS + 1
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
+class Partition:
     """A network partition, as chapter 13's explorer takes it. ``sides``: nodes, groups and roles (``replica``: the
     synchronous standby, if there is one)."""
 
@@ -77,12 +77,14 @@ class Cut:
 class Case:
     """One line of the table, before it is tried."""
 
-    cut: Cut
+    partition: Partition
     failsafe: bool
     synchronous: str
 
     def __str__(self) -> str:
-        return f"{self.cut} × failsafe_mode {'on' if self.failsafe else 'off'} × synchronous_mode {self.synchronous}"
+        return (
+            f"{self.partition} × failsafe_mode {'on' if self.failsafe else 'off'} × synchronous_mode {self.synchronous}"
+        )
 
     @property
     def settings(self) -> dict[str, Any]:
@@ -102,43 +104,43 @@ class Line(Result):
     """For how long two nodes acknowledged commits at the same time."""
 
 
-def cuts(etcd_members: Sequence[str]) -> Iterator[Cut]:
+def partitions(etcd_members: Sequence[str]) -> Iterator[Partition]:
     """Single links first, then each way to divide the cluster in two. Equivalent partitions appear once."""
     first_member, *others = etcd_members
-    yield Cut(("leader", "etcd"))
-    yield Cut(("leader", "replicas"))
-    yield Cut(("leader", "clients"), "primary-cut-from-client")
-    yield Cut(("leader", "etcd"), "one-way-partition")
-    yield Cut(("etcd", "leader"), "one-way-partition")
-    yield Cut(("leader", "replicas"), "one-way-partition")
-    yield Cut(("replicas", "leader"), "one-way-partition")
-    yield Cut(("leader", "replica"))
-    yield Cut(("leader", first_member))
-    yield Cut(("leader", ",".join(others)))
-    yield Cut(("replica", "etcd"))
-    yield Cut(("replicas", "etcd"))
-    yield Cut((f"leader,{first_member}", f"replica,{others[0]}", "rest"))
+    yield Partition(("leader", "etcd"))
+    yield Partition(("leader", "replicas"))
+    yield Partition(("leader", "clients"), "primary-cut-from-client")
+    yield Partition(("leader", "etcd"), "one-way-partition")
+    yield Partition(("etcd", "leader"), "one-way-partition")
+    yield Partition(("leader", "replicas"), "one-way-partition")
+    yield Partition(("replicas", "leader"), "one-way-partition")
+    yield Partition(("leader", "replica"))
+    yield Partition(("leader", first_member))
+    yield Partition(("leader", ",".join(others)))
+    yield Partition(("replica", "etcd"))
+    yield Partition(("replicas", "etcd"))
+    yield Partition((f"leader,{first_member}", f"replica,{others[0]}", "rest"))
     for count in range(len(etcd_members) + 1):
         near_side, far_side = etcd_members[:count], etcd_members[count:]
-        yield Cut((",".join(["leader", *near_side]), "rest"))
-        yield Cut((",".join(["leader", "replica", *near_side]), "rest"))
-        yield Cut((OTHER_REPLICA, ",".join(["replica", *far_side])))
+        yield Partition((",".join(["leader", *near_side]), "rest"))
+        yield Partition((",".join(["leader", "replica", *near_side]), "rest"))
+        yield Partition((OTHER_REPLICA, ",".join(["replica", *far_side])))
         if far_side:
-            yield Cut((",".join(["leader", "replicas", *near_side]), "rest"))
+            yield Partition((",".join(["leader", "replicas", *near_side]), "rest"))
 
 
 def cases(etcd_members: Sequence[str]) -> list[Case]:
     """Each partition under all settings, then the next one, so that partial results can be compared."""
     return [
-        Case(cut, failsafe, synchronous)
-        for cut in cuts(etcd_members)
+        Case(partition, failsafe, synchronous)
+        for partition in partitions(etcd_members)
         for synchronous in SYNCHRONOUS
         for failsafe in (False, True)
-        if synchronous in NAMED or cut.sides[0] != OTHER_REPLICA
+        if synchronous in NAMED or partition.sides[0] != OTHER_REPLICA
     ]
 
 
-def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
+def try_partition(lab: Lab, number: int, case: Case, directory: Path) -> Line:
     """Partition a healthy cluster that has the settings already. It is healed at the end; the cluster may still
     be recovering."""
     probes = [
@@ -149,8 +151,10 @@ def try_cut(lab: Lab, number: int, case: Case, directory: Path) -> Line:
         assert before.cluster is not None and before.leader is not None
         old = before.leader
         wait_until(lambda: _acknowledged(session)[old], goal=f"commits on {old}", timeout=60)
-        groups = () if "clients" in case.cut.sides else sides_of(lab.topology, before.cluster, *case.cut.sides)
-        with incidents.incident(lab, case.cut.kind, *groups) as incident:
+        groups = (
+            () if "clients" in case.partition.sides else sides_of(lab.topology, before.cluster, *case.partition.sides)
+        )
+        with incidents.incident(lab, case.partition.kind, *groups) as incident:
             fault = incident.acted_monotonic or incident.since_monotonic
             duration = certain_after_seconds(incident.prediction, session.settings.timing)
 
@@ -211,18 +215,19 @@ def table(lines: Sequence[Line], total: int) -> str:
     """The lines as Markdown; the first sentence says whether they are all."""
     timed = [line for line in lines if line.inside is not None]
     right, inside = sum(line.right for line in lines), sum(bool(line.inside) for line in timed)
-    heading = f"All {total} cuts" if len(lines) == total else f"**Partial**: {len(lines)} of {total} cuts"
+    heading = f"All {total} partitions" if len(lines) == total else f"**Partial**: {len(lines)} of {total} partitions"
     rows = [
         f"{heading}. The prediction was right in {right}; inside its interval in {inside} of {len(timed)}.",
         "",
-        "| cut | `failsafe_mode` | `synchronous_mode` | what happened | outage | lost | two at once | predicted | |",
+        "| partition | `failsafe_mode` | `synchronous_mode` | what happened | outage | lost | two at once "
+        "| predicted | |",
         "|---|---|---|---|--:|--:|--:|---|---|",
     ]
     for line in lines:
-        cut, failsafe, synchronous = line.trial.split(" × ")
+        partition, failsafe, synchronous = line.trial.split(" × ")
         outage = "until healed" if line.outage_seconds is None else _seconds(line.outage_seconds)
         cells = (
-            cut.replace("|", "\\|"),
+            partition.replace("|", "\\|"),
             failsafe.split()[-1],
             synchronous.split()[-1],
             line.seen,
@@ -275,7 +280,7 @@ def run(lab: Lab, plan: Sequence[tuple[int, Case]], results: Path, minutes: floa
             try:
                 lab.patroni.switchover(lab.topology.postgres[0])
                 with settings(lab, case.settings):
-                    line = try_cut(lab, number, case, Path(directory))
+                    line = try_partition(lab, number, case, Path(directory))
                     with results.open("a", encoding="utf-8") as file:
                         file.write(json.dumps(asdict(line)) + "\n")
                     say(f"{number} {case}: {line.seen} {_mark(line)}")
@@ -287,13 +292,13 @@ def run(lab: Lab, plan: Sequence[tuple[int, Case]], results: Path, minutes: floa
 def print_simulated(only: str) -> bool:
     """The table from the simulation, line by line; whether it agrees with all that was recorded."""
     observed_records, mismatches = [record for record in records.read("cuts") if only in str(record)], 0
-    print("| cut | settings | simulated | on the lab | |\n|---|---|---|---|---|")
+    print("| partition | settings | simulated | on the lab | |\n|---|---|---|---|---|")
     with Pool() as pool:
         for record, prediction in zip(observed_records, pool.imap(records.predicted, observed_records), strict=True):
-            right, cut = record.agrees_with(prediction), record.what.replace("|", "\\|")
+            right, partition = record.agrees_with(prediction), record.what.replace("|", "\\|")
             observation = f"{record.kind} {_seconds(record.seconds or 0)}".strip()
             print(
-                f"| {cut} | {record.settings} | {prediction.short()} | {observation} | {'✓' if right else '✗'} |",
+                f"| {partition} | {record.settings} | {prediction.short()} | {observation} | {'✓' if right else '✗'} |",
                 flush=True,
             )
             mismatches += not right

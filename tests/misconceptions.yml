@@ -100,7 +100,7 @@
   chapter: "15"
   cell: ["%outcome who_leads --must"]
 - issue: 2325
-  belief: Patroni needs a pause and a reload to learn of new arbiters
+  belief: Patroni needs a pause and a reload to learn of new etcd members
   chapter: "22"
   cell: ["a Patroni that starts knows only those"]
 - issue: 2338
@@ -108,7 +108,7 @@
   chapter: "18"
   cell: ["%%solution task.shop-forgotten"]
 - issue: 2625
-  belief: with failsafe mode, a machine with an arbiter and a member on it can be lost
+  belief: with failsafe mode, a machine with an etcd member and a Patroni member on it can be lost
   chapter: "14"
   cell: ["%outcome replica_hangs --must"]
 - issue: 3028
@@ -124,7 +124,7 @@
   chapter: "15"
   cell: ["%%on e1", etcdctl get, /sync]
 - issue: 3403
-  belief: without a single arbiter the leader steps down, with failsafe mode as well
+  belief: without a single etcd member the leader steps down, with failsafe mode as well
   chapter: "14"
   cell: ["%outcome no_arbiter --must"]
 - issue: 3488

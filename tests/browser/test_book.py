@@ -70,7 +70,7 @@ def test_chart_is_drawn_when_it_comes_into_view_and_answers_the_mouse(page: Page
         ("en", "unless renewed", "99_glossary.html#words"),
         ("en", "patronictl", "05_switchover.html#healthy"),
         ("fr", "coute", "05_switchover.html#cost"),
-        ("fr", "ARBITRES", "06_loss.html#gone"),
+        ("fr", "MEMBRES", "06_loss.html#gone"),
     ],
 )
 def test_search_finds_the_place(browser: Browser, book: Path, language: str, typed: str, place: str) -> None:

@@ -70,10 +70,10 @@ def test_a_failure_is_said_and_the_next_question_is_answered() -> None:
 
 def test_in_the_background_an_estimate_comes_first() -> None:
     question = healthy(MEMBERS, ETCD_MEMBERS, Settings.from_config({"ttl": 47})).ask(FROZEN)
-    foresight = BackgroundPredictor()
-    assert foresight.so_far(question) is None
-    foresight.want([question])
-    assert wait_until(lambda: foresight.so_far(question), goal="an estimate", timeout=300, every=0.01).all_runs == 1
+    predictor = BackgroundPredictor()
+    assert predictor.so_far(question) is None
+    predictor.want([question])
+    assert wait_until(lambda: predictor.so_far(question), goal="an estimate", timeout=300, every=0.01).all_runs == 1
     assert wait_until(lambda: cached_prediction(question), goal="all runs", timeout=300).all_runs == RUNS
 
 

@@ -1,4 +1,4 @@
-"""No retired word is left in the messages or the documents. CONTRIBUTING.md, "The words to use", has the replacements.
+"""No retired word is left in messages, documents or code. CONTRIBUTING.md, "The words to use", has the replacements.
 
 Only unambiguous words are searched for. "Round", "cut", "key" and "alarm" also have correct uses, and need a reader.
 """
@@ -14,6 +14,9 @@ from babel.messages.pofile import read_po
 ROOT = Path(__file__).parents[2]
 CATALOGUE = ROOT / "labhelpers/locale/fr/LC_MESSAGES/labhelpers.po"
 DOCUMENTS = sorted(str(path.relative_to(ROOT)) for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")))
+
+SOURCE_FOLDERS = ("labhelpers", "benchmarks", "tests", "container")
+SOURCE_SUFFIXES = {".py", ".j2", ".js", ".css", ".yml", ".sh"}
 
 RETIRED_WORDS = (
     r"arbiters?|arbitres?|referees?",
@@ -42,16 +45,29 @@ ALLOWED_USES = (
 ALLOWED = re.compile("|".join(ALLOWED_USES), re.MULTILINE)
 
 
-def retired_words(text: str) -> list[str]:
+ALIASES_IN_SOURCES = (
+    r"""["'](?:commission|rehearse) ?["']|simulate \| rehearse\)""",  # the former commands; a recording's name
+    r"## A commission",  # a heading of the chapters
+)
+STORED_NAMES_IN_SOURCES = (
+    r'"arbiter"|[{$]arbiter\b|\barbiter=',  # a key in the state file of a running challenge
+    # Checks, tasks, challenges and questions, whose names are in progress logs.
+    r"06\\?\.arbiters|(?:first|deaf|reinstalled|busy)-arbiters?|arbiters?-(?:run|frozen|replaced)|no_arbiter",
+)
+ALLOWED_IN_SOURCES = re.compile("|".join((*ALIASES_IN_SOURCES, *STORED_NAMES_IN_SOURCES)))
+
+
+def retired_words(text: str, allowed: re.Pattern[str] = ALLOWED) -> list[str]:
     """Find the retired words in prose or source code.
 
     Args:
         text: A message, or the content of a file.
+        allowed: The uses that do not count.
 
     Returns:
         Each occurrence outside the allowed uses, in order.
     """
-    return RETIRED.findall(ALLOWED.sub("", text))
+    return RETIRED.findall(allowed.sub("", text))
 
 
 @pytest.mark.parametrize(
@@ -79,3 +95,17 @@ def test_messages_have_no_retired_word() -> None:
 @pytest.mark.parametrize("document", DOCUMENTS)
 def test_document_has_no_retired_word(document: str) -> None:
     assert retired_words((ROOT / document).read_text(encoding="utf-8")) == []
+
+
+def test_a_stored_name_does_not_excuse_the_word_beside_it() -> None:
+    source = 'arbiter = values["arbiter"]  # see 06.arbiters, or rehearse it'
+    assert retired_words(source, ALLOWED_IN_SOURCES) == ["arbiter", "rehearse"]
+
+
+def test_sources_have_no_retired_word() -> None:
+    paths = {path for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*") if path.suffix in SOURCE_SUFFIXES}
+    words_by_file = {
+        str(path.relative_to(ROOT)): retired_words(path.read_text(encoding="utf-8"), ALLOWED_IN_SOURCES)
+        for path in {*paths, ROOT / "workshop", ROOT / "conftest.py"} - {Path(__file__)}
+    }
+    assert {name: words for name, words in words_by_file.items() if words} == {}

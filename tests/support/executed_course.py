@@ -57,7 +57,7 @@ ssh pg-1 sudo -iu postgres patronictl list
 
 +++ {"lang": "fr", "anchor": "healthy"}
 
-## Partir d'un agrégat en bonne santé
+## Partir d'un cluster en bonne santé
 
 Regardez avant d'agir. Les mots sont dans le [glossaire](99_glossary.ipynb#lease).
 
@@ -104,13 +104,13 @@ minutes: 20
 
 # 06 · Loss of the DCS
 
-The arbiters are gone: https://www.postgresql.org/docs/17/continuous-archiving.html
+The etcd members are gone: https://www.postgresql.org/docs/17/continuous-archiving.html
 
 +++ {"lang": "fr", "anchor": "gone"}
 
 # 06 · Perte du DCS
 
-Les arbitres ont disparu : https://www.postgresql.org/docs/17/continuous-archiving.html
+Les membres etcd ont disparu : https://www.postgresql.org/docs/17/continuous-archiving.html
 
 ```{code-cell} ipython3
 %%file /etc/patroni/dcs.yml pg-1

@@ -62,12 +62,12 @@ outcomes = st.sampled_from(["acknowledged", "refused", "unknown"])
 @settings(deadline=None)
 @given(st.lists(st.tuples(st.integers(1, 20), outcomes)), st.sets(st.integers(1, 25)))
 def test_what_was_acknowledged_is_there_or_lost_and_the_rest_is_unknown_or_refused(
-    story: list[tuple[int, AttemptOutcome]], present: set[int]
+    history: list[tuple[int, AttemptOutcome]], present: set[int]
 ) -> None:
-    attempts = [attempt(sequence, outcome, "pg-1") for sequence, outcome in story]
+    attempts = [attempt(sequence, outcome, "pg-1") for sequence, outcome in history]
     account = account_for("app", attempts, {"pg-2": {"app": present}}, "pg-2")
     acknowledged, unanswered = (
-        {sequence for sequence, outcome in story if outcome == expected_outcome}
+        {sequence for sequence, outcome in history if outcome == expected_outcome}
         for expected_outcome in ("acknowledged", "unknown")
     )
     assert (account.acknowledged, set(account.lost)) == (len(acknowledged), acknowledged - present)

@@ -138,11 +138,11 @@ def test_client_that_was_suspended_tells_when_it_did_not_run(client: tuple[subpr
     wait_until(lambda: time.monotonic() > stopped_at + 1.5, goal="a while", timeout=5)
     process.send_signal(signal.SIGCONT)
 
-    def is_told() -> bool:
+    def is_recorded() -> bool:
         stalls = Recording.load(log).stalls.of("app-1", until=stopped_at)
         return any(stall.begin < stopped_at + 0.5 and stopped_at + 1.5 <= stall.end for stall in stalls)
 
-    wait_until(is_told, goal="the standstill", timeout=20)
+    wait_until(is_recorded, goal="the stall", timeout=20)
 
 
 @pytest.mark.parametrize("answered", [True, False])

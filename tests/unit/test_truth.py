@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.truth import Cut, Line, cases, certain_after_seconds, is_taken_over, main, read, table
+from benchmarks.truth import Line, Partition, cases, certain_after_seconds, is_taken_over, main, read, table
 from labhelpers.incidents.prediction import Prediction, Timing, healthy
 from labhelpers.jupyter.widgets.partition import sides_of
 from tests.support.scripted_lab import topology
@@ -25,7 +25,7 @@ def quick_machine(english: None, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_each_partition_is_there_once_with_every_setting() -> None:
     assert len({str(case) for case in CASES}) == len(CASES)
-    from_etcd = [case for case in CASES if case.cut == Cut(("leader", "etcd"))]
+    from_etcd = [case for case in CASES if case.partition == Partition(("leader", "etcd"))]
     assert {(case.failsafe, case.synchronous) for case in from_etcd} == {
         (failsafe, synchronous) for failsafe in (False, True) for synchronous in ("off", "on", "strict", "quorum")
     }
@@ -38,9 +38,9 @@ def test_every_way_to_divide_the_cluster_is_there() -> None:
     cluster = replace(healthy(TOPOLOGY.postgres, TOPOLOGY.etcd).cluster, members=tuple(sync_members))
     divisions = set()
     for case in CASES:
-        if case.synchronous != "on" or "clients" in case.cut.sides or case.cut.kind != "partition":
+        if case.synchronous != "on" or "clients" in case.partition.sides or case.partition.kind != "partition":
             continue
-        groups = sides_of(TOPOLOGY, cluster, *case.cut.sides)
+        groups = sides_of(TOPOLOGY, cluster, *case.partition.sides)
         if len(groups) == 2 and len([node for group in groups for node in group]) == len(TOPOLOGY.names):
             divisions.add(frozenset(groups))
     assert len(divisions) == 15
@@ -69,8 +69,8 @@ def test_a_partition_ends_early_once_another_node_took_over(
 
 
 def test_the_table_says_whether_it_is_whole() -> None:
-    assert table([LINE], 1).startswith("All 1 cuts.")
-    assert table([LINE], 208).startswith("**Partial**: 1 of 208 cuts.")
+    assert table([LINE], 1).startswith("All 1 partitions.")
+    assert table([LINE], 208).startswith("**Partial**: 1 of 208 partitions.")
 
 
 def test_a_line_has_what_happened_beside_what_was_predicted() -> None:
@@ -88,4 +88,4 @@ def test_a_finished_table_is_printed_without_a_lab(tmp_path: Path, capsys: pytes
     results.write_text("".join(json.dumps(asdict(line)) + "\n" for line in lines), encoding="utf-8")
     assert list(read(results).values()) == lines
     assert main(["--live", "--results", str(results)]) == 0
-    assert f"All {len(CASES)} cuts. The prediction was right in {len(CASES)}" in capsys.readouterr().out
+    assert f"All {len(CASES)} partitions. The prediction was right in {len(CASES)}" in capsys.readouterr().out
