@@ -154,8 +154,15 @@ class Prediction:
         if self.failure:
             sentences.append(tr("The simulation itself failed. Please report it: {failure}", failure=self.failure))
         if line := self.reason:
-            fields = {"member": line.member, "said": line.text, "source": line.source}
-            sentences.append(tr("In the simulation, {member} says: “{said}” ({source}).", **fields))
+            member, source = line.member, line.source
+            sentences.append(
+                tr(
+                    "In the simulation, {member} says: “{said}” ({source}).",
+                    member=member,
+                    said=line.text,
+                    source=source,
+                )
+            )
         return " ".join(sentences)
 
     def verdict(self, seconds: float) -> str:
