@@ -96,7 +96,7 @@ def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
 
     results = list(check_in_order(lab, [chapter_check.name for chapter_check in checks_of(chapter)]))
     for result in results:
-        progress_log.write(lab.paths, result.to_ledger())
+        progress_log.write(lab.paths, result.to_progress_entry())
     failed = [result.check.name for result in results if not result.passed]
     if failed and level > 1:
         progress_log.write(lab.paths, progress_log.HintEntry(failed[0], level, chapter=chapter))

@@ -134,7 +134,7 @@ class LabPaths:
         return self.root / "log"
 
     @property
-    def ledger(self) -> Path:
+    def progress_log(self) -> Path:
         """The trainee's progress log of answers, checks and measurements (see ``labhelpers.lab.progress_log``)."""
         return self.root / "ledger.jsonl"
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 
 from labhelpers.common.errors import LabError, LabNotFoundError, UsageError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.paths import SECRET_NAME, LabPaths
 from labhelpers.lab.clients.cluster_clients import PatroniCluster
 from labhelpers.lab.clients.etcd import Etcd
@@ -26,6 +26,10 @@ from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology, load_topology, scratch_lab_name
+
+_SECRET_DAMAGED = LazyText(
+    "{path} is damaged: the password in it is lost. Delete the file, then run the chapter that set it again."
+)
 
 
 class Lab:
@@ -109,13 +113,7 @@ class Lab:
         try:
             return path.read_text(encoding="ascii")
         except UnicodeDecodeError:
-            raise LabError(
-                tr(
-                    "{path} is damaged: the password in it is lost. Delete the file, then run the chapter that set it "
-                    "again.",
-                    path=path,
-                )
-            ) from None
+            raise LabError(_SECRET_DAMAGED.translate(path=path)) from None
 
     def close(self) -> None:
         """Close the SSH connections to the nodes. They are opened again when needed."""

@@ -29,7 +29,7 @@ import msgspec
 from labhelpers.common import locks, state_files
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import plural, tr
+from labhelpers.common.i18n import LazyText, plural, tr
 from labhelpers.common.paths import LabPaths
 
 LARGEST_BYTES = 1 << 20
@@ -37,6 +37,7 @@ LARGEST_BYTES = 1 << 20
 LONGEST_TEXT = 200
 """The most characters that are kept of an answer, a measured value, or a name."""
 
+_NOT_WRITTEN = LazyText("{path} can't be written ({why}): `{progress}` will not show this.")
 _APPEND = os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK
 
 
@@ -214,21 +215,13 @@ def write(paths: LabPaths, line: Line) -> None:
     if line.chapter is None and _chapter is not None:
         line = msgspec.structs.replace(line, chapter=_chapter)
     try:
-        _append(paths.ledger, msgspec.json.encode(_short(line)) + b"\n")
+        _append(paths.progress_log, msgspec.json.encode(_short(line)) + b"\n")
     except FileNotFoundError:  # the lab is being removed, with its progress log
         return
     except (OSError, LabError) as problem:
-        progress = command_hint("progress", paths.lab)
-        state_files.report_once(
-            LabError(
-                tr(
-                    "{path} can't be written ({why}): `{progress}` will not show this.",
-                    path=paths.ledger,
-                    why=getattr(problem, "strerror", None) or str(problem),
-                    progress=progress,
-                )
-            )
-        )
+        reason, progress = getattr(problem, "strerror", None) or str(problem), command_hint("progress", paths.lab)
+        message = _NOT_WRITTEN.translate(path=paths.progress_log, why=reason, progress=progress)
+        state_files.report_once(LabError(message))
 
 
 def _short(line: Line) -> Line:
@@ -251,9 +244,8 @@ def _append(path: Path, line: bytes) -> None:
         if os.geteuid() == 0:  # the lab's user must be able to write it too
             directory_stat = path.parent.stat()
             os.fchown(handle, directory_stat.st_uid, directory_stat.st_gid)
-        if (
-            file_stat.st_size and os.pread(handle, 1, file_stat.st_size - 1) != b"\n"
-        ):  # a full disk has truncated the last line
+        # A full disk may have truncated the last line.
+        if file_stat.st_size and os.pread(handle, 1, file_stat.st_size - 1) != b"\n":
             line = b"\n" + line
         os.write(handle, line)
     finally:
@@ -263,7 +255,7 @@ def _append(path: Path, line: bytes) -> None:
 
 
 def _rotate(path: Path) -> None:
-    lock = locks.take(path.with_suffix(".lock"), "ledger")
+    lock = locks.take(path.with_suffix(".lock"), "progress log")
     if lock is None:  # another process is doing it
         return
     with lock:
@@ -291,15 +283,16 @@ def read(paths: LabPaths) -> list[Line]:
     """
     lines: list[Line] = []
     unreadable = 0
-    for path in (_older(paths.ledger), paths.ledger):
+    for path in (_older(paths.progress_log), paths.progress_log):
         for raw_line in _content(path).splitlines():
             try:
                 lines.append(state_files.decode(raw_line, cast(type[Any], Line)))
             except ValueError:
                 unreadable += bool(raw_line.strip())
     if unreadable:
-        passed_over = plural("{count} unreadable line is skipped", "{count} unreadable lines are skipped", unreadable)
-        state_files.report_once(LabError(tr("{ledger}: {passed_over}.", ledger=paths.ledger, passed_over=passed_over)))
+        skipped = plural("{count} unreadable line is skipped", "{count} unreadable lines are skipped", unreadable)
+        message = tr("{ledger}: {passed_over}.", ledger=paths.progress_log, passed_over=skipped)
+        state_files.report_once(LabError(message))
     return lines
 
 

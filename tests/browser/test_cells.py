@@ -83,7 +83,7 @@ def test_live_view_changes_in_place(page: Page) -> None:
     expect(cell.locator(".jp-OutputArea-output")).to_have_count(1)
 
 
-def test_what_a_person_checks_here_is_in_the_ledger(page: Page, lab: Lab) -> None:
+def test_what_a_person_checks_here_is_in_the_progress_log(page: Page, lab: Lab) -> None:
     ran(run_cell(page, CHECK))
     assert [line.name for line in progress_log.read(lab.paths) if isinstance(line, progress_log.CheckEntry)][-1:] == [
         "00.nodes"

@@ -83,11 +83,11 @@ def _status(number: int, dice: random.Random) -> HostStatus:
         "line": "",
     }
     status = lab_document(incidents=[frozen] if number % 5 == 1 else [], troubles=[problem] if number % 24 == 0 else [])
-    lines = list(_ledger(min(8, max(4, round(dice.gauss(7, 0.9)))), number % 12 == 0, dice))
+    lines = list(_progress_log(min(8, max(4, round(dice.gauss(7, 0.9)))), number % 12 == 0, dice))
     return HostStatus(example_host(number), True, "", status, progress_document(*lines))
 
 
-def _ledger(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]:
+def _progress_log(chapter: int, is_stuck: bool, dice: random.Random) -> Iterator[Line]:
     """Yield the progress log of a trainee who has reached that chapter."""
     at = NOW - datetime.timedelta(minutes=35 * chapter)
     for number in [candidate for candidate in chapters() if int(candidate) <= chapter]:

@@ -87,7 +87,7 @@ def test_a_host_with_another_version_of_the_course_is_a_problem_of_its_own(docum
         {"at": "2026-03-03T14:00:00"},  # without a time zone
         {"at": "0001-01-01T00:00:00Z"},
         {"seconds": 1e308},
-        {"chapter": "42"},  # which no line of the ledger's sums has
+        {"chapter": "42"},  # which no line of the progress log's sums has
     ],
 )
 def test_what_a_trainee_wrote_by_hand_does_not_keep_the_page_from_the_trainer(outage: dict[str, Any]) -> None:

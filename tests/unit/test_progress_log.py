@@ -20,7 +20,7 @@ from labhelpers.jupyter.magics import is_typed
 from labhelpers.jupyter.magics.base import NotebookSession
 from labhelpers.jupyter.magics.chapter_navigation import CourseMagics
 from labhelpers.jupyter.magics.predictions import PredictionMagics
-from labhelpers.jupyter.widgets.prediction_question import parse_question, to_ledger
+from labhelpers.jupyter.widgets.prediction_question import parse_question, to_progress_entry
 from labhelpers.lab import progress_log
 from labhelpers.lab.progress_log import (
     AnswerEntry,
@@ -97,9 +97,9 @@ def test_each_kind_of_line_comes_back_as_it_was_written(paths: LabPaths) -> None
     for line in LINES:
         progress_log.write(paths, line)
     assert progress_log.read(paths) == LINES
-    documents = [json.loads(line) for line in paths.ledger.read_text().splitlines()]
+    documents = [json.loads(line) for line in paths.progress_log.read_text().splitlines()]
     assert [line["kind"] for line in documents] == ["check", "hint", "solution", "answer", "outage", "challenge"]
-    assert paths.ledger.stat().st_mode & 0o777 == 0o600
+    assert paths.progress_log.stat().st_mode & 0o777 == 0o600
 
 
 def test_a_line_has_the_chapter_that_is_open(paths: LabPaths) -> None:
@@ -111,10 +111,10 @@ def test_a_line_has_the_chapter_that_is_open(paths: LabPaths) -> None:
 def test_nothing_is_written_where_no_person_is_at_work(paths: LabPaths) -> None:
     progress_log.end()
     progress_log.write(paths, LINES[0])
-    assert not paths.ledger.exists() and progress_log.read(paths) == []
+    assert not paths.progress_log.exists() and progress_log.read(paths) == []
 
 
-def test_a_lab_that_is_gone_does_not_come_back_as_a_ledger(paths: LabPaths) -> None:
+def test_a_lab_that_is_gone_does_not_come_back_as_a_progress_log(paths: LabPaths) -> None:
     paths.description.unlink()
     paths.root.rmdir()
     progress_log.write(paths, LINES[0])
@@ -143,11 +143,11 @@ def test_several_processes_write_at_once(paths: LabPaths, capfd: pytest.CaptureF
 )
 def test_a_damaged_line_is_passed_over(paths: LabPaths, damage: bytes, capfd: pytest.CaptureFixture[str]) -> None:
     progress_log.write(paths, LINES[0])
-    with paths.ledger.open("ab") as file:
+    with paths.progress_log.open("ab") as file:
         file.write(damage)
     progress_log.write(paths, LINES[1])
     assert progress_log.read(paths) == progress_log.read(paths) == LINES[:2]
-    assert capfd.readouterr().err == f"{paths.ledger}: 1 unreadable line is skipped.\n"
+    assert capfd.readouterr().err == f"{paths.progress_log}: 1 unreadable line is skipped.\n"
 
 
 def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
@@ -161,16 +161,16 @@ def test_it_does_not_grow_for_ever(paths: LabPaths) -> None:
 
 
 @pytest.mark.parametrize("kind", ["link", "pipe", "second name", "directory"])
-def test_what_is_no_ledger_is_not_written_into_and_said_once(
+def test_what_is_no_progress_log_is_not_written_into_and_said_once(
     paths: LabPaths, kind: str, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     other = tmp_path / "other"
     other.write_text("as it was")
     make: dict[str, Any] = {
-        "link": lambda: paths.ledger.symlink_to(other),
-        "pipe": lambda: os.mkfifo(paths.ledger),
-        "second name": lambda: paths.ledger.hardlink_to(other),
-        "directory": lambda: paths.ledger.mkdir(),
+        "link": lambda: paths.progress_log.symlink_to(other),
+        "pipe": lambda: os.mkfifo(paths.progress_log),
+        "second name": lambda: paths.progress_log.hardlink_to(other),
+        "directory": lambda: paths.progress_log.mkdir(),
     }
     make[kind]()
     for line in LINES:
@@ -204,7 +204,7 @@ def test_checks_hints_and_answers_in_a_notebook_are_written_down(paths: LabPaths
 
 def test_a_long_text_is_cut_and_any_bytes_of_a_node_are_text(paths: LabPaths) -> None:
     progress_log.write(paths, AnswerEntry("k", "a" * 5_000, "\udce9" * 5_000, True))
-    assert len(paths.ledger.read_bytes()) < 1_000
+    assert len(paths.progress_log.read_bytes()) < 1_000
     assert [line.name for line in progress_log.read(paths)] == ["k"]
 
 
@@ -234,15 +234,15 @@ def predicted(body: str, chosen: int | None) -> Any:
 
 @pytest.mark.parametrize(("chosen", "right", "off"), [(0, False, 27.0), (1, False, 12.0), (2, True, 0.0)])
 def test_a_predicted_duration_tells_how_far_off_it_was(chosen: int, right: bool, off: float) -> None:
-    line = to_ledger(predicted(DURATION, chosen), 32.0, "s")
+    line = to_progress_entry(predicted(DURATION, chosen), 32.0, "s")
     assert line is not None and (line.right, line.off, line.measured) == (right, off, "32.0 s")
 
 
 def test_a_prediction_that_nobody_made_or_that_nothing_fits_is_none() -> None:
-    assert to_ledger(predicted(DURATION, None), 32.0, "s") is None
-    assert to_ledger(predicted(DURATION, 0), None, "s") is None
+    assert to_progress_entry(predicted(DURATION, None), 32.0, "s") is None
+    assert to_progress_entry(predicted(DURATION, 0), None, "s") is None
     words = "question: Who?\nanswers: [no, it sleeps, pg-2]\n"
-    line = to_ledger(predicted(words, 0), "pg-2")
+    line = to_progress_entry(predicted(words, 0), "pg-2")
     assert line is not None and (line.right, line.off) == (False, None)
 
 
@@ -288,8 +288,8 @@ def test_progress_shows_it_in_words_and_to_programs(paths: LabPaths, capsys: pyt
     assert next(row for row in document["chapters"] if row["chapter"] == "05")["hints"] == 1
 
 
-def test_progress_of_a_damaged_ledger_ends_well(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
-    paths.ledger.mkdir()
+def test_progress_of_a_damaged_progress_log_ends_well(paths: LabPaths, capsys: pytest.CaptureFixture[str]) -> None:
+    paths.progress_log.mkdir()
     with pytest.raises(SystemExit) as exit_info:
         main(["progress", "--lab", LAB])
     assert exit_info.value.code == 0 and "not a regular file" in capsys.readouterr().err

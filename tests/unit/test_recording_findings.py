@@ -48,7 +48,7 @@ def test_losses_are_unknown_until_commits_were_counted() -> None:
     assert finding is not None and (finding["lost"], finding["acknowledged"]) == (2, 150)
 
 
-def test_the_outage_of_a_recording_goes_into_the_ledger(state: Path) -> None:
+def test_the_outage_of_a_recording_goes_into_the_progress_log(state: Path) -> None:
     paths = LabPaths("test-none")
     paths.root.mkdir(parents=True)
     paths.description.touch()

@@ -97,7 +97,7 @@ class CheckResult:
         """True if there is no finding."""
         return not self.findings
 
-    def to_ledger(self) -> progress_log.CheckEntry:
+    def to_progress_entry(self) -> progress_log.CheckEntry:
         """Return the entry for the trainee's progress log."""
         keys = tuple(dict.fromkeys(finding.key for finding in self.findings))
         return progress_log.CheckEntry(self.check.name, self.passed, keys, chapter=self.check.own_chapter)

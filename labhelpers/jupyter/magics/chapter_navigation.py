@@ -212,7 +212,7 @@ class CourseMagics(WorkshopMagics):
         for result in check_in_order(lab, [check.name for check in checks], self.session.answers):
             first_failure = not result.passed and all(earlier.passed for earlier in results)
             results.append(result)
-            self.write_down(result.to_ledger())
+            self.write_down(result.to_progress_entry())
             passed_count, total = self._progress(result)
             if result.passed:
                 html += check_results.passed_html(result, passed_count, total)

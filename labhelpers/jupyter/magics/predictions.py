@@ -65,7 +65,7 @@ class PredictionMagics(WorkshopMagics):
                     must=args.must,
                 )
             )
-        if quiz is not None and (answer := questions.to_ledger(quiz, measured, args.unit)):
+        if quiz is not None and (answer := questions.to_progress_entry(quiz, measured, args.unit)):
             self.write_down(answer)
 
 

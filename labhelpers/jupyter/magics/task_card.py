@@ -71,7 +71,7 @@ class TaskCard:
         if result.check.name == self._name and not self._result.passed:
             self._result = result
             if result.passed and not self._closed.is_set():
-                self._write_down(result.to_ledger())
+                self._write_down(result.to_progress_entry())
                 self.close()
             self._draw()
 

@@ -391,7 +391,7 @@ def outcome_text(quiz: Quiz | None, measured: Any, unit: str = "", *, known: boo
     )
 
 
-def to_ledger(quiz: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
+def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
     """Return the progress log's entry for a prediction.
 
     Args:

@@ -17,7 +17,7 @@ import ssl
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from itertools import chain
@@ -83,13 +83,11 @@ class Identity:
         elif self.authorities is not None:
             context.load_default_certs()
         if self.certificate:
-            file = os.memfd_create("certificate")  # OpenSSL wants a file: this one is never on a disk
-            try:
-                os.write(file, self.certificate.encode())
+            # OpenSSL wants a file: this one is never on a disk.
+            with os.fdopen(os.memfd_create("certificate"), "wb", buffering=0) as file:
+                file.write(self.certificate.encode())
                 with suppress_and_log(ssl.SSLError):  # it is damaged: the service will say that it wants one
-                    context.load_cert_chain(f"/proc/self/fd/{file}", password=self.key_password)
-            finally:
-                os.close(file)
+                    context.load_cert_chain(f"/proc/self/fd/{file.fileno()}", password=self.key_password)
         return context
 
     @cached_property
@@ -177,9 +175,8 @@ class Service:
             return identity.client.request(method, f"{self.endpoint.url}/{path}", timeout=timeout, **request)
 
         def endpoint_changed(refusal: Refusal = "request") -> bool:
-            changes = [
-                service.look_again(endpoint, refusal) for service, endpoint in endpoints
-            ]  # any() would stop early
+            # A list, because any() would stop at the first change.
+            changes = [service.look_again(endpoint, refusal) for service, endpoint in endpoints]
             return any(changes)
 
         try:
@@ -232,8 +229,8 @@ def patroni_service(topology: Topology, node: str, scope: str) -> Service:
     def read() -> Endpoint | None:
         with _files(topology) as files:
             others = "/etc/patroni/*.yml" if topology.port == POSTGRES_PORT else ""
-            configs = files([node], f"{topology.patroni_config} {others}").get(node, [])
-            return rest_api(configs, scope, address, lambda *paths: files([node], shlex.join(paths)).get(node, []))
+            configs = files(node, f"{topology.patroni_config} {others}")
+            return rest_api(configs, scope, address, lambda *paths: files(node, shlex.join(paths)))
 
     # A second cluster has a port of its own, and the usual one answers for the first.
     return Service(Endpoint(f"http://{address}:{port}"), read, is_usual=scope == topology.scope)
@@ -257,13 +254,11 @@ def etcd_service(topology: Topology, node: str) -> Service:
 
     def read() -> Endpoint | None:
         with _files(topology) as files:
-            environment = files([node], '"/proc/$(systemctl show -P MainPID etcd)/environ"').get(node, [])
-            endpoint = etcd_gateway(
-                "".join(environment), address, lambda *paths: files([node], shlex.join(paths)).get(node, [])
-            )
+            environment = "".join(files(node, '"/proc/$(systemctl show -P MainPID etcd)/environ"'))
+            endpoint = etcd_gateway(environment, address, lambda *paths: files(node, shlex.join(paths)))
             if endpoint is None or not wants_login(endpoint):
                 return endpoint
-            configs = (files([name], topology.patroni_config).get(name, []) for name in topology.postgres)
+            configs = (files(name, topology.patroni_config) for name in topology.postgres)
             return logged_in(endpoint, chain.from_iterable(configs))
 
     return Service(Endpoint(f"http://{address}:{ETCD_PORT}"), read)
@@ -304,9 +299,8 @@ def rest_api(configs: Sequence[str], scope: str, address: str, read: ReadFiles) 
     )
     identity = replace(patronictl, authorities=None)
     if not identity.certificate and _text(api, "verify_client").lower() in ("required", "optional"):
-        identity = replace(
-            identity, certificate=text_of(api, "certfile", "keyfile"), key_password=_text(api, "keyfile_password")
-        )
+        certificate = text_of(api, "certfile", "keyfile")
+        identity = replace(identity, certificate=certificate, key_password=_text(api, "keyfile_password"))
     port = _port(f"//{_text(api, 'connect_address') or _text(api, 'listen')}") or PATRONI_PORT
     return Endpoint(f"{'https' if _text(api, 'certfile') else 'http'}://{address}:{port}", identity, patronictl)
 
@@ -426,26 +420,24 @@ def _port(url: str) -> int | None:
 
 
 @contextmanager
-def _files(topology: Topology) -> Iterator[Callable[[Sequence[str], str], dict[str, list[str]]]]:
-    """Yield a function that reads files on the named nodes that run; it takes the paths as shell words.
+def _files(topology: Topology) -> Iterator[Callable[[str, str], list[str]]]:
+    """Yield a function that reads files on a node, if it runs; it takes the paths as shell words.
 
     It has its own SSH connections, because a cell's command may occupy the lab's.
     """
     containers = Containers(topology)
     nodes, states = Nodes(topology, containers), containers.states()
 
-    def read(names: Sequence[str], paths: str) -> dict[str, list[str]]:
+    def read(node: str, paths: str) -> list[str]:
         script = (
             f'set -- {paths}\nfor file in "${{@:1:{MOST_FILES}}}"; do\n'
             f'  head -c {LARGEST_FILE_BYTES} -- "$file" 2>/dev/null | base64 -w 0; echo\ndone'
         )
-        results = nodes.try_run([name for name in names if states[name] == "running"], script, timeout=READING_SECONDS)
-        return {result.node: [_decoded(line) for line in result.stdout.splitlines()] for result in results if result.ok}
+        result = nodes[node].try_run(script, timeout=READING_SECONDS) if states[node] == "running" else None
+        return [_decoded(line) for line in result.stdout.splitlines()] if result is not None and result.ok else []
 
-    try:
+    with closing(nodes):
         yield read
-    finally:
-        nodes.close()
 
 
 def _decoded(line: str) -> str:

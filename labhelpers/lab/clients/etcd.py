@@ -9,13 +9,14 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
 import httpx
 
 from labhelpers.common.errors import EtcdRefusedError, EtcdUnreachableError, LabError
-from labhelpers.common.i18n import in_seconds, tr
+from labhelpers.common.i18n import LazyText, in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.endpoint_discovery import etcd_service, is_of_tls
 from labhelpers.lab.nodes.host import bridge_is_up
@@ -31,6 +32,10 @@ _ALARM = re.compile(r"alarm:(\w+)")
 _NO_USER_MESSAGE = "user name is empty"
 """etcd's error message for a client without a user, once authentication is on."""
 _TEST_WRITE_KEY = "/workshop-tries-to-write"
+_STILL_FULL = LazyText(
+    "etcd still has no room: its keys alone fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
+    "/etc/default/etcd on each etcd node and restart its etcd, or delete keys that are not Patroni's"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +93,10 @@ class LeaderKey:
 
 def _hex(number: str | int) -> str:
     return f"{int(number):x}"
+
+
+def _key_of(pair: dict[str, str]) -> str:
+    return base64.b64decode(pair["key"]).decode(errors="replace")
 
 
 def encode(text: str) -> str:
@@ -203,10 +212,7 @@ class Etcd:
 
     def leader(self) -> str | None:
         """Return the name of the node whose etcd is the Raft leader, or None if no node says that it is."""
-        for status in self._statuses():
-            if status.is_leader:
-                return status.node
-        return None
+        return next((status.node for status in self._statuses() if status.is_leader), None)
 
     def has_quorum(self) -> bool:
         """Test whether a majority of the members answers, agrees and can serve a read.
@@ -251,7 +257,7 @@ class Etcd:
             EtcdUnreachableError: The member does not answer, or refuses.
         """
         pairs = self._ask(node, "kv/range", {"key": encode("\0"), "range_end": encode("\0")}).get("kvs", ())
-        return {base64.b64decode(pair["key"]).decode(errors="replace"): pair.get("value", "") for pair in pairs}
+        return {_key_of(pair): pair.get("value", "") for pair in pairs}
 
     def leader_key(self, via: str | None = None) -> LeaderKey | None:
         """Read Patroni's leader key.
@@ -283,10 +289,7 @@ class Etcd:
             EtcdUnreachableError: The member does not answer, or refuses.
         """
         key_range = {"key": encode("/"), "range_end": encode("0"), "keys_only": True}  # "0" follows "/"
-        keys = (
-            base64.b64decode(pair["key"]).decode(errors="replace")
-            for pair in self._ask(node, "kv/range", key_range).get("kvs", ())
-        )
+        keys = map(_key_of, self._ask(node, "kv/range", key_range).get("kvs", ()))
         members = (key.partition("/members/")[0] for key in keys if "/members/" in key)
         return sorted({path.rpartition("/")[2] for path in members})
 
@@ -346,22 +349,14 @@ class Etcd:
             self._ask(node, "kv/put", {"key": encode(_TEST_WRITE_KEY), "value": encode("x")})
         except EtcdUnreachableError as error:
             if "space exceeded" in error.reason:
-                raise LabError(
-                    tr(
-                        "etcd still has no room: its keys alone fill it. Raise ETCD_QUOTA_BACKEND_BYTES in "
-                        "/etc/default/etcd on each etcd node and restart its etcd, or delete keys that are not "
-                        "Patroni's"
-                    )
-                ) from error
+                raise LabError(str(_STILL_FULL)) from error
             raise
         self._ask(node, "kv/deleterange", {"key": encode(_TEST_WRITE_KEY)})
 
     def _statuses(self) -> Iterator[EtcdStatus]:
         for node in self._topology.etcd:
-            try:
+            with suppress(EtcdUnreachableError):  # only the members that answer are wanted
                 yield self.status(node)
-            except EtcdUnreachableError:
-                continue
 
     def _ask(self, node: str, call: str, body: dict[str, Any], timeout: float = TIMEOUT) -> dict[str, Any]:
         lab = self._topology.lab
@@ -370,9 +365,8 @@ class Etcd:
         try:
             answer = etcd_service(self._topology, node).ask("POST", f"v3/{call}", json=body, timeout=timeout)
         except httpx.TimeoutException as error:
-            raise EtcdUnreachableError(
-                node, tr("no answer within {timeout}", timeout=in_seconds(timeout)), lab
-            ) from error
+            reason = tr("no answer within {timeout}", timeout=in_seconds(timeout))
+            raise EtcdUnreachableError(node, reason, lab) from error
         except httpx.HTTPError as error:
             raise (EtcdRefusedError if is_of_tls(error) else EtcdUnreachableError)(node, str(error), lab) from error
         if answer.status_code != httpx.codes.OK:
@@ -382,12 +376,8 @@ class Etcd:
         return document
 
     def _ask_any(self, call: str, body: dict[str, Any], via: str | None) -> dict[str, Any]:
-        nodes = (via,) if via else self._topology.etcd
-        failure: EtcdUnreachableError | None = None
+        *nodes, last_node = (via,) if via else self._topology.etcd
         for node in nodes:
-            try:
+            with suppress(EtcdUnreachableError):  # the last node's error is reported
                 return self._ask(node, call, body)
-            except EtcdUnreachableError as error:
-                failure = error
-        assert failure is not None
-        raise failure
+        return self._ask(last_node, call, body)

@@ -7,6 +7,7 @@ gone.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -15,15 +16,8 @@ import httpx
 from labhelpers.common.errors import LabError, PatroniRefusedError, PatroniUnreachableError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.lab.clients import patroni_responses as responses
 from labhelpers.lab.clients.endpoint_discovery import Service, is_of_tls, patroni_service
-from labhelpers.lab.clients.patroni_responses import (
-    BadAnswerError,
-    HistoryLine,
-    read_cluster,
-    read_config,
-    read_history,
-    read_status,
-)
 from labhelpers.lab.cluster_state import LEADER_ROLES, Cluster, Health, Member, health
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
@@ -86,7 +80,7 @@ class Patroni:
         if not bridge_is_up(self._topology):
             return None
         try:
-            return read_status(self._service(node).ask("GET", "patroni", timeout=timeout).json())
+            return responses.read_status(self._service(node).ask("GET", "patroni", timeout=timeout).json())
         except (httpx.HTTPError, ValueError):
             return None
 
@@ -192,12 +186,11 @@ class Patroni:
 
     def known_leader(self) -> str | None:
         """Return the leader's node according to the DCS; None if there is no leader or no Patroni answers."""
-        try:
+        with suppress(LabError):
             return self.leader()
-        except LabError:
-            return None
+        return None
 
-    def history(self, *via: str) -> list[HistoryLine]:
+    def history(self, *via: str) -> list[responses.HistoryLine]:
         """Read the cluster's timeline history.
 
         Args:
@@ -209,7 +202,7 @@ class Patroni:
         Raises:
             PatroniUnreachableError: None of the nodes gives a valid answer.
         """
-        return self._get_any("history", via, read_history)
+        return self._get_any("history", via, responses.read_history)
 
     def config(self, *via: str) -> dict[str, Any]:
         """Read the dynamic configuration.
@@ -223,7 +216,7 @@ class Patroni:
         Raises:
             PatroniUnreachableError: None of the nodes gives a valid answer.
         """
-        return self._get_any("config", via, read_config)
+        return self._get_any("config", via, responses.read_config)
 
     def refusal(self, node: str, sender: str | None = None) -> str | None:
         """Test whether a node's REST API accepts changes from ``patronictl``.
@@ -384,8 +377,7 @@ class Patroni:
         The node is first asked for the cluster. That makes Patroni read the DCS; it answers other requests from its
         last reading (``do_GET_config`` in api.py), which may date from the previous HA loop cycle.
         """
-        node, _ = self._up_to_date(via)
-        return self._get(node, path, read)
+        return self._get(self._up_to_date(via)[0], path, read)
 
     def _up_to_date(self, via: tuple[str, ...]) -> tuple[str, Cluster]:
         """Return a node that is not partitioned from the others, and the cluster as that node reads it in the DCS.
@@ -414,7 +406,7 @@ class Patroni:
 
     def _cluster_on(self, node: str) -> Cluster:
         names = {spec.address: spec.name for spec in self._topology.nodes}
-        cluster = self._get(node, "cluster", lambda document: read_cluster(document, self.scope, names))
+        cluster = self._get(node, "cluster", lambda document: responses.read_cluster(document, self.scope, names))
         if cluster.scope != self.scope:
             reason = tr("it runs the cluster {scope}, not {own_scope}", scope=cluster.scope, own_scope=self.scope)
             raise PatroniUnreachableError(node, reason, self._topology.lab)
@@ -424,7 +416,7 @@ class Patroni:
         lab = self._topology.lab
         try:
             return read(self._request("GET", node, path, None, TIMEOUT).json())
-        except BadAnswerError as error:
+        except responses.BadAnswerError as error:
             raise PatroniUnreachableError(node, str(error), lab) from error
         except ValueError as error:
             raise PatroniUnreachableError(node, tr("its answer is not JSON"), lab) from error
@@ -436,13 +428,11 @@ class Patroni:
         answer = self._request(method, node, path, body, timeout)
         self._preferred_node = node  # the others hear of the change some milliseconds later
         try:
-            return read_config(answer.json())
+            return responses.read_config(answer.json())
         except ValueError:
             return {}
 
-    def _request(
-        self, method: str, node: str, path: str, body: dict[str, Any] | None, timeout: float
-    ) -> httpx.Response:
+    def _request(self, method: str, node: str, path: str, body: object, timeout: float) -> httpx.Response:
         lab = self._topology.lab
         if not bridge_is_up(self._topology):
             raise PatroniUnreachableError(node, tr("the lab's network is down"), lab)

@@ -16,6 +16,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology
 
+INFO_COMMAND = "pgbackrest info --output=json --log-level-console=off"
 USER = "postgres"
 STANZA = "main"
 TIMEOUT = 30.0
@@ -131,15 +132,12 @@ class PgBackRest:
         """
         node = self._topology.backup[0]
         try:
-            output = self._nodes[node].run(
-                "pgbackrest info --output=json --log-level-console=off", user=USER, timeout=TIMEOUT
-            )
+            output = self._nodes[node].run(INFO_COMMAND, user=USER, timeout=TIMEOUT)
         except CommandFailedError as error:
             (result,) = error.results
             lines = (result.stderr or result.stdout).strip().splitlines()
-            raise BackupInfoUnreadableError(
-                node, result.error or (lines[-1] if lines else str(result.exited))
-            ) from error
+            reason = result.error or (lines[-1] if lines else str(result.exited))
+            raise BackupInfoUnreadableError(node, reason) from error
         return parse_info(output.stdout, node)
 
     def stanza(self, name: str = STANZA) -> Stanza | None:

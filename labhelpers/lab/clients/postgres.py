@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import socket
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -19,8 +19,6 @@ from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import Topology
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     import psycopg
 
 CLIENT_ROLE = "app"
@@ -126,10 +124,9 @@ class Postgres:
         node_list, lab = ", ".join(nodes or self._topology.postgres), self._topology.lab
         if not bridge_is_up(self._topology):
             raise PostgresUnreachableError(node_list, tr("the lab's network is down"), lab)
+        conninfo = self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname)
         try:
-            return psycopg.connect(
-                self.conninfo(nodes, attributes=attributes, user=user, dbname=dbname), autocommit=True
-            )
+            return psycopg.connect(conninfo, autocommit=True)
         except psycopg.OperationalError as error:
             raise PostgresUnreachableError(node_list, " ".join(str(error).split()), lab) from error
 

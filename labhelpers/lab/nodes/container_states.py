@@ -69,8 +69,7 @@ def is_frozen(cgroup: Path) -> bool:
 
 
 def _is_populated(cgroup: Path) -> bool:
-    events = _read(cgroup / "cgroup.events")
-    if events:
+    if events := _read(cgroup / "cgroup.events"):
         return "populated 1" in events
     return any(_read(Path(group, "cgroup.procs")) for group, _, _ in os.walk(cgroup))
 
@@ -135,10 +134,8 @@ class StatesReader:
         return {name: self._state(name) for name in self._next_lookup_at}
 
     def _state(self, name: str) -> str:
-        file = self._files.get(name)
-        if file is not None:
-            state = file.read()
-            if state is not None:
+        if file := self._files.get(name):
+            if state := file.read():
                 return state
             file.close()
             del self._files[name]
@@ -147,11 +144,9 @@ class StatesReader:
         if now >= self._next_lookup_at[name]:
             self._next_lookup_at[name] = now + FIND_AGAIN_SECONDS
             self._states[name] = state = self._containers.state(name)
-            if state in ("running", "frozen"):
-                path = self._containers.freezer_file(name)
-                if path is not None:
-                    with contextlib.suppress(OSError):  # without the open file, the state is looked up again
-                        self._files[name] = _OpenCgroup(path)
+            if state in ("running", "frozen") and (path := self._containers.freezer_file(name)):
+                with contextlib.suppress(OSError):  # without the open file, the state is looked up again
+                    self._files[name] = _OpenCgroup(path)
         return self._states[name]
 
 

@@ -11,11 +11,19 @@ from pathlib import Path
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import HostError, LabNotFoundError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText
 from labhelpers.common.paths import LabPaths
 from labhelpers.lab.nodes.container_states import State, find_cgroup, freezer_file, is_frozen
 from labhelpers.lab.nodes.host import RootCommandFailedError, as_root
 from labhelpers.lab.nodes.topology import Topology
+
+_CANNOT_START = LazyText(
+    "Can't start {names}: {words}. If you can't repair that, go to another snapshot (see {snapshots}) or "
+    "to new nodes: {fresh}"
+)
+_NOT_THE_LABS = LazyText(
+    "The container {name} in {parent} does not belong to the lab (the mark {group} is missing): it stays as it is."
+)
 
 
 class NodesRefusedError(HostError):
@@ -30,16 +38,7 @@ class NodesRefusedError(HostError):
         names = ", ".join(self.refusals)
         message = next(iter(self.refusals.values()))
         snapshots, fresh = command_hint("snapshots", lab), command_hint("goto fresh", lab)
-        super().__init__(
-            tr(
-                "Can't start {names}: {words}. If you can't repair that, go to another snapshot (see {snapshots}) or "
-                "to new nodes: {fresh}",
-                names=names,
-                words=message,
-                snapshots=snapshots,
-                fresh=fresh,
-            )
-        )
+        super().__init__(_CANNOT_START.translate(names=names, words=message, snapshots=snapshots, fresh=fresh))
 
 
 class Containers:
@@ -204,13 +203,12 @@ class Containers:
             NodesRefusedError: A node's disk could not be mounted.
             HostError: A container is not the lab's, or LXC failed.
         """
-        log = self._paths.log
         for name in self._verified_names(names):
             if self.state(name) != "stopped":
                 self._signal_init(name, "CONT")
             else:
                 try:
-                    self._lxc("lxc-start", name, "-o", str(log / f"{name}.log"), "-l", "WARN")
+                    self._lxc("lxc-start", name, "-o", str(self._paths.log / f"{name}.log"), "-l", "WARN")
                 except RootCommandFailedError:
                     self.require_not_refused(name)
                     raise
@@ -249,10 +247,7 @@ class Containers:
             if self.state(name) != "stopped":
                 self._lxc("lxc-stop", name, "--nowait")
         for name in nodes:
-            has_stopped = self._lxc(
-                "lxc-wait", name, "-s", "STOPPED", "-t", f"{timeout:.0f}", timeout=timeout + 10, check=False
-            )
-            if not has_stopped:
+            if not self._wait_until_stopped(name, timeout, check=False):
                 self.kill(name)
 
     def kill(self, name: str) -> None:
@@ -270,11 +265,13 @@ class Containers:
         """
         self._verified_names([name])
         self._lxc("lxc-stop", name, "-k", check=False)
-        self._lxc("lxc-wait", name, "-s", "STOPPED", "-t", "20", timeout=30)
+        self._wait_until_stopped(name, 20)
+
+    def _wait_until_stopped(self, name: str, timeout: float, *, check: bool = True) -> bool:
+        return self._lxc("lxc-wait", name, "-s", "STOPPED", "-t", f"{timeout:.0f}", timeout=timeout + 10, check=check)
 
     def _signal_init(self, name: str, signal: str) -> None:
-        pid = self.pid(name)
-        if pid is not None:
+        if (pid := self.pid(name)) is not None:
             as_root(["kill", f"-{signal}", str(pid)], check=False)  # it may have exited meanwhile
 
     def _run_on_each(self, command: str, names: tuple[str, ...], *, unless: State) -> None:
@@ -287,19 +284,11 @@ class Containers:
         nodes = self._topology.expand(names)
         if not self._paths.exists:
             raise LabNotFoundError(self._topology.lab)
+        group, directory = self._topology.group, self._topology.lxc_path
         for name in nodes:
-            config = self._topology.lxc_path / name / "config"
-            grep = as_root(["grep", "-qx", f"lxc.group = {self._topology.group}", str(config)], check=False)
+            grep = as_root(["grep", "-qx", f"lxc.group = {group}", str(directory / name / "config")], check=False)
             if grep.returncode != 0:
-                raise HostError(
-                    tr(
-                        "The container {name} in {parent} does not belong to the lab (the mark {group} is "
-                        "missing): it stays as it is.",
-                        name=name,
-                        parent=config.parent.parent,
-                        group=self._topology.group,
-                    )
-                )
+                raise HostError(_NOT_THE_LABS.translate(name=name, parent=directory, group=group))
         return nodes
 
     def _lxc(self, command: str, name: str, *arguments: str, timeout: float = 60, check: bool = True) -> bool:

@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING
 from labhelpers.common import command_hints
 from labhelpers.common.child_environment import as_child
 from labhelpers.common.errors import HostError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText
 
 if TYPE_CHECKING:
     from labhelpers.lab.nodes.topology import Topology
@@ -29,6 +29,14 @@ TIME_IS_UP = (124, 137)
 """Exit statuses of ``timeout`` after it has terminated or killed its command."""
 
 SUDO_REFUSED = re.compile(r"^(sudo: .*(password|authentication|terminal)|Sorry, user |\S+ is not in the sudoers)", re.M)
+
+_COMMAND_FAILED = LazyText("`{command}` failed on this machine (exit status {exited}): {last}")
+_COMMAND_TIMED_OUT = LazyText("`{said}` did not finish within {timeout:g} s on this machine. Check it: {doctor}")
+_PROGRAM_MISSING = LazyText("This machine has no {program}. See what is missing: {doctor}")
+_NEEDS_PASSWORD = LazyText(
+    "the lab starts its machines as root, and a notebook has no terminal to type a password on. "
+    "Allow passwordless sudo for {user}: {remedy}\nAfter the course, undo this: sudo rm {file}"
+)
 
 logger = logging.getLogger(__name__)
 
@@ -44,15 +52,7 @@ class RootCommandFailedError(HostError):
     def __init__(self, argv: Sequence[str], exited: int, stderr: str) -> None:
         self.exited, self.stderr = exited, stderr
         last_lines = " ".join(stderr.strip().splitlines()[-3:]) or "—"
-        command = " ".join(argv[:6])
-        super().__init__(
-            tr(
-                "`{command}` failed on this machine (exit status {exited}): {last}",
-                command=command,
-                exited=exited,
-                last=last_lines,
-            )
-        )
+        super().__init__(_COMMAND_FAILED.translate(command=" ".join(argv[:6]), exited=exited, last=last_lines))
 
 
 class RootNeedsPasswordError(HostError):
@@ -71,15 +71,7 @@ class RootNeedsPasswordError(HostError):
             if shutil.which("sudo") and _may_use_sudo()
             else f"su - -c \"apt-get install -y sudo; echo '{rule}' >{file}\""
         )
-        super().__init__(
-            tr(
-                "the lab starts its machines as root, and a notebook has no terminal to type a password on. "
-                "Allow passwordless sudo for {user}: {remedy}\nAfter the course, undo this: sudo rm {file}",
-                user=user,
-                remedy=self.remedy,
-                file=file,
-            )
-        )
+        super().__init__(_NEEDS_PASSWORD.translate(user=user, remedy=self.remedy, file=file))
 
 
 def _may_use_sudo() -> bool:
@@ -115,19 +107,10 @@ def require_root_without_terminal() -> None:
     Raises:
         RootNeedsPasswordError: ``sudo`` is missing or requires a password.
     """
-    argv = root_argv(["true"])
-    if argv == ["true"]:
+    if os.geteuid() == 0:
         return
-    result = subprocess.run(
-        argv,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        start_new_session=True,
-        timeout=30,
-        check=False,
-        **as_child(),
-    )
-    if result.returncode != 0:
+    options = {"stdin": subprocess.DEVNULL, "start_new_session": True, **as_child()}
+    if subprocess.run(root_argv(["true"]), capture_output=True, timeout=30, check=False, **options).returncode != 0:
         raise RootNeedsPasswordError
 
 
@@ -199,23 +182,14 @@ def as_root(
             raise subprocess.TimeoutExpired(command, timeout)
     except subprocess.TimeoutExpired as error:
         summary, doctor = " ".join(argv[:6]), command_hints.command_hint("doctor")
-        raise HostError(
-            tr(
-                "`{said}` did not finish within {timeout:g} s on this machine. Check it: {doctor}",
-                said=summary,
-                timeout=timeout,
-                doctor=doctor,
-            )
-        ) from error
+        raise HostError(_COMMAND_TIMED_OUT.translate(said=summary, timeout=timeout, doctor=doctor)) from error
     except PermissionError as error:
         if isinstance(error.__context__, KeyboardInterrupt):  # at Ctrl-C, subprocess tries to kill sudo
             raise error.__context__ from None
         raise
     except FileNotFoundError as error:
         doctor = command_hints.command_hint("doctor")
-        raise HostError(
-            tr("This machine has no {program}. See what is missing: {doctor}", program=argv[0], doctor=doctor)
-        ) from error
+        raise HostError(_PROGRAM_MISSING.translate(program=argv[0], doctor=doctor)) from error
     require_sudo_did_not_refuse(result.returncode, result.stderr)
     if check and result.returncode != 0:
         raise RootCommandFailedError(argv, result.returncode, result.stderr)

@@ -20,7 +20,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 from labhelpers.common.child_environment import fabric_config
 from labhelpers.common.command_hints import command_hint
@@ -60,6 +60,17 @@ OnLine = Callable[[str, str, str], None]
 logger = logging.getLogger(__name__)
 
 
+class RunOptions(TypedDict, total=False):
+    """The options of a command, as ``Node.try_run`` describes them."""
+
+    user: str | None
+    login: bool
+    timeout: float
+    input: str | None
+    env: Mapping[str, str] | None
+    on_line: OnLine | None
+
+
 class Node:
     """One node of a running lab, on which commands are run over SSH.
 
@@ -81,27 +92,12 @@ class Node:
         self._connection: Connection | None = None
         self._lock = threading.Lock()
 
-    def run(
-        self,
-        command: str,
-        *,
-        user: str | None = None,
-        login: bool = False,
-        timeout: float = 60,
-        input: str | None = None,
-        env: Mapping[str, str] | None = None,
-        on_line: OnLine | None = None,
-    ) -> CommandResult:
+    def run(self, command: str, **options: Unpack[RunOptions]) -> CommandResult:
         """Run a bash script on the node, like ``try_run``, and raise if it fails.
 
         Args:
             command: The script.
-            user: The user to run it as; by default root.
-            login: Whether to use the environment of that user's login.
-            timeout: Seconds that the script may take.
-            input: The text for its standard input.
-            env: Variables to export, which appear in no command line.
-            on_line: Called for each line of output as it arrives.
+            **options: ``user``, ``login``, ``timeout``, ``input``, ``env`` and ``on_line``, as for ``Node.try_run``.
 
         Returns:
             The result of the successful script.
@@ -110,7 +106,7 @@ class Node:
             CommandFailedError: The script failed or timed out, or the node can't be reached.
             UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
         """
-        result = self.try_run(command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line)
+        result = self.try_run(command, **options)
         if result.failed:
             raise CommandFailedError([result])
         return result
@@ -161,8 +157,7 @@ class Node:
             logger.debug("command on %s, %.2f s: %s", self.name, seconds, error or f"exit status {exited}")
             return CommandResult(self.name, command, exited, stdout.text, stderr.text, seconds, error)
 
-        problem = self._problem_before()
-        if problem:
+        if problem := self._problem_before():
             return result(None, problem)
         with self._lock:
             try:
@@ -176,10 +171,9 @@ class Node:
         if outcome.exited == TIMED_OUT and time.monotonic() - started >= timeout:
             return result(None, tr("the command did not finish within {timeout:g} s and was stopped", timeout=timeout))
         if not stdout.has_begun:
-            login_output = (stderr.before + stdout.before).strip() or tr(
-                "its shell ended, perhaps in ~/.bashrc or ~/.profile"
-            )
-            return result(None, tr("the login failed: {said}", said=login_output.splitlines()[-1]))
+            login_output = (stderr.before + stdout.before).strip()
+            reason = login_output or tr("its shell ended, perhaps in ~/.bashrc or ~/.profile")
+            return result(None, tr("the login failed: {said}", said=reason.splitlines()[-1]))
         return result(outcome.exited)
 
     def read(self, path: str, *, timeout: float = 20) -> str:
@@ -222,21 +216,14 @@ class Node:
             f'chmod -- {shlex.quote(mode)} "$new"\nmv -T -- "$new" {quoted}',
             timeout=timeout,
         )
-        return "".join(
-            difflib.unified_diff(
-                before.splitlines(keepends=True),
-                text.splitlines(keepends=True),
-                fromfile=f"{path} " + tr("(before)"),
-                tofile=f"{path} " + tr("(now)"),
-                n=1,
-            )
-        )
+        labels = f"{path} " + tr("(before)"), f"{path} " + tr("(now)")
+        old_lines, new_lines = before.splitlines(keepends=True), text.splitlines(keepends=True)
+        return "".join(difflib.unified_diff(old_lines, new_lines, *labels, n=1))
 
     def _problem_before(self) -> str | None:
         """Return the reason why nothing should be sent to the node, or None if there is none."""
         if not bridge_is_up(self._topology):
-            up = command_hint("up", self._topology.lab)
-            return tr("the lab's network is down; bring it back: {up}", up=up)
+            return tr("the lab's network is down; bring it back: {up}", up=command_hint("up", self._topology.lab))
         state = self._containers.state(self.name)
         if state in ("stopped", "absent"):
             heal = command_hint("heal", self._topology.lab)
@@ -244,8 +231,7 @@ class Node:
         return None
 
     def _explain(self, error: Exception, timeout: float) -> str:
-        state = self._containers.state(self.name)
-        if state == "frozen":
+        if self._containers.state(self.name) == "frozen":
             heal = command_hint("heal", self._topology.lab)
             return tr("the node is frozen and did not answer; thaw it: {heal}", heal=heal)
         if isinstance(error, TimeoutError):
@@ -260,19 +246,14 @@ class Node:
         if self._connection is not None and self._connection.is_connected:
             return self._connection
         paths = LabPaths(self._topology.lab)
+        login = {"key_filename": str(paths.private_key), "look_for_keys": False, "allow_agent": False}
+        timeouts = dict.fromkeys(("banner_timeout", "auth_timeout", "channel_timeout"), CONNECT_TIMEOUT)
         connection = _connection_class()(
             self.spec.address,
             user="root",
             connect_timeout=CONNECT_TIMEOUT,
             config=_fabric_config(),
-            connect_kwargs={
-                "key_filename": str(paths.private_key),
-                "look_for_keys": False,
-                "allow_agent": False,
-                "banner_timeout": CONNECT_TIMEOUT,
-                "auth_timeout": CONNECT_TIMEOUT,
-                "channel_timeout": CONNECT_TIMEOUT,
-            },
+            connect_kwargs={**login, **timeouts},
         )
         client = connection.client
         client.load_host_keys(str(paths.known_hosts))
@@ -293,29 +274,15 @@ class Node:
     ) -> InvokeResult:
         """Return the result of one command line. The timeout is enforced here too, because a hung node ignores it."""
         connection = self._connect()
-
-        def begin(connection: Connection) -> Promise:
-            return connection.run(
-                remote.line,
-                hide=True,
-                warn=True,
-                in_stream=False,
-                asynchronous=True,
-                timeout=None,
-                encoding="utf-8",
-                out_stream=streams[0],
-                err_stream=streams[1],
-            )
-
         try:
-            promise = begin(connection)
+            promise = _start(connection, remote, *streams)
         except _NothingSentError as refused:
             if connection.is_connected and not isinstance(refused.__cause__, OSError | EOFError):
                 raise  # the node itself is silent
             # The open connection was to a node that has restarted since.
             self.close()
             connection = self._connect()
-            promise = begin(connection)
+            promise = _start(connection, remote, *streams)
         runner = promise.runner
         deadline = time.monotonic() + timeout + GRACE
         pause = INPUT_SLEEP
@@ -361,29 +328,13 @@ class Nodes(Mapping[str, Node]):
     def __len__(self) -> int:
         return len(self._nodes)
 
-    def run(
-        self,
-        names: Iterable[str],
-        command: str,
-        *,
-        user: str | None = None,
-        login: bool = False,
-        timeout: float = 60,
-        input: str | None = None,
-        env: Mapping[str, str] | None = None,
-        on_line: OnLine | None = None,
-    ) -> list[CommandResult]:
+    def run(self, names: Iterable[str], command: str, **options: Unpack[RunOptions]) -> list[CommandResult]:
         """Run a bash script on several nodes in parallel, like ``try_run``, and raise if it fails on any.
 
         Args:
             names: Nodes, or groups such as ``postgres`` and ``all``.
             command: The script.
-            user: The user to run it as; by default root.
-            login: Whether to use the environment of that user's login.
-            timeout: Seconds that the script may take on each node.
-            input: The text for its standard input.
-            env: Variables to export, which appear in no command line.
-            on_line: Called for each line of output as it arrives.
+            **options: ``user``, ``login``, ``timeout``, ``input``, ``env`` and ``on_line``, as for ``Node.try_run``.
 
         Returns:
             One result for each node, in node order.
@@ -393,36 +344,20 @@ class Nodes(Mapping[str, Node]):
             UnknownNodeError: A name is unknown.
             UsageError: ``timeout`` is not finite, or a name in ``env`` is not valid.
         """
-        results = self.try_run(
-            names, command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line
-        )
+        results = self.try_run(names, command, **options)
         if any(result.failed for result in results):
             raise CommandFailedError(results)
         return results
 
-    def try_run(
-        self,
-        names: Iterable[str],
-        command: str,
-        *,
-        user: str | None = None,
-        login: bool = False,
-        timeout: float = 60,
-        input: str | None = None,
-        env: Mapping[str, str] | None = None,
-        on_line: OnLine | None = None,
-    ) -> list[CommandResult]:
+    def try_run(self, names: Iterable[str], command: str, **options: Unpack[RunOptions]) -> list[CommandResult]:
         """Run a bash script on several nodes in parallel, and report any failure in the results.
+
+        The timeout applies to each node separately: an unreachable node delays no other.
 
         Args:
             names: Nodes, or groups such as ``postgres`` and ``all``.
             command: The script.
-            user: The user to run it as; by default root.
-            login: Whether to use the environment of that user's login.
-            timeout: Seconds that the script may take on each node. An unreachable node delays no other.
-            input: The text for its standard input.
-            env: Variables to export, which appear in no command line.
-            on_line: Called for each line of output as it arrives.
+            **options: ``user``, ``login``, ``timeout``, ``input``, ``env`` and ``on_line``, as for ``Node.try_run``.
 
         Returns:
             One result for each node, in node order.
@@ -436,9 +371,7 @@ class Nodes(Mapping[str, Node]):
             return []
 
         def on_node(name: str) -> CommandResult:
-            return self._nodes[name].try_run(
-                command, user=user, login=login, timeout=timeout, input=input, env=env, on_line=on_line
-            )
+            return self._nodes[name].try_run(command, **options)
 
         if len(targets) == 1:
             return [on_node(targets[0])]
@@ -459,15 +392,20 @@ class Nodes(Mapping[str, Node]):
             node.close()
 
 
+def _start(connection: Connection, remote: RemoteCommand, stdout: OutputStream, stderr: OutputStream) -> Promise:
+    streams = {"in_stream": False, "out_stream": stdout, "err_stream": stderr, "encoding": "utf-8"}
+    return connection.run(remote.line, hide=True, warn=True, asynchronous=True, timeout=None, **streams)
+
+
 class _NothingSentError(Exception):
     """The session for a command could not be opened, so the command has not reached the node."""
 
 
 @cache
 def _connection_class() -> type[Connection]:
-    from fabric import Connection as Fabrics
+    from fabric import Connection
 
-    class KeptConnection(Fabrics):
+    class KeptConnection(Connection):
         def create_session(self) -> Any:
             try:
                 return super().create_session()

@@ -21,7 +21,7 @@ import yaml
 
 from labhelpers.common.command_hints import MAIN, command_hint, default_lab
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.paths import LONGEST_LAB_NAME, STATE, LabPaths, validate_lab_name
 from labhelpers.common.state_files import StateFileDamagedError, read, report_once
 
@@ -33,6 +33,9 @@ GROUPS: dict[Role, str] = {"etcd": "etcd", "postgres": "postgres", "backup": "ba
 _HOST = re.compile(r"\{\{\s*network\s*\}\}\.([0-9]+)")
 _NODE_NAME = re.compile("[a-z][a-z0-9-]{0,8}")  # Linux takes an interface's name of 15 characters, six are the prefix
 _VERSION = re.compile(r"[0-9]+(\.[0-9]+)?")
+_BAD_ADDRESS = LazyText("the address of {name} must be '{{{{ network }}}}.N', N from {lowest} to {highest}")
+_ADDRESS_TAKEN = LazyText("{name} has the address of {other} (.{number})")
+_CONFIG_DAMAGED = LazyText("{path} is damaged ({why}). Nodes and data are unharmed. Write it again: {up}")
 
 POSTGRES_PORT = 5432
 
@@ -293,8 +296,7 @@ def _as_dict(value: Any, path: Path, key: str) -> dict[str, Any]:
 
 
 def _no_mapping(subject: str, value: Any) -> str:
-    kind = type(value).__name__
-    return tr("{what} must be a mapping, not {kind}", what=subject, kind=kind)
+    return tr("{what} must be a mapping, not {kind}", what=subject, kind=type(value).__name__)
 
 
 def _read_inventory(path: Path) -> tuple[dict[str, Any], dict[str, Any]]:
@@ -331,24 +333,16 @@ def _inventory(path: Path) -> tuple[Variables, tuple[tuple[str, Role, int], ...]
         for key, host in _as_dict(group.get("hosts"), path, GROUPS[role]).items():
             name = str(key)
             if not _NODE_NAME.fullmatch(name):
-                rule = _NODE_NAME.pattern
-                reason = tr("{name!r} is not a node's name ({rule})", name=name, rule=rule)
+                reason = tr("{name!r} is not a node's name ({rule})", name=name, rule=_NODE_NAME.pattern)
                 raise _bad_inventory(path, _line_of(path, name), reason)
             address = str(_as_dict(host, path, name).get("address", ""))
             match = _HOST.fullmatch(address)
             if not match or int(match[1]) not in HOSTS:
-                reason = tr(
-                    "the address of {name} must be '{{{{ network }}}}.N', N from {lowest} to {highest}",
-                    name=name,
-                    lowest=HOSTS[0],
-                    highest=HOSTS[-1],
-                )
+                reason = _BAD_ADDRESS.translate(name=name, lowest=HOSTS[0], highest=HOSTS[-1])
                 raise _bad_inventory(path, _line_of(path, name), reason)
             number = int(match[1])
             if number in owners:
-                reason = tr(
-                    "{name} has the address of {other} (.{number})", name=name, other=owners[number], number=number
-                )
+                reason = _ADDRESS_TAKEN.translate(name=name, other=owners[number], number=number)
                 raise _bad_inventory(path, _line_of(path, name), reason)
             owners[number] = name
             nodes.append((name, role, number))
@@ -371,10 +365,12 @@ def _variables(path: Path, raw_variables: dict[str, Any]) -> Variables:
     return Variables(
         network=checked("network", network, _is_network),
         postgres_version=checked("postgres_version", version, lambda text: bool(_VERSION.fullmatch(text))),
-        client_host=int(
-            checked("client_host", host, lambda text: text.isascii() and text.isdigit() and int(text) in HOSTS)
-        ),
+        client_host=int(checked("client_host", host, _is_host)),
     )
+
+
+def _is_host(text: str) -> bool:
+    return text.isascii() and text.isdigit() and int(text) in HOSTS
 
 
 def _is_network(text: str) -> bool:
@@ -417,15 +413,7 @@ class LabConfigDamagedError(LabError):
 
     def __init__(self, damaged: StateFileDamagedError, lab: str) -> None:
         self.damaged, self.path, self.why = damaged, damaged.path, damaged.why
-        up = command_hint("up", lab)
-        super().__init__(
-            tr(
-                "{path} is damaged ({why}). Nodes and data are unharmed. Write it again: {up}",
-                path=self.path,
-                why=self.why,
-                up=up,
-            )
-        )
+        super().__init__(_CONFIG_DAMAGED.translate(path=self.path, why=self.why, up=command_hint("up", lab)))
 
 
 def read_lab_config(lab: str) -> LabConfig | None:
@@ -473,12 +461,10 @@ def load_topology(lab: str | None = None, inventory: Path = INVENTORY) -> Topolo
     network = _network_of(lab, variables.network)
     bridge = "lxcbr0" if lab == MAIN else f"{interface_prefix(network)}-br"
     try:
-        config = read_lab_config(lab)
+        if config := read_lab_config(lab):
+            network, bridge = config.network, config.bridge
     except LabConfigDamagedError as problem:
         report_once(problem)
-        config = None
-    if config:
-        network, bridge = config.network, config.bridge
     prefix = interface_prefix(network)
     return Topology(
         lab=lab,

@@ -16,6 +16,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +24,7 @@ if not __package__:  # run as a script, as root, by any Python of this machine
     sys.dont_write_bytecode = True
     sys.path[0] = str(Path(__file__).parents[4])
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText
 from labhelpers.lab.playbook.files import kernel
 
 IMAGE_MEGABYTES = 1100
@@ -45,6 +46,30 @@ MARK = "patroni-workshop:"
 
 WIDE = 16
 """A connected network with a shorter prefix than this one does no harm: the lab's /24 route takes precedence."""
+
+_CHAIN_DROPS = LazyText(
+    "the firewall's chain {where} drops the traffic between the nodes, and the lab can't add a rule to it ({reason}). "
+    "Add these two rules there yourself: {rules}"
+)
+_NETWORK_OF_OTHER_LAB = LazyText(
+    "the lab {other} already uses the network {subnet}, which the lab {lab} would use too; choose another name to get "
+    "another network: --lab NAME"
+)
+_NETWORK_OF_INTERFACE = LazyText(
+    "the interface {interface} already has {network}, which the lab {lab} would use; choose another name to get "
+    "another network: --lab NAME"
+)
+_BRIDGE_TAKEN = LazyText(
+    "the bridge {bridge} exists with {network}, not {subnet}; choose another name to get another bridge: --lab NAME"
+)
+_FOREIGN_CONTAINER = LazyText(
+    "there is a container {node} in {lxc_path} that is not the workshop's; it stays as it is. Use another lab: "
+    "--lab NAME"
+)
+_KERNEL_LACKS = LazyText("the kernel lacks {feature}, and no lab runs without it ({reason}); try: {remedy}")
+_DISK_TOO_FULL = LazyText(
+    "{directory} has {free} MB free and the lab needs {needed} MB; free some room, then try again"
+)
 
 
 def connected_networks() -> list[tuple[str, ipaddress.IPv4Network]]:
@@ -202,112 +227,54 @@ def accept_rules(place: tuple[str, str, str], bridge: str, lab: str) -> list[lis
     ]
 
 
-def shut(env: dict[str, str]) -> list[str]:
+def unchangeable_chains(env: dict[str, str]) -> Iterator[str]:
     """Find the chains that would separate the nodes and to which the lab can't add rules, such as firewalld's.
 
     Args:
         env: The lab's settings (lab.env).
 
-    Returns:
+    Yields:
         One message for each chain, with the rules to add by hand.
     """
-    messages = []
     for place in dropping_chains(ruleset(), env["LAB"]):
         first, second = accept_rules(place, env["BRIDGE"], env["LAB"])
         dry_run = subprocess.run([first[0], "--check", *first[1:]], capture_output=True, text=True, check=False)
         if dry_run.returncode:
             chain, rules = " ".join(place), " ; ".join(" ".join(rule[6:]) for rule in (first, second))
-            messages.append(
-                tr(
-                    "the firewall's chain {where} drops the traffic between the nodes, and the lab can't add a "
-                    "rule to it ({reason}). Add these two rules there yourself: {rules}",
-                    where=chain,
-                    reason=dry_run.stderr.strip().splitlines()[0],
-                    rules=rules,
-                )
-            )
-    return messages
+            yield _CHAIN_DROPS.translate(where=chain, reason=dry_run.stderr.strip().splitlines()[0], rules=rules)
 
 
-def problems(env: dict[str, str]) -> list[str]:
+def problems(env: dict[str, str]) -> Iterator[str]:
     """Check this machine's networks, containers, kernel, firewall and disk space.
 
     Args:
         env: The lab's settings (lab.env).
 
-    Returns:
+    Yields:
         One message, with its remedy, for each reason why the lab can't be built.
     """
     lab, bridge = env["LAB"], env["BRIDGE"]
     subnet = ipaddress.IPv4Network(f"{env['NETWORK']}.0/24")
-    messages = []
-    other = other_lab(env)
-    if other is not None:
-        messages.append(
-            tr(
-                "the lab {other} already uses the network {subnet}, which the lab {lab} would use too; choose "
-                "another name to get another network: --lab NAME",
-                other=other,
-                subnet=subnet,
-                lab=lab,
-            )
-        )
+    if (other := other_lab(env)) is not None:
+        yield _NETWORK_OF_OTHER_LAB.translate(other=other, subnet=subnet, lab=lab)
     for interface, network in connected_networks():
         if interface != bridge and network.overlaps(subnet) and network.prefixlen >= WIDE:
-            messages.append(
-                tr(
-                    "the interface {interface} already has {network}, which the lab {lab} would use; choose "
-                    "another name to get another network: --lab NAME",
-                    interface=interface,
-                    network=network,
-                    lab=lab,
-                )
-            )
-        if interface == bridge and f"{env['NETWORK']}.0/24" != str(network):
-            messages.append(
-                tr(
-                    "the bridge {bridge} exists with {network}, not {subnet}; choose another name to get another "
-                    "bridge: --lab NAME",
-                    bridge=bridge,
-                    network=network,
-                    subnet=subnet,
-                )
-            )
+            yield _NETWORK_OF_INTERFACE.translate(interface=interface, network=network, lab=lab)
+        if interface == bridge and network != subnet:
+            yield _BRIDGE_TAKEN.translate(bridge=bridge, network=network, subnet=subnet)
     for node in env["NODES"].split():
         config = Path(env["LXC_PATH"]) / node / "config"
         if config.exists() and f"lxc.group = workshop-{lab}\n" not in config.read_text():
-            messages.append(
-                tr(
-                    "there is a container {node} in {lxc_path} that is not the workshop's; it stays as it is. Use "
-                    "another lab: --lab NAME",
-                    node=node,
-                    lxc_path=env["LXC_PATH"],
-                )
-            )
+            yield _FOREIGN_CONTAINER.translate(node=node, lxc_path=env["LXC_PATH"])
     kernel_output = subprocess.run([kernel.TRY], env=env, capture_output=True, text=True, check=False).stdout
     for feature, reason in kernel.missing(kernel_output):
         if not feature.incidents:
-            messages.append(
-                tr(
-                    "the kernel lacks {feature}, and no lab runs without it ({reason}); try: {remedy}",
-                    feature=feature.title,
-                    reason=reason,
-                    remedy=feature.remedy,
-                )
-            )
-    messages += shut(env)
+            yield _KERNEL_LACKS.translate(feature=feature.title, reason=reason, remedy=feature.remedy)
+    yield from unchangeable_chains(env)
     state = Path(env["STATE"])
     free, needed = megabytes_free(state), megabytes_needed(state, lab)
     if free < needed:
-        messages.append(
-            tr(
-                "{directory} has {free} MB free and the lab needs {needed} MB; free some room, then try again",
-                directory=existing(state),
-                free=free,
-                needed=needed,
-            )
-        )
-    return messages
+        yield _DISK_TOO_FULL.translate(directory=existing(state), free=free, needed=needed)
 
 
 def opening(items: list[dict[str, dict[str, Any]]], bridge: str, lab: str) -> list[str]:
@@ -347,7 +314,7 @@ if __name__ == "__main__":
     if sys.argv[1:] == ["firewall", "close"]:
         print(*closing(ruleset(), os.environ["LAB"]), sep="\n")
         sys.exit()
-    conflicts = problems(dict(os.environ))
+    conflicts = list(problems(dict(os.environ)))
     for sentence in conflicts:
         print(sentence, file=sys.stderr)
     sys.exit(1 if conflicts else 0)
