@@ -127,7 +127,7 @@ def _document(result: CheckResult, level: int) -> json_schemas.CheckedStepJson:
         {
             "key": finding.key,
             "node": finding.node,
-            "found": finding.found,
+            "found": finding.observed,
             "expected": finding.expected,
             "hints": [hint for hint in (finding.hint, finding.second)[:level] if hint],
             "command": finding.command if level == SOLUTION else None,

@@ -391,4 +391,4 @@ def test_a_second_lab_that_is_half_gone_is_caught(lab: Lab) -> None:
         (finding,) = run_check(lab, "02.scratch-gone").findings
     finally:
         shutil.rmtree(scratch.root)
-    assert finding.node == scratch_lab_name(lab.name) and "e2" in finding.found
+    assert finding.node == scratch_lab_name(lab.name) and "e2" in finding.observed

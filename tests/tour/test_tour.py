@@ -26,7 +26,7 @@ from labhelpers.common.waiting import wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_numbers
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
-from labhelpers.course.checks.registry import start_results
+from labhelpers.course.checks import start_results
 from labhelpers.course.execution import start_states
 from labhelpers.incidents import eventlog
 from labhelpers.incidents.catalogue import CATALOGUE

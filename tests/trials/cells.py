@@ -27,7 +27,7 @@ from labhelpers import incidents
 from labhelpers.common.errors import LabError
 from labhelpers.common.waiting import timeout_factor, wait_until
 from labhelpers.course.authoring.chapter_index import chapter_files
-from labhelpers.course.checks.registry import start_results
+from labhelpers.course.checks import start_results
 from labhelpers.course.execution import start_states
 from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lifecycle.up import ensure_up
@@ -183,7 +183,7 @@ def arrive(lab: Lab, chapter: str) -> str:
 
     def holds() -> bool:
         nonlocal findings
-        findings = [f"{f.node}: {f.found}" for result in start_results(lab, chapter) for f in result.findings]
+        findings = [f"{f.node}: {f.observed}" for result in start_results(lab, chapter) for f in result.findings]
         return not findings
 
     try:

@@ -21,7 +21,13 @@ from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.commands import listing
 from labhelpers.course.challenges.engine import Meter
-from labhelpers.course.challenges.state import UnderWay, note, read_under_way, reminder, require_no_challenge
+from labhelpers.course.challenges.state import (
+    ChallengeRecord,
+    read_challenge,
+    reminder,
+    require_no_challenge,
+    write_challenge,
+)
 from labhelpers.course.chapters import loader, shared_faults
 from labhelpers.course.checks import chapters, find_check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault
@@ -42,7 +48,7 @@ FAULTS = {
 }
 SPANNING = {"07", "09", "10"}
 """Chapters that end with a challenge of several chapters' work."""
-UNDER_WAY = UnderWay("1a2b3c4d", "noon-reboot", 7, {"arbiter": "e2"}, "0a1b2c3d", "mine", True, began_at=1e9)
+RECORD = ChallengeRecord("1a2b3c4d", "noon-reboot", 7, {"arbiter": "e2"}, "0a1b2c3d", "mine", True, began_at=1e9)
 
 each_challenge = pytest.mark.parametrize("challenge", CHALLENGES.values(), ids=CHALLENGES)
 
@@ -70,7 +76,7 @@ def test_each_chapter_from_03_on_has_two_and_three_of_them_end_with_one_that_spa
 @each_challenge
 def test_a_symptom_is_two_sentences_without_a_command_and_tells_only_what_can_be_seen(challenge: Challenge) -> None:
     values = challenge.draw(1, load_topology(LAB), "pg-1")
-    english, french = (challenge.tells.translate(of) for of in LANGUAGES)
+    english, french = (challenge.symptom_text.translate(of) for of in LANGUAGES)
     for text in (english, french):
         message = text.format_map(values)
         assert len(re.findall(r"[.!?](?: |$)", message)) == 2, message
@@ -101,7 +107,7 @@ def test_faults_of_one_challenge_share_a_value_only_where_they_mean_the_same(cha
 @pytest.mark.parametrize("name", FAULTS)
 def test_scripts_are_bash_for_nodes_that_there_are(name: str) -> None:
     fault, topology = FAULTS[name], load_topology(LAB)
-    for script in (*fault.wrong, *fault.repair):
+    for script in (*fault.injection, *fault.repair):
         assert script.where in ("leader", *topology.names, *fault.draws)
         result = subprocess.run(["bash", "-n"], input=script.text, text=True, capture_output=True, check=False)
         assert result.returncode == 0, result.stderr
@@ -174,42 +180,42 @@ def test_the_cost_is_told_in_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None
 def test_a_lab_that_is_not_well_is_left_alone_and_the_way_there_is_told(lab: Lab) -> None:
     with pytest.raises(LabError, match=r"06\.arbiters .*run 06"):
         engine.begin(lab, "noon-reboot")
-    assert read_under_way(lab.paths) is None
+    assert read_challenge(lab.paths) is None
 
 
 def test_one_challenge_at_a_time(lab: Lab) -> None:
-    note(lab.paths, UNDER_WAY)
+    write_challenge(lab.paths, RECORD)
     with pytest.raises(BusyError, match="noon-reboot"):
         engine.begin_or_continue(lab, "deaf-arbiter")
-    assert engine.begin_or_continue(lab, "noon-reboot") == engine.begin_or_continue(lab, None) == UNDER_WAY
+    assert engine.begin_or_continue(lab, "noon-reboot") == engine.begin_or_continue(lab, None) == RECORD
 
 
 def test_one_that_was_cut_off_before_it_began_can_only_be_given_up(lab: Lab) -> None:
-    note(lab.paths, replace(UNDER_WAY, began_at=None))
+    write_challenge(lab.paths, replace(RECORD, began_at=None))
     for command in (engine.hint, engine.status, lambda lab: engine.begin_or_continue(lab, "noon-reboot")):
         with pytest.raises(LabError, match="--give-up"):
             command(lab)
 
 
 def test_hints_go_from_where_to_look_to_what_to_type_and_are_counted(lab: Lab) -> None:
-    note(lab.paths, UNDER_WAY)
+    write_challenge(lab.paths, RECORD)
     hints = [engine.hint(lab) for _ in range(4)]
     assert len(set(hints)) == 3 and hints[2] == hints[3]
     assert "workshop up" not in hints[0] + hints[1] and "workshop up" in hints[2]
-    record = read_under_way(lab.paths)
+    record = read_challenge(lab.paths)
     assert record and record.hints == {"node-absent": 4}
     assert "4 hints" in engine.status(lab) and "etcd member" in engine.status(lab)
 
 
 def test_who_looks_at_the_lab_is_reminded_of_it(lab: Lab) -> None:
     assert reminder(lab) is None
-    note(lab.paths, UNDER_WAY)
+    write_challenge(lab.paths, RECORD)
     assert "'noon-reboot' is in this lab" in (reminder(lab) or "")
 
 
 def test_nothing_finds_or_repairs_the_cause_in_the_trainees_place(lab: Lab) -> None:
     require_no_challenge(lab)
-    note(lab.paths, UNDER_WAY)
+    write_challenge(lab.paths, RECORD)
     course = CourseMagics(None, NotebookSession(chapter="06", lab=lambda: lab))
     for command in (course.check, course.hint):
         with pytest.raises(LabError, match="--give-up"):
@@ -218,9 +224,9 @@ def test_nothing_finds_or_repairs_the_cause_in_the_trainees_place(lab: Lab) -> N
 
 def test_a_lab_that_was_put_elsewhere_reminds_nobody(lab: Lab) -> None:
     """The node answers, and the mark is not on it."""
-    note(lab.paths, UNDER_WAY)
+    write_challenge(lab.paths, RECORD)
     lab.nodes = ScriptedNodes(lab.topology, {"backup": (1, "", "")})  # type: ignore[assignment]
-    assert reminder(lab) is None and read_under_way(lab.paths) is None
+    assert reminder(lab) is None and read_challenge(lab.paths) is None
 
 
 def test_without_one_there_is_neither_hint_nor_status_nor_a_way_back(lab: Lab) -> None:

@@ -13,7 +13,9 @@ def unreachable(node: str, *ways: str) -> list[tuple[str, str, str]]:
         lines = "\n".join(ways if name == node else ())
         return 0, f"=====workshop:unreachable\n{lines}\n=====workshop:0\n", ""
 
-    return [(finding.node, finding.found, finding.command) for finding in run_check(lab(reply), "13.network").findings]
+    return [
+        (finding.node, finding.observed, finding.command) for finding in run_check(lab(reply), "13.network").findings
+    ]
 
 
 def test_a_dead_link_is_named_with_both_ends() -> None:

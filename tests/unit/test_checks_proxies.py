@@ -43,7 +43,7 @@ def test_haproxy_may_lead_to_the_leader_only() -> None:
 def test_server_that_haproxy_does_not_check_gets_connections_too() -> None:
     findings = run_check(told(status=status("pg-1", down="no check")), "17.haproxy").findings
     assert [finding.key for finding in findings] == ["wrong-servers", "wrong-servers"]
-    assert findings[0].found.endswith("pg-1, pg-2")
+    assert findings[0].observed.endswith("pg-1, pg-2")
 
 
 def test_a_pool_that_knows_one_database_is_named() -> None:

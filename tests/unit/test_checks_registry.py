@@ -15,12 +15,12 @@ from labhelpers.cli.check import check as check_command
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES
 from labhelpers.course import chapters as chapter_package
+from labhelpers.course import checks
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.chapters.ch08_configuration import _pending
 from labhelpers.course.chapters.loader import NUMBERS, all_chapters
 from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
-from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, registry, run_check
-from labhelpers.course.checks.registry import start_results
+from labhelpers.course.checks import CheckFailedError, chapters, checks_of, find_check, run_check, start_results
 from labhelpers.course.toolkit.check_helpers import run_probes
 from labhelpers.course.toolkit.check_spec import Check, CheckResult
 from labhelpers.course.toolkit.finding import Finding
@@ -114,7 +114,7 @@ def test_a_node_that_has_not_heard_yet_gets_some_time(monkeypatch: pytest.Monkey
     late = Finding("late", "pg-1", "the old value", "the new value", "Has it heard of the change?")
     answers = iter([[late], []])
     check = replace(find_check("11.settings"), body=lambda lab: next(answers))
-    monkeypatch.setattr(registry, "find_check", lambda name: check)
+    monkeypatch.setattr(checks, "find_check", lambda name: check)
     assert run_check(lab(), "11.settings", timeout=5).passed
 
 

@@ -53,7 +53,7 @@ def test_what_patroni_takes_for_another_value_is_found(name: str, config: dict[s
 
 def test_the_values_in_use_are_told() -> None:
     [finding] = checked("08.timeouts", {"ttl": 5}).findings
-    assert "ttl: 20, loop_wait: 1, retry_timeout: 9" in finding.found
+    assert "ttl: 20, loop_wait: 1, retry_timeout: 9" in finding.observed
 
 
 def test_no_params_may_be_written_in_any_true_way() -> None:

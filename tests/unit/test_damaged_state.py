@@ -23,7 +23,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.process_identity import Owner
 from labhelpers.common.state_files import set_aside_of, write, write_text
 from labhelpers.course.authoring.errors import NothingToResumeError
-from labhelpers.course.challenges.state import UnderWay, read_under_way
+from labhelpers.course.challenges.state import ChallengeRecord, read_challenge
 from labhelpers.course.execution.results import RunRecord
 from labhelpers.course.oncall import state
 from labhelpers.incidents.actions import Freeze
@@ -142,7 +142,9 @@ ENTRY = replace(
     id="primary-frozen-1a2b3c",  # the tests' names must be the same in every process
 )
 KERNEL = Owner.of()
-CHALLENGE = UnderWay("1a2b3c4d", "noon-reboot", 7, {"arbiter": "e2"}, "0a1b2c3d", "mine", True, 1e9, {"etcd-silent": 2})
+CHALLENGE = ChallengeRecord(
+    "1a2b3c4d", "noon-reboot", 7, {"arbiter": "e2"}, "0a1b2c3d", "mine", True, 1e9, {"etcd-silent": 2}
+)
 
 
 def change_seen(paths: LabPaths) -> LabChange | None:
@@ -156,8 +158,8 @@ FILES = [
     Kept("current/state.json", Position("0a1b2c3d", "mine", None, True, "f" * 64, NOTHING_EXPECTED), read_position),
     Kept("saves/0a1b2c3d.json", SNAPSHOT, read_snapshots, [SNAPSHOT], []),
     Kept(f"journal/{ENTRY.id}.json", ENTRY, lambda paths: Journal(paths.journal).entries(), [ENTRY], []),
-    Kept("shift.json", state.Logbook(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
-    Kept("challenge.json", CHALLENGE, read_under_way),
+    Kept("shift.json", state.ShiftState(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
+    Kept("challenge.json", CHALLENGE, read_challenge),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
 ]

@@ -100,7 +100,7 @@ def test_no_seed_spares_a_case_study_its_deciding_trials(chapter: str) -> None:
 @pytest.mark.usefixtures("state")
 def test_whoever_comes_back_after_the_end_gets_the_report_before_a_new_shift() -> None:
     paths, messages = LabPaths("test-x"), list[str]()
-    state_files.write(state.path_of(paths), state.Logbook(1, 45, ("07",), False, "", "mine", 6, is_over=True))
+    state_files.write(state.path_of(paths), state.ShiftState(1, 45, ("07",), False, "", "mine", 6, is_over=True))
     assert commands.has_news(paths)
     commands.listen(paths, messages.append)
     assert "Points: 0 of 60" in messages[-1] and not commands.has_news(paths)

@@ -13,7 +13,7 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import write
 from labhelpers.course.oncall.outage_attribution import Count, divide
 from labhelpers.course.oncall.report import verdict
-from labhelpers.course.oncall.state import Call, Harm, Logbook, changing, last, path_of, read
+from labhelpers.course.oncall.state import Call, Harm, ShiftState, changing, last, path_of, read
 from labhelpers.recording.record_types import Attempt
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -22,8 +22,8 @@ PERFECT_CALL = Call("?", 10, 50, 400, noticed_at=60, repaired_at=100, closed_at=
 COUNT_AT_PAGE = Count(lost=frozenset({8}), last=10, timeline=3, leader="pg-2")
 
 
-def logbook_with(*calls: Call) -> Logbook:
-    return Logbook(1, 45, ("07",), False, "", "before", planned=3, calls=list(calls))
+def shift_with(*calls: Call) -> ShiftState:
+    return ShiftState(1, 45, ("07",), False, "", "before", planned=3, calls=list(calls))
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ def test_lost_commit_is_the_faults_if_no_repair_could_have_kept_it(
 
 @pytest.mark.parametrize(("repair_seconds", "budget"), [(100, "kept"), (101, "spent")])
 def test_shift_adds_up_points_and_outages_against_five_minutes(repair_seconds: float, budget: str) -> None:
-    logbook = logbook_with(
+    logbook = shift_with(
         replace(PERFECT_CALL, points=10, by_fault=Harm(200)),
         replace(PERFECT_CALL, points=7, by_repair=Harm(repair_seconds)),
     )
@@ -86,18 +86,18 @@ def test_shift_adds_up_points_and_outages_against_five_minutes(repair_seconds: f
 
 def test_only_a_call_that_is_not_closed_is_open() -> None:
     open_call = replace(PERFECT_CALL, closed_at=None)
-    assert logbook_with(PERFECT_CALL, open_call).open_call is open_call
-    assert logbook_with(PERFECT_CALL).open_call is None
+    assert shift_with(PERFECT_CALL, open_call).open_call is open_call
+    assert shift_with(PERFECT_CALL).open_call is None
 
 
 def test_times_count_from_the_beginning_of_the_shift() -> None:
-    assert replace(logbook_with(), began=time.time() - 600).now == pytest.approx(600, abs=60)
+    assert replace(shift_with(), began=time.time() - 600).now == pytest.approx(600, abs=60)
 
 
 @pytest.mark.usefixtures("state")
 def test_points_are_kept_in_the_labs_logbook() -> None:
     paths = LabPaths("test-score")
-    write(path_of(paths), logbook_with(PERFECT_CALL))
+    write(path_of(paths), shift_with(PERFECT_CALL))
     with changing(paths) as logbook:
         logbook.calls[0].points = 10
         assert (paths.root / "shift.json.lock").exists()

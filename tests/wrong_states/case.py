@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from labhelpers.common.waiting import wait_until
-from labhelpers.course.toolkit.challenge_spec import RepairableFault, carry_out
+from labhelpers.course.toolkit.challenge_spec import RepairableFault, run_scripts
 from labhelpers.lab.lab import Lab
 
 BACKUP_SUFFIX = "before-wrong"
@@ -66,7 +66,9 @@ def right(name: str, check: str, *steps: Step, fast: bool = False) -> Case:
 
 def faulty(fault: RepairableFault, **values: str) -> Step:
     """A fault of the challenges, with these values, and its repair."""
-    return Step(lambda lab: carry_out(lab, fault.wrong, values), lambda lab: carry_out(lab, fault.repair, values))
+    return Step(
+        lambda lab: run_scripts(lab, fault.injection, values), lambda lab: run_scripts(lab, fault.repair, values)
+    )
 
 
 def on(nodes: str, do: str, undo: str, *, user: str | None = None) -> Step:

@@ -46,7 +46,7 @@ def test_a_lost_order_is_named_and_is_really_missing(lab: Lab) -> None:
     with lab.postgres.connect(attributes="read-write") as leader:
         rows = leader.execute("select sequence from commits where client = %s", [order.client]).fetchall()
     assert (order.sequence - 1,) in rows and (order.sequence,) not in rows
-    acceptance_tests.back_to_the_course(lab)
+    acceptance_tests.reset_settings(lab)
     assert lab.patroni.config()["ttl"] == 30
 
 

@@ -7,7 +7,6 @@ import pytest
 
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
-from labhelpers.course.toolkit.challenge_spec import carry_out
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots import operations
 from tests.wrong_states.challenge_cases import CASES
@@ -39,7 +38,7 @@ def test_the_symptom_is_true_and_the_hidden_solution_alone_ends_the_challenge(la
         challenge_terminal.expect_exact("Find the cause", timeout=START_TIMEOUT_SECONDS)
         attempt = engine.current(lab)
         assert attempt is not None
-        carry_out(lab, case.symptom, attempt.values)
+        run_scripts(lab, case.symptom, attempt.values)
         failed_repair, solution = case.moves(challenge)
         type_scripts(shell, failed_repair, attempt.values, lab.patroni.known_leader() or "")
         with pytest.raises(pexpect.TIMEOUT):

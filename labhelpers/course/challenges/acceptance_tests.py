@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 Say = Callable[[str], None]
 
 READY_TIMEOUT_SECONDS = 90.0
-FOR_EVER_SECONDS = 3600.0
+NO_TIMEOUT_SECONDS = 3600.0
 CHOICES = (
     "synchronous_mode",
     "synchronous_mode_strict",
@@ -63,7 +63,7 @@ def answer(
         LabError: The chapter has no case study, or the lab is not fit for the request.
     """
     if reset:
-        back_to_the_course(open_lab())
+        reset_settings(open_lab())
         say(tr("Patroni has the course's settings again."))
         return True
     if chapter is None:
@@ -135,7 +135,7 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
         lambda: _roles(lab), goal=tr("the settings to take effect"), timeout=READY_TIMEOUT_SECONDS, every=1.0
     )
     proxy = (lab.topology.backup[0], case_study.proxy_port) if case_study.proxy_port else None
-    client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
+    client = Client(lab, proxy=proxy, statement_timeout_seconds=NO_TIMEOUT_SECONDS) if proxy else Client(lab)
     with recording.Session(lab, "commission", [client]).start() as session:
         await_commit(session)
         _await_renewal(lab)
@@ -150,7 +150,7 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
     return Verdict(trial, outage, lost_commits, commit_seconds, case_study.may_lose)
 
 
-def back_to_the_course(lab: Lab) -> None:
+def reset_settings(lab: Lab) -> None:
     """Undo the trainee's choices in the dynamic configuration.
 
     Args:

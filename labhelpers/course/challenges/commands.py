@@ -11,7 +11,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
-from labhelpers.course.challenges.state import read_under_way
+from labhelpers.course.challenges.state import read_challenge
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 
@@ -68,7 +68,7 @@ def answer(
     """
     if name is not None:
         engine.find(name)
-    elif not (hint or status or give_up) and read_under_way(LabPaths(lab_name)) is None:
+    elif not (hint or status or give_up) and read_challenge(LabPaths(lab_name)) is None:
         say(listing())
         return True
     lab = open_lab()
@@ -82,11 +82,11 @@ def answer(
         say(result.describe())
     else:
         with steps() as progress:
-            under_way = engine.begin_or_continue(lab, name, seed=seed, progress=progress)
+            record = engine.begin_or_continue(lab, name, seed=seed, progress=progress)
         if not wait:
             say(engine.status(lab))
             return True
-        solution = engine.await_solution(lab, under_way, say)
+        solution = engine.await_solution(lab, record, say)
         say(str(solution) if solution else engine.gone())
         return solution is not None
     return True

@@ -16,9 +16,17 @@ from labhelpers.common.locks import take
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
-from labhelpers.course.challenges.state import UnderWay, current, forget, mark, note, read_under_way, unmark
+from labhelpers.course.challenges.state import (
+    ChallengeRecord,
+    current,
+    delete_challenge,
+    mark,
+    read_challenge,
+    unmark,
+    write_challenge,
+)
 from labhelpers.course.checks import CheckResult, Finding, run_check
-from labhelpers.course.toolkit.challenge_spec import Challenge, carry_out
+from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab import exam_mode, progress_log
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
@@ -62,7 +70,7 @@ def find(name: str) -> Challenge:
     return CHALLENGES[name]
 
 
-def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
+def first_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
     """Run the challenge's checks until one fails.
 
     Args:
@@ -82,7 +90,7 @@ def first_wrong(lab: Lab, challenge: Challenge) -> CheckResult | None:
 # --- begin ------------------------------------------------------------------------------------------------------------
 
 
-def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCallback = no_progress) -> UnderWay:
+def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCallback = no_progress) -> ChallengeRecord:
     """Take a snapshot of the lab, then inject the challenge's faults. If that fails, restore the lab.
 
     Args:
@@ -115,14 +123,14 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
                 chapter=challenge.chapter,
                 check=failure.check.name,
                 node=finding.node,
-                found=finding.found,
+                found=finding.observed,
                 run=run_command,
             )
         )
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
     snapshot = operations.keep_to_return(lab, progress=progress)
-    under_way = UnderWay(
+    record = ChallengeRecord(
         id=secrets.token_hex(4),
         name=name,
         seed=seed,
@@ -131,18 +139,18 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
         kept_as=snapshot.name,
         application=leader is not None and run_check(lab, "04.client").passed,
     )
-    note(lab.paths, under_way)
+    write_challenge(lab.paths, record)
     progress(tr("Preparing the challenge"), lab.containers.states())
     try:
-        mark(lab, under_way)
-        carry_out(lab, challenge.wrong, under_way.values)
+        mark(lab, record)
+        run_scripts(lab, challenge.injection, record.values)
         _await_effect(lab, challenge)
     except LabError:
         give_up(lab, progress=progress)
         raise
-    under_way = replace(under_way, began_at=time.time())
-    note(lab.paths, under_way)
-    return under_way
+    record = replace(record, began_at=time.time())
+    write_challenge(lab.paths, record)
+    return record
 
 
 def _persistent_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
@@ -151,7 +159,7 @@ def _persistent_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
 
     def is_decided() -> bool:
         nonlocal failure
-        failure = first_wrong(lab, challenge)
+        failure = first_failure(lab, challenge)
         return failure is None or failure.findings[0].key in NODE_AWAY
 
     with suppress_and_log(WaitTimeoutError):
@@ -161,7 +169,9 @@ def _persistent_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
 
 def _await_effect(lab: Lab, challenge: Challenge) -> None:
     try:
-        wait_until(lambda: first_wrong(lab, challenge), goal=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0)
+        wait_until(
+            lambda: first_failure(lab, challenge), goal=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
+        )
     except WaitTimeoutError:
         raise LabError(
             tr(
@@ -174,20 +184,20 @@ def _await_effect(lab: Lab, challenge: Challenge) -> None:
 # --- while it lasts ---------------------------------------------------------------------------------------------------
 
 
-def _require_challenge(lab: Lab) -> UnderWay:
-    under_way = current(lab)
-    if under_way is None:
+def _require_challenge(lab: Lab) -> ChallengeRecord:
+    record = current(lab)
+    if record is None:
         raise _no_challenge_error(lab.name)
-    if under_way.began_at is None:
+    if record.began_at is None:
         give_up_command = command_hint("challenge --give-up", lab.name)
         raise LabError(
             tr(
                 "The challenge {name!r} was interrupted before it could begin. Restore the lab: {back}",
-                name=under_way.name,
+                name=record.name,
                 back=give_up_command,
             )
         )
-    return under_way
+    return record
 
 
 def status(lab: Lab) -> str:
@@ -202,8 +212,8 @@ def status(lab: Lab) -> str:
     Raises:
         LabError: No challenge is in the lab, or it was interrupted before it began.
     """
-    under_way = _require_challenge(lab)
-    return f"{under_way.name} ({under_way.summary(time.time())})\n{find(under_way.name).symptom(under_way.values)}"
+    record = _require_challenge(lab)
+    return f"{record.name} ({record.summary(time.time())})\n{find(record.name).symptom(record.values)}"
 
 
 def hint(lab: Lab) -> str:
@@ -218,13 +228,13 @@ def hint(lab: Lab) -> str:
     Raises:
         LabError: No challenge is in the lab, or it was interrupted before it began.
     """
-    under_way = _require_challenge(lab)
-    result = first_wrong(lab, find(under_way.name))
+    record = _require_challenge(lab)
+    result = first_failure(lab, find(record.name))
     if result is None:
         return tr("Everything looks right now. The challenge goes on to test that it lasts.")
     finding = result.findings[0]
-    hint_count = under_way.hints.get(finding.key, 0)
-    note(lab.paths, replace(under_way, hints={**under_way.hints, finding.key: hint_count + 1}))
+    hint_count = record.hints.get(finding.key, 0)
+    write_challenge(lab.paths, replace(record, hints={**record.hints, finding.key: hint_count + 1}))
     return next_hint(finding, hint_count)
 
 
@@ -238,7 +248,7 @@ def next_hint(finding: Finding, hint_count: int) -> str:
     Returns:
         The hint, after the name of the node.
     """
-    steps = (finding.hint, finding.second, f"{finding.found}\n{finding.command}")
+    steps = (finding.hint, finding.second, f"{finding.observed}\n{finding.command}")
     return f"{finding.node}: {steps[min(hint_count, len(steps) - 1)]}"
 
 
@@ -255,29 +265,27 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
     Raises:
         LabError: No challenge is in the lab, or the snapshot cannot be restored.
     """
-    under_way = current(lab)
-    if under_way is None:
+    record = current(lab)
+    if record is None:
         raise _no_challenge_error(lab.name)
-    result = operations.goto(lab, under_way.back, progress=progress, keep=False)
-    forget(lab.paths)
-    if (
-        under_way.began_at is not None and under_way.name in CHALLENGES
-    ):  # another version of the workshop may have begun it
-        progress_log.write(lab.paths, _log_entry(under_way, time.time(), solved=False))
+    result = operations.goto(lab, record.back, progress=progress, keep=False)
+    delete_challenge(lab.paths)
+    if record.began_at is not None and record.name in CHALLENGES:  # another version of the workshop may have begun it
+        progress_log.write(lab.paths, _log_entry(record, time.time(), solved=False))
     return result
 
 
-def _log_entry(under_way: UnderWay, until: float, *, solved: bool) -> progress_log.ChallengeEntry:
+def _log_entry(record: ChallengeRecord, until: float, *, solved: bool) -> progress_log.ChallengeEntry:
     """Return the entry for the trainee's progress log."""
-    cost = under_way.cost if under_way.application else None
+    cost = record.cost if record.application else None
     return progress_log.ChallengeEntry(
-        under_way.name,
+        record.name,
         solved,
-        until - (under_way.began_at or until),
-        sum(under_way.hints.values()),
+        until - (record.began_at or until),
+        sum(record.hints.values()),
         cost.waited_seconds if cost else None,
         cost.lost if cost else None,
-        chapter=find(under_way.name).chapter,
+        chapter=find(record.name).chapter,
     )
 
 
@@ -289,22 +297,22 @@ class Solved:
     """The result of a solved challenge.
 
     Attributes:
-        under_way: The challenge's final record, with its hints and cost.
+        record: The challenge's final record, with its hints and cost.
         at: The time of the repair, before the test, in seconds since 1970.
         lab: The lab's name.
     """
 
-    under_way: UnderWay
+    record: ChallengeRecord
     at: float
     lab: str
 
     def __str__(self) -> str:
-        goto_command = command_hint(f"goto {self.under_way.kept_as}", self.lab)
-        summary = self.under_way.summary(self.at)
+        goto_command = command_hint(f"goto {self.record.kept_as}", self.lab)
+        summary = self.record.summary(self.at)
         return "\n".join(
             (
                 tr("Solved in {took}, and the repair holds.", took=summary),
-                *([str(self.under_way.cost)] if self.under_way.application else ()),
+                *([str(self.record.cost)] if self.record.application else ()),
                 tr("Return the lab to its state before the challenge: {back}", back=goto_command),
             )
         )
@@ -312,7 +320,7 @@ class Solved:
 
 def begin_or_continue(
     lab: Lab, name: str | None, *, seed: int | None = None, progress: ProgressCallback = no_progress
-) -> UnderWay:
+) -> ChallengeRecord:
     """Begin a challenge, or continue the one that is in the lab.
 
     Args:
@@ -338,12 +346,12 @@ def begin_or_continue(
     return _require_challenge(lab)
 
 
-def _introduction(under_way: UnderWay, lab: str) -> str:
+def _introduction(record: ChallengeRecord, lab: str) -> str:
     shell, hints, end = (command_hint(words, lab) for words in ("ssh NODE", "challenge --hint", "challenge --give-up"))
-    repeat_command = command_hint(f"challenge --seed {under_way.seed} {under_way.name}", lab)
+    repeat_command = command_hint(f"challenge --seed {record.seed} {record.name}", lab)
     return "\n".join(
         (
-            find(under_way.name).symptom(under_way.values),
+            find(record.name).symptom(record.values),
             "",
             tr(
                 "Find the cause and repair it, in another terminal: {shell}. The challenge ends by itself.", shell=shell
@@ -354,14 +362,14 @@ def _introduction(under_way: UnderWay, lab: str) -> str:
     )
 
 
-def await_solution(lab: Lab, under_way: UnderWay, say: Say) -> Solved | None:
+def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None:
     """Show the symptom, and watch the lab until it is repaired and has passed the test.
 
     The cost is recorded even after an interruption, so that it counts when the trainee continues.
 
     Args:
         lab: The lab with the challenge.
-        under_way: The record of the challenge.
+        record: The record of the challenge.
         say: Shows a message to the trainee.
 
     Returns:
@@ -376,27 +384,27 @@ def await_solution(lab: Lab, under_way: UnderWay, say: Say) -> Solved | None:
         raise BusyError(
             tr(
                 "Another terminal or notebook is already waiting for {name!r} to end. For a hint: {hint}",
-                name=under_way.name,
+                name=record.name,
                 hint=hint,
             )
         )
     with lock:
-        say(_introduction(under_way, lab.name))
-        with metered(lab, under_way.application, say) as meter:
+        say(_introduction(record, lab.name))
+        with metered(lab, record.application, say) as meter:
             try:
-                solved_at = _solved_at(lab, find(under_way.name), say, meter)
+                solved_at = _solved_at(lab, find(record.name), say, meter)
             finally:
                 cost = meter.cost()
-                under_way = read_under_way(lab.paths) or under_way  # another terminal has noted its hints
-                under_way = replace(under_way, cost=under_way.cost + cost)
+                record = read_challenge(lab.paths) or record  # another terminal has noted its hints
+                record = replace(record, cost=record.cost + cost)
                 if current(lab):
-                    note(lab.paths, under_way)
+                    write_challenge(lab.paths, record)
         if solved_at is None:
             return None
         unmark(lab)
-        forget(lab.paths)
-    progress_log.write(lab.paths, _log_entry(under_way, solved_at, solved=True))
-    return Solved(under_way, solved_at, lab.name)
+        delete_challenge(lab.paths)
+    progress_log.write(lab.paths, _log_entry(record, solved_at, solved=True))
+    return Solved(record, solved_at, lab.name)
 
 
 def gone() -> str:
@@ -407,10 +415,10 @@ def gone() -> str:
 def _solved_at(lab: Lab, challenge: Challenge, say: Say, meter: Meter) -> float | None:
     """Wait for a repair that passes the test, and return its Unix time; None if the challenge left the lab."""
     while current(lab):
-        if first_wrong(lab, challenge) is None:
+        if first_failure(lab, challenge) is None:
             repaired_at, meter.until = time.time(), time.monotonic()
-            proof = challenge.proof.title
-            say(tr("Everything looks right. Now the repair has to pass a test: {proof}.", proof=proof))
+            title = challenge.repair_test.title
+            say(tr("Everything looks right. Now the repair has to pass a test: {proof}.", proof=title))
             problem = _test_repair(lab, challenge)
             if problem is None:
                 return repaired_at
@@ -424,7 +432,7 @@ def _solved_at(lab: Lab, challenge: Challenge, say: Say, meter: Meter) -> float 
 def _test_repair(lab: Lab, challenge: Challenge) -> str | None:
     """Test the repaired lab, then check it again. Return the problem, or None if the repair holds."""
     try:
-        challenge.proof.hold(lab)
+        challenge.repair_test.run(lab)
     except LabError as error:
         return str(error)
     failure = _persistent_failure(lab, challenge)

@@ -27,7 +27,7 @@ COMMAND_TIMEOUT_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class UnderWay:
+class ChallengeRecord:
     """The record of a challenge that was begun and has not ended.
 
     Attributes:
@@ -80,7 +80,7 @@ def path_of(paths: LabPaths) -> Path:
     return paths.root / "challenge.json"
 
 
-def read_under_way(paths: LabPaths) -> UnderWay | None:
+def read_challenge(paths: LabPaths) -> ChallengeRecord | None:
     """Read the challenge's record. The lab may have been put into another state since; see ``is_in_lab``.
 
     Args:
@@ -89,20 +89,20 @@ def read_under_way(paths: LabPaths) -> UnderWay | None:
     Returns:
         The record, or None if there is none.
     """
-    return try_read(path_of(paths), UnderWay)
+    return try_read(path_of(paths), ChallengeRecord)
 
 
-def note(paths: LabPaths, under_way: UnderWay) -> None:
+def write_challenge(paths: LabPaths, record: ChallengeRecord) -> None:
     """Write the challenge's record.
 
     Args:
         paths: The paths of the lab.
-        under_way: The record, which replaces the previous one.
+        record: The record, which replaces the previous one.
     """
-    write(path_of(paths), under_way)
+    write(path_of(paths), record)
 
 
-def forget(paths: LabPaths) -> None:
+def delete_challenge(paths: LabPaths) -> None:
     """Delete the challenge's record, if there is one.
 
     Args:
@@ -111,14 +111,14 @@ def forget(paths: LabPaths) -> None:
     path_of(paths).unlink(missing_ok=True)
 
 
-def mark(lab: Lab, under_way: UnderWay) -> None:
+def mark(lab: Lab, record: ChallengeRecord) -> None:
     """Write the challenge's id to the backup node, where a ``goto`` removes it together with the fault.
 
     Args:
         lab: The lab that gets the fault.
-        under_way: The record of the challenge.
+        record: The record of the challenge.
     """
-    lab.nodes[lab.topology.backup[0]].run(f"echo {under_way.id} >{MARK}", timeout=COMMAND_TIMEOUT_SECONDS)
+    lab.nodes[lab.topology.backup[0]].run(f"echo {record.id} >{MARK}", timeout=COMMAND_TIMEOUT_SECONDS)
 
 
 def unmark(lab: Lab) -> None:
@@ -130,21 +130,21 @@ def unmark(lab: Lab) -> None:
     lab.nodes[lab.topology.backup[0]].run(f"rm -f {MARK}", timeout=COMMAND_TIMEOUT_SECONDS)
 
 
-def is_in_lab(lab: Lab, under_way: UnderWay) -> bool:
+def is_in_lab(lab: Lab, record: ChallengeRecord) -> bool:
     """Return whether the challenge is still in the lab.
 
     Args:
         lab: The lab whose mark is read.
-        under_way: The record of the challenge.
+        record: The record of the challenge.
 
     Returns:
         True if the mark has the challenge's id, or if the node does not answer, which does not prove the contrary.
     """
     result = lab.nodes.try_run(lab.topology.backup, f"cat {MARK}", timeout=COMMAND_TIMEOUT_SECONDS)[0]
-    return result.exited is None or result.stdout.strip() == under_way.id
+    return result.exited is None or result.stdout.strip() == record.id
 
 
-def current(lab: Lab) -> UnderWay | None:
+def current(lab: Lab) -> ChallengeRecord | None:
     """Return the challenge that is in the lab now, and delete the record of one that a ``goto`` has removed.
 
     Args:
@@ -153,11 +153,11 @@ def current(lab: Lab) -> UnderWay | None:
     Returns:
         The record of the challenge, or None if there is none.
     """
-    under_way = read_under_way(lab.paths)
-    if under_way is not None and under_way.began_at is not None and not is_in_lab(lab, under_way):
-        forget(lab.paths)
+    record = read_challenge(lab.paths)
+    if record is not None and record.began_at is not None and not is_in_lab(lab, record):
+        delete_challenge(lab.paths)
         return None
-    return under_way
+    return record
 
 
 def require_no_challenge(lab: Lab) -> None:
@@ -170,8 +170,8 @@ def require_no_challenge(lab: Lab) -> None:
         LabError: A challenge or an exam is in progress in the lab.
     """
     exam_mode.refuse_in_exam(lab.paths)
-    under_way = current(lab)
-    if under_way is not None:
+    record = current(lab)
+    if record is not None:
         continue_command, hint, give_up_command = (
             command_hint(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up")
         )
@@ -179,7 +179,7 @@ def require_no_challenge(lab: Lab) -> None:
             tr(
                 "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
                 "{hint}. Give it up: {end}",
-                name=under_way.name,
+                name=record.name,
                 on=continue_command,
                 hint=hint,
                 end=give_up_command,
@@ -198,8 +198,8 @@ def reminder(lab: Lab) -> str | None:
     """
     if exam_mode.holder(lab.paths):
         return exam_mode.reminder()
-    under_way = current(lab)
-    if under_way is None:
+    record = current(lab)
+    if record is None:
         return None
     continue_command, give_up_command = (
         command_hint("challenge", lab.name),
@@ -207,7 +207,7 @@ def reminder(lab: Lab) -> str | None:
     )
     return tr(
         "The challenge {name!r} is in this lab. Continue it: {on}. Give it up: {end}",
-        name=under_way.name,
+        name=record.name,
         on=continue_command,
         end=give_up_command,
     )

@@ -123,7 +123,7 @@ def leader(lab: Lab) -> Iterator[Finding]:
 LEADER_ELSEWHERE = RepairableFault(
     cause="configuration",
     draws={"node": A_REPLICA},
-    wrong=(
+    injection=(
         Script("leader", "patronictl switchover --candidate $node --force", "postgres"),
         Script("node", "until curl -sf -o /dev/null http://$(hostname):8008/primary; do sleep 0.5; done"),
     ),

@@ -93,7 +93,7 @@ def writers(lab: Lab) -> Iterator[Finding]:
 NO_SPACE = RepairableFault(
     cause="etcd",
     draws={"arbiter": ETCD_MEMBERS},
-    wrong=(
+    injection=(
         Script("arbiter", "curl -sf http://127.0.0.1:2379/v3/maintenance/alarm "
                "-d '{\"action\": \"ACTIVATE\", \"alarm\": \"NOSPACE\"}'"),
     ),

@@ -14,7 +14,7 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings, divergence_remedy
 from labhelpers.course.chapters.shared_faults import FROZEN_ETCD_MEMBER, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
 from labhelpers.course.toolkit.check_spec import check
@@ -237,7 +237,7 @@ REWIND_RIGHTS = RepairableFault(
     draws={
         "function": ("pg_read_binary_file(text)", "pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)")
     },
-    wrong=(_rewind_role_sql("revoke execute on function $function from $role"),),
+    injection=(_rewind_role_sql("revoke execute on function $function from $role"),),
     repair=(
         _rewind_role_sql(
             "grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
@@ -250,13 +250,13 @@ REWIND_RIGHTS = RepairableFault(
 def _rewind_login(name: str) -> Script:
     """Return a script that changes the name of the rewind role in the node's Patroni configuration."""
     script = f'name={name}\nsed -i -E "/^    rewind:/,/password:/s/(username: *)[^ ]+/\\1$name/" $f'
-    return changed("node", PATRONI, script)
+    return change_file("node", PATRONI, script)
 
 
 REWIND_LOGIN = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "login": ("rewinder", "pg_rewind", "replicator", "postgres")},
-    wrong=(_rewind_login("$login"), Script("node", f"systemctl reload {UNIT}")),
+    injection=(_rewind_login("$login"), Script("node", f"systemctl reload {UNIT}")),
     repair=(
         _rewind_login("$(runuser -u postgres -- psql -XAtc \"select rolname from pg_roles where rolname ~ 'rewind'\")"),
         Script("node", f"systemctl reload {UNIT}"),

@@ -256,7 +256,7 @@ def _format_settings(settings: Mapping[str, Any]) -> str:
 SHORT_LEASE = RepairableFault(
     cause="configuration",
     draws={"ttl": ("20", "21", "22"), "retry": ("10", "12", "15")},
-    wrong=(edit_config("ttl=$ttl", "retry_timeout=$retry"),),
+    injection=(edit_config("ttl=$ttl", "retry_timeout=$retry"),),
     repair=(edit_config("ttl=30", "loop_wait=10", "retry_timeout=10"),),
 )
 """The ttl is too short for two retries, so Patroni's HA loop runs every second or two instead of every ten."""
@@ -264,7 +264,7 @@ SHORT_LEASE = RepairableFault(
 ALTERED_SYSTEM = RepairableFault(
     cause="postgresql",
     draws={"value": ("64kB", "128kB", "256kB", "512kB")},
-    wrong=(run_sql("alter system set work_mem = '$value'", "select pg_reload_conf()"),),
+    injection=(run_sql("alter system set work_mem = '$value'", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset work_mem", "select pg_reload_conf()"),),
 )
 """A setting made by ALTER SYSTEM, only on the leader."""

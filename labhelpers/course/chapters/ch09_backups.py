@@ -14,12 +14,12 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, changed, run_sql
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file, run_sql
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, node_finding, on_cell, run_probes
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.repair_verification import WELL_SECONDS, Proof, switch_over_to_each_node
+from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
@@ -500,13 +500,13 @@ PGBACKREST = "/etc/pgbackrest.conf"
 
 def _set_pg1_path(version: str) -> Script:
     script = f'sed -i "s#^pg1-path=.*#pg1-path=/var/lib/postgresql/{version}/main#" $f'
-    return changed("leader", PGBACKREST, script)
+    return change_file("leader", PGBACKREST, script)
 
 
 NO_ARCHIVE = RepairableFault(
     cause="backup",
     draws={"version": ("14", "15", "16")},
-    wrong=(
+    injection=(
         _set_pg1_path("$version"),
         run_sql("select pg_logical_emit_message(false, 'archive', 'now')", "select pg_switch_wal()"),
     ),
@@ -517,12 +517,12 @@ NO_ARCHIVE = RepairableFault(
 
 def _each_node_archives(lab: Lab) -> None:
     def archive(node: str) -> None:
-        lab.nodes[node].run(f"pgbackrest --stanza={STANZA} check", user="postgres", timeout=WELL_SECONDS)
+        lab.nodes[node].run(f"pgbackrest --stanza={STANZA} check", user="postgres", timeout=HEALTHY_TIMEOUT_SECONDS)
 
     switch_over_to_each_node(lab, archive)
 
 
-ARCHIVE = Proof(LazyText("each node becomes leader once, and archives"), _each_node_archives)
+ARCHIVE = RepairTest(LazyText("each node becomes leader once, and archives"), _each_node_archives)
 
 CHAPTER = ChapterSpec(
     "09",

@@ -305,7 +305,7 @@ RECOVERY_TARGET = RepairableFault(
     cause="configuration",
     draws={"year": ("2031", "2035", "2038", "2042")},
     # Without the inner quotes, patronictl parses the value as a date, which JSON cannot represent.
-    wrong=(edit_config("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
+    injection=(edit_config("\"postgresql.recovery_conf.recovery_target_time='$year-01-01 00:00:00+00'\""),),
     repair=(edit_config("postgresql.recovery_conf.recovery_target_time=null"),),
 )
 """A recovery target for all replicas that are started from now on."""
@@ -313,7 +313,7 @@ RECOVERY_TARGET = RepairableFault(
 DELETED_ROW = RepairableFault(
     cause="postgresql",
     draws={"customer": tuple(str(number) for number in range(2, 1000))},
-    wrong=(run_sql("delete from customers where id = $customer", database="app"),),
+    injection=(run_sql("delete from customers where id = $customer", database="app"),),
     repair=(
         run_sql(
             "delete from customers where id > 1000",

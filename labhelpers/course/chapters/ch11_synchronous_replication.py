@@ -40,7 +40,7 @@ def settings(lab: Lab) -> Iterator[Finding]:
 SYNCHRONOUS = RepairableFault(
     cause="configuration",
     draws={"mode": ("true", "quorum")},
-    wrong=(edit_config("synchronous_mode=$mode", "synchronous_mode_strict=true", "synchronous_node_count=2"),),
+    injection=(edit_config("synchronous_mode=$mode", "synchronous_mode_strict=true", "synchronous_node_count=2"),),
     repair=(edit_config("synchronous_mode=null", "synchronous_mode_strict=null", "synchronous_node_count=null"),),
 )
 """A commit waits for both replicas."""
@@ -49,7 +49,7 @@ TWO_PRIMARIES = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
     # The promoted replica must not archive: a node that restarts would follow the newer timeline in the archive.
-    wrong=(
+    injection=(
         Script("node", f"systemctl kill --kill-whom=main -s KILL {UNIT}"),
         Script("node", f"echo \"archive_command = 'false'\" >>{DATA}/postgresql.auto.conf\n"
                f"{BIN}/pg_ctl -D {DATA} reload\n{BIN}/pg_ctl -D {DATA} -w promote", "postgres"),

@@ -16,7 +16,7 @@ from labhelpers.course.chapters.ch06_dcs_loss import writers
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
 from labhelpers.course.toolkit.check_spec import check
@@ -116,7 +116,7 @@ def watchdog(lab: Lab) -> Iterator[Finding]:
 FROZEN_PATRONI = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    wrong=(
+    injection=(
         Script("node", f"systemctl kill --kill-whom=main -s STOP {UNIT}"),
         Script("leader", "while patronictl list -f json | jq -e \"any(.[]; .Member == \\\"$node\\\")\" >/dev/null; do\n"
                "  sleep 1\ndone", "postgres"),
@@ -128,13 +128,13 @@ FROZEN_PATRONI = RepairableFault(
 NO_WATCHDOG = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "device": ("/dev/no-watchdog", "/dev/lost-watchdog", "/dev/old-watchdog")},
-    wrong=(
-        changed("node", PATRONI, 'printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
+    injection=(
+        change_file("node", PATRONI, 'printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
         Script("node", f"systemctl reload {UNIT}\n"
                "until curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
     ),
     repair=(
-        changed("node", PATRONI, "sed -i '/^watchdog:/,/^[^ ]/{/^watchdog:/d; /^ /d}' $f"),
+        change_file("node", PATRONI, "sed -i '/^watchdog:/,/^[^ ]/{/^watchdog:/d; /^ /d}' $f"),
         Script("node", f"systemctl reload {UNIT}\n"
                "while curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
     ),

@@ -59,7 +59,7 @@ def network(lab: Lab) -> Iterator[Finding]:
 ONE_ETCD_MEMBER_LEFT = RepairableFault(
     cause="network",
     draws={"node": A_REPLICA, "arbiter": ETCD_MEMBERS},
-    wrong=(
+    injection=(
         Script("node", """\
 for name in e1 e2 e3; do
   [ $name = $arbiter ] || ip route replace blackhole $(getent hosts $name | cut -d ' ' -f 1)
@@ -73,7 +73,7 @@ CLOSED_API = RepairableFault(
     cause="network",
     draws={"node": A_REPLICA, "table": ("hardening", "baseline", "audit")},
     # The lab's own requests come from the gateway's address, and must still pass.
-    wrong=(
+    injection=(
         Script("node", """\
 gateway=$(ip route show default | cut -d ' ' -f 3)
 nft -f - <<END

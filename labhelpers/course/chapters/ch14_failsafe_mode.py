@@ -58,7 +58,7 @@ def settings(lab: Lab) -> Iterator[Finding]:
 FAILSAFE = RepairableFault(
     cause="configuration",
     draws={"setting": ("true", "on", "yes")},
-    wrong=(edit_config("failsafe_mode=$setting"),),
+    injection=(edit_config("failsafe_mode=$setting"),),
     repair=(edit_config("failsafe_mode=null"),),
 )
 """Failsafe mode is on: a leader that loses the DCS stays primary as long as every member acknowledges it."""

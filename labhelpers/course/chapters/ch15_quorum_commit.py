@@ -114,7 +114,7 @@ def settings(lab: Lab) -> Iterator[Finding]:
 ABSENT_STANDBY = RepairableFault(
     cause="postgresql",
     draws={"name": ("paris", "lyon", "standby2", "pg4")},
-    wrong=(run_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
+    injection=(run_sql("alter system set synchronous_standby_names = '$name'", "select pg_reload_conf()"),),
     repair=(run_sql("alter system reset synchronous_standby_names", "select pg_reload_conf()"),),
 )
 """Commits wait for a standby that does not exist, although Patroni's configuration requires none."""
@@ -122,7 +122,7 @@ ABSENT_STANDBY = RepairableFault(
 ASYNCHRONOUS_COMMIT = RepairableFault(
     cause="postgresql",
     draws={"whose": ("role app", "database app")},
-    wrong=(run_sql("alter $whose set synchronous_commit = off"),),
+    injection=(run_sql("alter $whose set synchronous_commit = off"),),
     repair=(run_sql("alter role app reset synchronous_commit", "alter database app reset synchronous_commit"),),
 )
 """The application's commits are acknowledged before they are on any disk."""

@@ -100,7 +100,7 @@ def settings(lab: Lab) -> Iterator[Finding]:
 TIGHT_LIMIT = RepairableFault(
     cause="configuration",
     draws={"limit": ("0", "1", "16", "100")},
-    wrong=(edit_config("maximum_lag_on_failover=$limit"),),
+    injection=(edit_config("maximum_lag_on_failover=$limit"),),
     repair=(edit_config("maximum_lag_on_failover=1048576"),),
 )
 """``maximum_lag_on_failover`` is only a few bytes, so every replica exceeds it while a client writes."""

@@ -12,7 +12,7 @@ from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 FOREIGN_DATA = RepairableFault(
     cause="postgresql",
     draws={"node": A_REPLICA},
-    wrong=(
+    injection=(
         Script("node", f"systemctl stop {UNIT}\nrm -rf {DATA}/*\nrunuser -u postgres -- {BIN}/initdb -N -D {DATA}\n"
                f"systemctl start {UNIT}"),
     ),
@@ -23,7 +23,7 @@ FOREIGN_DATA = RepairableFault(
 STARTS_AT_BOOT = RepairableFault(
     cause="postgresql",
     draws={"node": A_REPLICA},
-    wrong=(Script("node", "systemctl enable -q postgresql postgresql@17-main"),),
+    injection=(Script("node", "systemctl enable -q postgresql postgresql@17-main"),),
     repair=(Script("node", "systemctl disable -q postgresql postgresql@17-main"),),
 )
 

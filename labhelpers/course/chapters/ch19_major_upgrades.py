@@ -9,7 +9,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, selected
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, query_rows
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
@@ -38,7 +38,7 @@ Autovacuum analyses the other tables by itself, once enough of their rows have c
 @check("19.sequences", title=LazyText("Each sequence is ahead of its table"))
 def sequences(lab: Lab) -> Iterator[Finding]:
     """Check that the next value of each serial sequence is above the highest value in its column."""
-    for node, repair in selected(lab, [leader_or_first(lab)], _SEQUENCES_BEHIND):
+    for node, repair in query_rows(lab, [leader_or_first(lab)], _SEQUENCES_BEHIND):
         yield Finding(
             "sequence-behind",
             node,
@@ -53,7 +53,7 @@ def sequences(lab: Lab) -> Iterator[Finding]:
 @check("19.statistics", title=LazyText("No table waits in vain for statistics"))
 def statistics(lab: Lab) -> Iterator[Finding]:
     """Check that no table with data lacks statistics while its autovacuum is off."""
-    for node, table in selected(lab, [leader_or_first(lab)], _TABLES_WITHOUT_STATISTICS):
+    for node, table in query_rows(lab, [leader_or_first(lab)], _TABLES_WITHOUT_STATISTICS):
         yield Finding(
             "no-statistics",
             node,
@@ -68,7 +68,7 @@ def statistics(lab: Lab) -> Iterator[Finding]:
 SEQUENCE_BEHIND = RepairableFault(
     cause="postgresql",
     draws={"rows": ("120", "350", "800")},
-    wrong=(
+    injection=(
         run_sql("create table if not exists invoices (id serial primary key)",
              "insert into invoices select generate_series(1, $rows) on conflict do nothing",
              "alter sequence invoices_id_seq restart", database="app"),
@@ -79,7 +79,7 @@ SEQUENCE_BEHIND = RepairableFault(
 NO_STATISTICS = RepairableFault(
     cause="postgresql",
     draws={"rows": ("20000", "30000", "50000")},
-    wrong=(
+    injection=(
         run_sql("create table if not exists articles (id int) with (autovacuum_enabled = off)",
              "insert into articles select generate_series(1, $rows)",
              "delete from pg_statistic where starelid = 'articles'::regclass", database="app"),

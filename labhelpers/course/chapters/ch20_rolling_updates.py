@@ -12,7 +12,7 @@ from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, printed
+from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
@@ -30,7 +30,7 @@ started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
 def running(lab: Lab) -> Iterator[Finding]:
     """Check that Patroni was started after its package was installed, on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
-    for node, _ in printed(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
+    for node, _ in output_lines(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
         yield Finding(
             "not-restarted",
             node,
@@ -45,7 +45,7 @@ def running(lab: Lab) -> Iterator[Finding]:
 NOT_RESTARTED = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    wrong=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_4.0*.deb"),),
+    injection=(Script("node", "dpkg --force-confold -i /var/cache/apt/archives/patroni_4.0*.deb"),),
     repair=(Script("node", f"systemctl restart {UNIT}"),),
 )
 

@@ -42,7 +42,7 @@ def writes(lab: Lab) -> Iterator[Finding]:
 STANDBY_CLUSTER = RepairableFault(
     cause="configuration",
     draws={"port": ("5441", "5442", "5443")},
-    wrong=(
+    injection=(
         edit_config("standby_cluster.host=backup", "standby_cluster.port=$port"),
         Script("pg-1", "until curl -s pg-1:8008/cluster | grep -q standby_leader; do sleep 0.5; done"),
         Script("leader", "until pg_isready -q; do sleep 0.5; done"),

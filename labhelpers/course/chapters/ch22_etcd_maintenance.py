@@ -10,7 +10,7 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.check_spec import check
@@ -41,7 +41,7 @@ def members(lab: Lab) -> Iterator[Finding]:
 FOURTH_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"port": ("2380", "2382", "12380")},
-    wrong=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
+    injection=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
     repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
 )
 """A fourth etcd member was added but never started, so a majority needs all three others."""
@@ -49,9 +49,12 @@ FOURTH_ETCD_MEMBER = RepairableFault(
 NO_COMPACTION = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS},
-    wrong=(changed("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"), Script("node", "systemctl restart etcd")),
+    injection=(
+        change_file("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"),
+        Script("node", "systemctl restart etcd"),
+    ),
     repair=(
-        changed("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
+        change_file("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
         Script("node", "systemctl restart etcd"),
     ),
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, RepairableFault, Script, changed, edit_config
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, RepairableFault, Script, change_file, edit_config
 
 ETCD = "/etc/default/etcd"
 PATRONI = "/etc/patroni/17-main.yml"
@@ -14,16 +14,21 @@ ETCD_MEMBERS = ("e1", "e2", "e3")
 FROZEN_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"arbiter": ETCD_MEMBERS},
-    wrong=(Script("arbiter", "systemctl kill -s STOP etcd"),),
+    injection=(Script("arbiter", "systemctl kill -s STOP etcd"),),
     repair=(Script("arbiter", "systemctl kill -s CONT etcd"),),
 )
 
 REPLICATION_PASSWORD = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "password": ("rep-pas", "rep_pass", "Rep-pass", "rep-pass1")},
-    wrong=(changed("node", PATRONI, 'sed -i "s/rep-pass/$password/" $f'), Script("node", f"systemctl restart {UNIT}")),
+    injection=(
+        change_file("node", PATRONI, 'sed -i "s/rep-pass/$password/" $f'),
+        Script("node", f"systemctl restart {UNIT}"),
+    ),
     repair=(
-        changed("node", PATRONI, "sed -i '/^    replication:/,/password:/s/password:.*/password: \"rep-pass\"/' $f"),
+        change_file(
+            "node", PATRONI, "sed -i '/^    replication:/,/password:/s/password:.*/password: \"rep-pass\"/' $f"
+        ),
         Script("node", f"systemctl restart {UNIT}"),
     ),
 )
@@ -31,27 +36,27 @@ REPLICATION_PASSWORD = RepairableFault(
 PROTECTED_API = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "account": ("ops", "admin", "monitoring"), "password": ("s3cret", "changeme", "x")},
-    wrong=(
-        changed("node", PATRONI,
+    injection=(
+        change_file("node", PATRONI,
                 'sed -i "s/^restapi:/&\\n  authentication: {username: $account, password: $password}/" $f'),
         Script("node", f"systemctl reload {UNIT}"),
     ),
     repair=(
-        changed("node", PATRONI, "sed -i '/^  authentication: {username:/d' $f"),
+        change_file("node", PATRONI, "sed -i '/^  authentication: {username:/d' $f"),
         Script("node", f"systemctl reload {UNIT}"),
     ),
 )  # fmt: skip
 
 PAUSED = RepairableFault(
     cause="configuration",
-    wrong=(Script("leader", "patronictl pause --wait", "postgres"),),
+    injection=(Script("leader", "patronictl pause --wait", "postgres"),),
     repair=(Script("leader", "patronictl resume --wait", "postgres"),),
 )
 
 UNREAD_SLOT = RepairableFault(
     cause="configuration",
     draws={"slot": ("reports", "warehouse", "audit", "mirror")},
-    wrong=(
+    injection=(
         edit_config("slots.$slot.type=physical"),
         Script("leader", "until psql -XAtc 'select slot_name from pg_replication_slots' | grep -qx $slot; "
                "do sleep 0.5; done", "postgres"),
@@ -81,6 +86,6 @@ sed -i "s/'SCOPE'/'$wanted'/" leader.sh""",
 ANOTHER_SCOPE = RepairableFault(
     cause="backup",
     draws={"scope": ("14-main", "15-main", "main", "17-test")},
-    wrong=(_leader_script('"$scope"'),),
+    injection=(_leader_script('"$scope"'),),
     repair=(_leader_script("17-main"),),
 )

@@ -26,7 +26,7 @@ from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.checks import check_in_order
 from labhelpers.course.oncall import report, state
 from labhelpers.course.oncall.scenarios import CASES, CAUSES
-from labhelpers.course.oncall.state import Call, Logbook, changing
+from labhelpers.course.oncall.state import Call, ShiftState, changing
 from labhelpers.lab import exam_mode
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
@@ -97,17 +97,17 @@ def begin(
                 tr(
                     "A shift begins on a healthy cluster. {node}: {found}. To get one: {goto}",
                     node=finding.node,
-                    found=finding.found,
+                    found=finding.observed,
                     goto=command_hint("goto 11", lab.name),
                 )
             )
     take_lock(lab.paths.recordings, lab.name).close()
     snapshot = operations.keep_to_return(lab, progress=progress)
     seed = secrets.randbelow(10_000) if seed is None else seed
-    book = Logbook(
+    shift = ShiftState(
         seed, minutes, tuple(chapters), exam, snapshot.id, snapshot.name, max(1, round(minutes / MINUTES_A_CALL))
     )
-    state_files.write(state.path_of(lab.paths), book)
+    state_files.write(state.path_of(lab.paths), shift)
     with (lab.paths.log / LOG).open("ab") as log:
         process = subprocess.Popen(
             python_argv("labhelpers.course.oncall", lab.name),
@@ -131,8 +131,8 @@ def begin(
 
 
 def _require_not_interrupted(paths: LabPaths) -> None:
-    book = None if exam_mode.holder(paths) else state.last(paths)
-    if book and not book.is_over:
+    shift = None if exam_mode.holder(paths) else state.last(paths)
+    if shift and not shift.is_over:
         raise LabError(
             tr(
                 "The shift was interrupted (see {log}). Put the lab back: {back}",
@@ -153,8 +153,8 @@ def has_news(paths: LabPaths) -> bool:
     Returns:
         False if a new shift should begin.
     """
-    book = state.last(paths)
-    return book is not None and not book.was_reported
+    shift = state.last(paths)
+    return shift is not None and not shift.was_reported
 
 
 def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) -> None:
@@ -171,59 +171,62 @@ def listen(paths: LabPaths, say: Callable[[str], None], *, wait: bool = True) ->
     shown_messages = set()
     while True:
         _require_not_interrupted(paths)
-        book = state.read(paths)
-        for message in _news(book):
+        shift = state.read(paths)
+        for message in _news(shift):
             if message not in shown_messages:
                 shown_messages.add(message)
                 say(message)
-        if book.is_over:
-            say(report.text(paths, book))
-            with changing(paths) as locked_book:
-                locked_book.was_reported = True
-        if book.is_over or not wait:
+        if shift.is_over:
+            say(report.text(paths, shift))
+            with changing(paths) as locked_shift:
+                locked_shift.was_reported = True
+        if shift.is_over or not wait:
             return
         time.sleep(1.0)
 
 
-def _news(book: Logbook) -> Iterator[str]:
+def _news(shift: ShiftState) -> Iterator[str]:
     yield tr(
         "You are on call for {minutes} minutes (seed {seed}). Work in another terminal, in new shells: {ssh}. "
         "What you type on the nodes goes into the report.",
-        minutes=book.minutes,
-        seed=book.seed,
+        minutes=shift.minutes,
+        seed=shift.seed,
         ssh=command_hint("ssh NODE"),
     )
     yield tr("After each page, repair the fault and say what it was: {cause}", cause=command_hint("shift --cause WORD"))
     yield "\n".join(f"  {word:14} {meaning}" for word, meaning in CAUSES.items())
     yield tr("To go on without waiting: {next}", next=command_hint("shift --next"))
-    for number, call in enumerate(book.calls, start=1):
-        at, due = (time.strftime("%X", time.localtime(book.began + moment)) for moment in (call.paged_at, call.due_at))
+    for number, call in enumerate(shift.calls, start=1):
+        at, due = (time.strftime("%X", time.localtime(shift.began + moment)) for moment in (call.paged_at, call.due_at))
         yield "\n" + tr(
             "{at} PAGE {number}: {page} You have until {due}.", at=at, number=number, page=call.page, due=due
         )
         if call.closed_at is not None and call.repaired_at is None:
-            yield tr("Page {number}: a colleague takes over.", number=number) + f" {report.truth(call)}"
+            yield tr("Page {number}: a colleague takes over.", number=number) + f" {report.describe_cause(call)}"
         elif call.closed_at is not None:
             elapsed = duration(call.closed_at - call.paged_at)
-            yield tr("Page {number}: closed after {took}.", number=number, took=elapsed) + f" {report.truth(call)}"
-    if len(book.calls) == book.planned and not book.open_call and not book.is_over:
+            yield (
+                tr("Page {number}: closed after {took}.", number=number, took=elapsed)
+                + f" {report.describe_cause(call)}"
+            )
+    if len(shift.calls) == shift.planned and not shift.open_call and not shift.is_over:
         yield tr("That was the last page. The report is being written.")
 
 
 @contextmanager
-def _running(paths: LabPaths) -> Iterator[Logbook]:
+def _running(paths: LabPaths) -> Iterator[ShiftState]:
     _require_not_interrupted(paths)
-    with changing(paths) as book:
-        if book.is_over:
+    with changing(paths) as shift:
+        if shift.is_over:
             raise LabError(tr("The shift is over. Its result: {report}", report=command_hint("shift --report")))
-        yield book
+        yield shift
 
 
-def _notice_open_call(book: Logbook) -> Call:
-    call = book.open_call
+def _notice_open_call(shift: ShiftState) -> Call:
+    call = shift.open_call
     if call is None:
         raise LabError(tr("The pager is quiet. Wait for the next page: {listen}", listen=command_hint("shift")))
-    call.noticed_at = call.noticed_at or book.now
+    call.noticed_at = call.noticed_at or shift.now
     return call
 
 
@@ -236,8 +239,8 @@ def acknowledge(paths: LabPaths) -> None:
     Raises:
         LabError: No call is open.
     """
-    with _running(paths) as book:
-        _notice_open_call(book)
+    with _running(paths) as shift:
+        _notice_open_call(shift)
 
 
 def name_cause(paths: LabPaths, cause: str) -> None:
@@ -253,9 +256,9 @@ def name_cause(paths: LabPaths, cause: str) -> None:
     """
     if cause not in CAUSES:
         raise UsageError(tr("{cause!r} is not among the causes: {listed}.", cause=cause, listed=", ".join(CAUSES)))
-    with _running(paths) as book:
-        call = _notice_open_call(book)
-        call.answer, call.named_at = cause, book.now
+    with _running(paths) as shift:
+        call = _notice_open_call(shift)
+        call.answer, call.named_at = cause, shift.now
 
 
 def hurry(paths: LabPaths) -> None:
@@ -267,8 +270,8 @@ def hurry(paths: LabPaths) -> None:
     Raises:
         LabError: No shift is running.
     """
-    with _running(paths) as book:
-        book.hurry = True
+    with _running(paths) as shift:
+        shift.hurry = True
 
 
 def hint(paths: LabPaths) -> str:
@@ -285,11 +288,11 @@ def hint(paths: LabPaths) -> str:
         WaitTimeoutError: The shift's process did not answer in time.
     """
     exam_mode.refuse_in_exam(paths)
-    with _running(paths) as book:
-        _notice_open_call(book).hints += 1
+    with _running(paths) as shift:
+        _notice_open_call(shift).hints += 1
 
     def answered_hint() -> str:
-        call = state.read(paths).calls[len(book.calls) - 1]
+        call = state.read(paths).calls[len(shift.calls) - 1]
         return call.hint if call.hints_given == call.hints else ""
 
     return wait_until(answered_hint, goal=tr("a hint"), timeout=ANSWER_TIMEOUT_SECONDS, every=0.5)
@@ -308,7 +311,7 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
     Raises:
         LabError: There is no shift, its process does not end, or the restore fails.
     """
-    book = state.read(lab.paths)
+    shift = state.read(lab.paths)
     if (holder := exam_mode.holder(lab.paths)) and holder.process.alive:
         os.kill(holder.process.pid, signal.SIGTERM)
         wait_until(
@@ -316,4 +319,4 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
         )
     state.path_of(lab.paths).unlink()
     # Without its process the shift may be long over, and the lab may hold newer work.
-    return operations.goto(lab, book.back, progress=progress, keep=holder is None)
+    return operations.goto(lab, shift.back, progress=progress, keep=holder is None)

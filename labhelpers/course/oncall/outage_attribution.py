@@ -34,7 +34,7 @@ class Count:
     timeline: int = 0
     leader: str = ""
 
-    def dooms(self, commit: Attempt) -> bool:
+    def makes_loss_inevitable(self, commit: Attempt) -> bool:
         """Return whether the loss of a commit was already inevitable at this count.
 
         Args:
@@ -68,5 +68,5 @@ def divide(
     fault_seconds = sum(pauses.values()) - repair_seconds
     if lost is None:
         return Harm(fault_seconds, None), Harm(repair_seconds, None)
-    lost_by_fault = sum(call.noticed_at is None or at_page.dooms(commit) for commit in lost)
+    lost_by_fault = sum(call.noticed_at is None or at_page.makes_loss_inevitable(commit) for commit in lost)
     return Harm(fault_seconds, lost_by_fault), Harm(repair_seconds, len(lost) - lost_by_fault)

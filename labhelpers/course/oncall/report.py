@@ -13,7 +13,7 @@ from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import duration, language, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.course.oncall.scenarios import CAUSES, FALSE_ALERT
-from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Harm, Logbook, ShellCommand
+from labhelpers.course.oncall.state import BUDGET_SECONDS, POINTS, Call, Harm, ShellCommand, ShiftState
 from labhelpers.recording.record_types import Mark
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ AROUND_SECONDS = 15.0
 """Seconds that a chart shows before the fault and after the call."""
 
 
-def truth(call: Call) -> str:
+def describe_cause(call: Call) -> str:
     """Return the sentence that reveals the cause of a call.
 
     Args:
@@ -36,18 +36,18 @@ def truth(call: Call) -> str:
     return tr("The cause: {causes}.", causes=f"{causes} ({call.found})" if call.found else causes)
 
 
-def verdict(book: Logbook) -> str:
+def verdict(shift: ShiftState) -> str:
     """Return the overall result of a shift.
 
     Args:
-        book: The shift's state.
+        shift: The shift's state.
 
     Returns:
         The points, the total outage, and whether the outage budget was kept.
     """
-    points = tr("Points: {points} of {most}.", points=book.points, most=POINTS * book.planned)
-    outage = duration(book.outage_seconds)
-    if book.outage_seconds <= BUDGET_SECONDS:
+    points = tr("Points: {points} of {most}.", points=shift.points, most=POINTS * shift.planned)
+    outage = duration(shift.outage_seconds)
+    if shift.outage_seconds <= BUDGET_SECONDS:
         return f"{points} " + tr("Outage: {outage}. The budget of five minutes is kept.", outage=outage)
     return f"{points} " + tr("Outage: {outage}. The budget of five minutes is spent.", outage=outage)
 
@@ -80,62 +80,70 @@ def figures(call: Call) -> dict[str, str]:
     }
 
 
-def text(paths: LabPaths, book: Logbook) -> str:
+def text(paths: LabPaths, shift: ShiftState) -> str:
     """Format the report for the terminal.
 
     Args:
         paths: The lab's paths.
-        book: The state of a shift that is over.
+        shift: The state of a shift that is over.
 
     Returns:
         The figures of each call, the verdict, the path of the HTML page, and the command that restores the lab.
     """
     lines = []
-    for number, call in enumerate(book.calls, start=1):
-        lines += ["", f"{number}. {truth(call)}", *(f"   {name:20}{value}" for name, value in figures(call).items())]
-    page = tr("The report: {page}", page=page_of(paths, book))
-    restore_hint = tr("Return the lab to its state before the shift: {back}", back=command_hint(f"goto {book.kept_as}"))
-    return "\n".join([*lines, "", *filter(None, (book.problem, verdict(book), page, restore_hint))])
+    for number, call in enumerate(shift.calls, start=1):
+        lines += [
+            "",
+            f"{number}. {describe_cause(call)}",
+            *(f"   {name:20}{value}" for name, value in figures(call).items()),
+        ]
+    page = tr("The report: {page}", page=page_of(paths, shift))
+    restore_hint = tr(
+        "Return the lab to its state before the shift: {back}", back=command_hint(f"goto {shift.kept_as}")
+    )
+    return "\n".join([*lines, "", *filter(None, (shift.problem, verdict(shift), page, restore_hint))])
 
 
-def page_of(paths: LabPaths, book: Logbook) -> Path:
+def page_of(paths: LabPaths, shift: ShiftState) -> Path:
     """Return the path of a shift's HTML report.
 
     Args:
         paths: The lab's paths.
-        book: The shift's state, whose start time names the file.
+        shift: The shift's state, whose start time names the file.
 
     Returns:
         A path in the lab's log directory. The JSON report has the same path with the suffix ``.json``.
     """
-    return paths.log / time.strftime("shift-%Y%m%d-%H%M%S.html", time.localtime(book.began))
+    return paths.log / time.strftime("shift-%Y%m%d-%H%M%S.html", time.localtime(shift.began))
 
 
-def write(paths: LabPaths, book: Logbook, recording: Recording) -> None:
+def write(paths: LabPaths, shift: ShiftState, recording: Recording) -> None:
     """Write the report as an HTML page and as JSON.
 
     Args:
         paths: The lab's paths.
-        book: The state of a shift that is over.
+        shift: The state of a shift that is over.
         recording: The shift's recording, which gets a mark for each page and each command.
     """
-    labels = {command.at: str(number) for number, command in enumerate(book.commands, start=1)}
-    for at, label in (labels | {call.paged_at: tr("pager") for call in book.calls}).items():
+    labels = {command.at: str(number) for number, command in enumerate(shift.commands, start=1)}
+    for at, label in (labels | {call.paged_at: tr("pager") for call in shift.calls}).items():
         moment = recording.begin + at
         recording.add(Mark(moment, f"shift-{at}", "shift", (), label, label, is_incident=False))
-    ends = [*(call.fault_at for call in book.calls[1:]), book.now]
+    ends = [*(call.fault_at for call in shift.calls[1:]), shift.now]
     calls = [
-        (call, _picture(recording, call, end), _commands(book, begin, end))
-        for call, begin, end in zip(book.calls, [0.0, *ends], ends, strict=False)
+        (call, _picture(recording, call, end), _commands(shift, begin, end))
+        for call, begin, end in zip(shift.calls, [0.0, *ends], ends, strict=False)
     ]
     template = environment(language(), "labhelpers.course.oncall").get_template("shift.html.j2")
-    page = template.render(book=book, calls=calls, verdict=verdict(book), truth=truth, figures=figures)
-    state_files.write_text(page_of(paths, book), page)
-    state_files.write(page_of(paths, book).with_suffix(".json"), book)
+    page = template.render(
+        shift=shift, calls=calls, verdict=verdict(shift), describe_cause=describe_cause, figures=figures
+    )
+    state_files.write_text(page_of(paths, shift), page)
+    state_files.write(page_of(paths, shift).with_suffix(".json"), shift)
 
 
-def _commands(book: Logbook, begin: float, end: float) -> list[tuple[int, ShellCommand]]:
-    return [(number, command) for number, command in enumerate(book.commands, start=1) if begin <= command.at < end]
+def _commands(shift: ShiftState, begin: float, end: float) -> list[tuple[int, ShellCommand]]:
+    return [(number, command) for number, command in enumerate(shift.commands, start=1) if begin <= command.at < end]
 
 
 def _picture(recording: Recording, call: Call, latest: float) -> str:

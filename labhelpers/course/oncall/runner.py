@@ -24,7 +24,7 @@ from labhelpers.course.oncall import report, shell_history, state
 from labhelpers.course.oncall.outage_attribution import Count, divide
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario, draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
-from labhelpers.course.toolkit.challenge_spec import carry_out
+from labhelpers.course.toolkit.challenge_spec import run_scripts
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import exam_mode, progress_log
 from labhelpers.recording.client_impact import await_commit, pauses_of
@@ -59,14 +59,14 @@ def serve(lab: Lab) -> None:
         except LabError as error:
             problem = str(error)
         shell_history.end(lab)
-        with changing(lab.paths) as book:
-            book.is_over, book.problem = True, problem
+        with changing(lab.paths) as shift:
+            shift.is_over, shift.problem = True, problem
             if session:
-                report.write(lab.paths, book, session.recording)
+                report.write(lab.paths, shift, session.recording)
         progress_log.begin()
         progress_log.write(
             lab.paths,
-            progress_log.ShiftEntry(book.seed, book.exam, book.points, POINTS * book.planned, book.outage_seconds),
+            progress_log.ShiftEntry(shift.seed, shift.exam, shift.points, POINTS * shift.planned, shift.outage_seconds),
         )
 
 
@@ -81,11 +81,11 @@ class ShiftRunner:
     def __init__(self, lab: Lab, session: Session) -> None:
         self._lab, self._session = lab, session
         self._attributed_until, self._attributed_losses = 0.0, frozenset[int]()
-        with changing(lab.paths) as book:
-            book.began, book.recording = session.header.wall, str(session.path)
+        with changing(lab.paths) as shift:
+            shift.began, shift.recording = session.header.wall, str(session.path)
 
     @property
-    def _book(self) -> state.Logbook:
+    def _shift(self) -> state.ShiftState:
         return state.read(self._lab.paths)
 
     def run(self) -> None:
@@ -94,21 +94,21 @@ class ShiftRunner:
         Raises:
             LabError: The shift can't continue.
         """
-        book = self._book
-        rng, share_seconds = random.Random(book.seed), 60 * book.minutes / book.planned
+        shift = self._shift
+        rng, share_seconds = random.Random(shift.seed), 60 * shift.minutes / shift.planned
         due_at = 0.0
-        for candidates in draw(book.seed, book.planned, book.chapters):
+        for candidates in draw(shift.seed, shift.planned, shift.chapters):
             quiet_seconds = share_seconds * rng.uniform(*QUIET_SHARE)
-            self._wait_quietly(max(due_at, book.now) + quiet_seconds)
+            self._wait_quietly(max(due_at, shift.now) + quiet_seconds)
             due_at = self._run_call(self._choose(candidates), share_seconds - quiet_seconds)
 
     def _wait_quietly(self, until: float) -> None:
-        while (book := self._book).now < until and not book.hurry:
+        while (shift := self._shift).now < until and not shift.hurry:
             self._session.check()
             time.sleep(1.0)
 
     def _choose(self, candidates: Sequence[OnCallScenario]) -> OnCallScenario:
-        used_names = {call.case for call in self._book.calls}
+        used_names = {call.case for call in self._shift.calls}
         possible = (
             scenario
             for scenario in candidates
@@ -122,13 +122,13 @@ class ShiftRunner:
 
     def _run_call(self, scenario: OnCallScenario, seconds: float) -> float:
         """Run one call from the fault to its points, and return the time at which it was due."""
-        fault_at = self._book.now
+        fault_at = self._shift.now
         values, description = self._inject(scenario)
         at_page = self._count_losses() or Count()
-        with changing(self._lab.paths) as book:
-            due_at = max(fault_at + seconds, book.now + seconds / 2)
-            book.calls.append(Call(scenario.page.translate(**values), fault_at, book.now, due_at))
-            book.hurry = False
+        with changing(self._lab.paths) as shift:
+            due_at = max(fault_at + seconds, shift.now + seconds / 2)
+            shift.calls.append(Call(scenario.page.translate(**values), fault_at, shift.now, due_at))
+            shift.hurry = False
         while not self._update_call(scenario, description):
             time.sleep(POLL_SECONDS)
         try:
@@ -143,12 +143,12 @@ class ShiftRunner:
         if scenario.name == FALSE_ALERT:
             return {}, ""
         if challenge := CHALLENGES.get(scenario.name):
-            values = challenge.draw(self._book.seed, lab.topology, lab.patroni.known_leader())
-            carry_out(lab, challenge.wrong, values)
+            values = challenge.draw(self._shift.seed, lab.topology, lab.patroni.known_leader())
+            run_scripts(lab, challenge.injection, values)
             finding = wait_until(
                 lambda: self._first_finding(scenario), goal=scenario.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
             )
-            return values, tr("seen from {node}: {message}", node=finding.node, message=finding.found)
+            return values, tr("seen from {node}: {message}", node=finding.node, message=finding.observed)
         incident = incidents.inject(lab, scenario.name, minutes=LONGEST_MINUTES)
         # Like a real pager, give the cluster time to recover by itself.
         time.sleep(self._session.settings.timing.ttl_seconds + ELECTION_SECONDS)
@@ -156,26 +156,26 @@ class ShiftRunner:
 
     def _update_call(self, case: OnCallScenario, description: str) -> bool:
         """Bring the open call up to date, and return whether it is now closed."""
-        earlier_book = self._book  # a request to go on counts only for a poll that began after it
-        finding, commands = self._first_finding(case), shell_history.so_far(self._lab, earlier_book.began)
-        with changing(self._lab.paths) as book:
-            call = book.calls[-1]
-            book.commands = sorted({*book.commands, *commands}, key=lambda command: command.at)
-            command_times = [command.at for command in book.commands if command.at > call.paged_at]
+        earlier_shift = self._shift  # a request to go on counts only for a poll that began after it
+        finding, commands = self._first_finding(case), shell_history.so_far(self._lab, earlier_shift.began)
+        with changing(self._lab.paths) as shift:
+            call = shift.calls[-1]
+            shift.commands = sorted({*shift.commands, *commands}, key=lambda command: command.at)
+            command_times = [command.at for command in shift.commands if command.at > call.paged_at]
             call.noticed_at = min(filter(None, (call.noticed_at, *command_times)), default=None)
-            call.repaired_at = None if finding else call.repaired_at or book.now
+            call.repaired_at = None if finding else call.repaired_at or shift.now
             if call.hints > call.hints_given:
                 call.hint = next_hint(finding, call.hints - 1) if finding else tr("Everything looks right now.")
                 call.hints_given = call.hints
-            if earlier_book.hurry or book.now > call.due_at or (earlier_book.calls[-1].answer and not finding):
-                call.closed_at, call.case, call.causes, call.found = book.now, case.name, case.causes, description
+            if earlier_shift.hurry or shift.now > call.due_at or (earlier_shift.calls[-1].answer and not finding):
+                call.closed_at, call.case, call.causes, call.found = shift.now, case.name, case.causes, description
         return call.closed_at is not None
 
     def _repair(self, scenario: OnCallScenario, values: dict[str, str]) -> None:
         if scenario.name in CHALLENGES and self._first_finding(scenario):
             for script in CHALLENGES[scenario.name].solution:
                 with suppress_and_log(LabError):  # the trainee may have done this step; the checks below decide
-                    carry_out(self._lab, [script], values)
+                    run_scripts(self._lab, [script], values)
         incidents.heal(self._lab)
         try:
             wait_until(
@@ -204,8 +204,8 @@ class ShiftRunner:
             lost = [attempt for attempt in commits if attempt.sequence in new_losses]
         pauses = {at: seconds for at, seconds in pauses_of(session, now).items() if at > self._attributed_until}
         self._attributed_until = max(pauses, default=self._attributed_until)
-        with changing(self._lab.paths) as book:
-            call, shift_start = book.calls[-1], now - book.now
+        with changing(self._lab.paths) as shift:
+            call, shift_start = shift.calls[-1], now - shift.now
             shift_pauses = {at - shift_start: seconds for at, seconds in pauses.items()}
             call.by_fault, call.by_repair = divide(call, shift_pauses, lost, at_page)
             call.points = call.earned()

@@ -61,7 +61,11 @@ _INCIDENTS = (
 out of the nodes' reach."""
 _CHALLENGES = tuple(
     OnCallScenario(
-        spec.name, spec.chapter, spec.tells, tuple(dict.fromkeys(fault.cause for fault in spec.faults)), spec.checks
+        spec.name,
+        spec.chapter,
+        spec.symptom_text,
+        tuple(dict.fromkeys(fault.cause for fault in spec.faults)),
+        spec.checks,
     )
     for spec in CHALLENGES.values()
 )

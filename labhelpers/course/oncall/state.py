@@ -116,7 +116,7 @@ class Call:
 
 
 @dataclass(slots=True)
-class Logbook:
+class ShiftState:
     """The state of one shift, shared by its process and the trainee's commands.
 
     Attributes:
@@ -186,7 +186,7 @@ def path_of(paths: LabPaths) -> Path:
     return paths.root / "shift.json"
 
 
-def last(paths: LabPaths) -> Logbook | None:
+def last(paths: LabPaths) -> ShiftState | None:
     """Read the state of the present or the last shift, if there is one.
 
     Args:
@@ -195,10 +195,10 @@ def last(paths: LabPaths) -> Logbook | None:
     Returns:
         The state, or None.
     """
-    return state_files.try_read(path_of(paths), Logbook)
+    return state_files.try_read(path_of(paths), ShiftState)
 
 
-def read(paths: LabPaths) -> Logbook:
+def read(paths: LabPaths) -> ShiftState:
     """Read the state of the present or the last shift.
 
     Args:
@@ -210,14 +210,14 @@ def read(paths: LabPaths) -> Logbook:
     Raises:
         LabError: There is no shift.
     """
-    book = last(paths)
-    if book is None:
+    shift = last(paths)
+    if shift is None:
         raise LabError(tr("No shift is under way. Begin one: {begin}", begin=command_hint("shift")))
-    return book
+    return shift
 
 
 @contextmanager
-def changing(paths: LabPaths) -> Iterator[Logbook]:
+def changing(paths: LabPaths) -> Iterator[ShiftState]:
     """Lock the shift's state for a change, and write it at the end of the block.
 
     Args:
@@ -230,6 +230,6 @@ def changing(paths: LabPaths) -> Iterator[Logbook]:
         LabError: There is no shift, or the lock was not released in time.
     """
     with held(paths.root / "shift.json.lock", timeout=30):
-        book = read(paths)
-        yield book
-        state_files.write(path_of(paths), book)
+        shift = read(paths)
+        yield shift
+        state_files.write(path_of(paths), shift)

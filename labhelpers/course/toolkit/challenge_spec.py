@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText
-from labhelpers.course.toolkit.repair_verification import SWITCHOVERS, Proof
+from labhelpers.course.toolkit.repair_verification import SWITCHOVERS, RepairTest
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -50,7 +50,7 @@ class Script:
         return leader or self.where if self.where == "leader" else values.get(self.where, self.where)
 
 
-def changed(where: str, path: str, script: str) -> Script:
+def change_file(where: str, path: str, script: str) -> Script:
     """Build a script that changes a file, and fails if the file does not change.
 
     Args:
@@ -97,14 +97,14 @@ class RepairableFault:
 
     Attributes:
         cause: The fault's cause, as a trainee on call names it (``labhelpers.course.oncall.scenarios.CAUSES``).
-        wrong: The scripts that inject the fault.
+        injection: The scripts that inject the fault.
         repair: The scripts that repair it. They use a drawn value only to name a node, because a trainee does not
             know the values.
         draws: The choices for each random value, by its name.
     """
 
     cause: str
-    wrong: tuple[Script, ...]
+    injection: tuple[Script, ...]
     repair: tuple[Script, ...]
     draws: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
@@ -115,18 +115,18 @@ class Challenge:
 
     Attributes:
         name: The name by which a trainee starts it.
-        tells: The symptom in two sentences, without a command and without the cause. ``{name}`` is a drawn value.
+        symptom_text: The symptom in two sentences, without a command or the cause. ``{name}`` is a drawn value.
         faults: The faults, in the order of their injection.
         checks: The names of the checks that pass before the challenge and after its repair.
-        proof: The test that the repaired lab must pass.
+        repair_test: The test that the repaired lab must pass.
         chapter: The number of the chapter that declares it, set by ``ChapterSpec``.
     """
 
     name: str
-    tells: LazyText
+    symptom_text: LazyText
     faults: tuple[RepairableFault, ...]
     checks: tuple[str, ...]
-    proof: Proof = SWITCHOVERS
+    repair_test: RepairTest = SWITCHOVERS
     chapter: str = ""
 
     def symptom(self, values: Mapping[str, str]) -> str:
@@ -138,7 +138,7 @@ class Challenge:
         Returns:
             The description, in the current language.
         """
-        return self.tells.translate(**values)
+        return self.symptom_text.translate(**values)
 
     @property
     def draws(self) -> dict[str, Sequence[str]]:
@@ -164,9 +164,9 @@ class Challenge:
         }
 
     @property
-    def wrong(self) -> tuple[Script, ...]:
+    def injection(self) -> tuple[Script, ...]:
         """The scripts that inject all faults, in order."""
-        return tuple(script for fault in self.faults for script in fault.wrong)
+        return tuple(script for fault in self.faults for script in fault.injection)
 
     @property
     def solution(self) -> tuple[Script, ...]:
@@ -174,7 +174,7 @@ class Challenge:
         return tuple(script for fault in reversed(self.faults) for script in fault.repair)
 
 
-def carry_out(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) -> None:
+def run_scripts(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) -> None:
     """Run scripts one after the other.
 
     Args:

@@ -71,7 +71,7 @@ def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tup
     findings: list[Finding] = []
     for result in lab.nodes.try_run(list(nodes), script, timeout=PROBE_SECONDS):
         if result.exited is None:
-            findings.append(why_silent(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
+            findings.append(why_unreachable(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
         else:
             facts[result.node] = _read(result.stdout)
     return facts, findings
@@ -95,7 +95,7 @@ def _read(output: str) -> Facts:
     return Facts(texts, statuses)
 
 
-def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
+def output_lines(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
     """Run a script on several nodes, and iterate over the lines of its output.
 
     Args:
@@ -114,7 +114,7 @@ def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None
         yield from ((result.node, line) for line in result.stdout.splitlines())
 
 
-def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
+def query_rows(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
     """Run a query as a superuser in the application's database, on several nodes.
 
     Args:
@@ -128,7 +128,7 @@ def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, st
     Raises:
         CommandFailedError: The query failed on a node; raised during the iteration.
     """
-    return printed(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
+    return output_lines(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
 
 
 NODE_AWAY = ("node-frozen", "node-stopped", "node-absent", "node-silent")
@@ -171,7 +171,7 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     )
 
 
-def why_silent(lab: Lab, node: str) -> Finding | None:
+def why_unreachable(lab: Lab, node: str) -> Finding | None:
     """Explain why a service on a node did not answer.
 
     Args:
@@ -296,7 +296,7 @@ def accepts_writes(lab: Lab, node: str) -> bool:
         return False
 
 
-def installed(packages: Iterable[str]) -> str:
+def list_installed(packages: Iterable[str]) -> str:
     """Build a shell command that lists installed packages.
 
     Args:
@@ -309,7 +309,7 @@ def installed(packages: Iterable[str]) -> str:
     return "dpkg-query -W -f '${db:Status-Status} ${Package}\\n' " + names + " | sed -n 's/^installed //p'"
 
 
-def started(unit: str, enabled: str) -> str:
+def start_commands(unit: str, enabled: str) -> str:
     """Build the shell commands that enable and start a service.
 
     Args:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.check_helpers import no_answer, why_silent
+from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import progress_log
 
@@ -120,10 +120,10 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
     try:
         yield from check.body(lab)
     except ServiceUnreachableError as error:
-        yield why_silent(lab, error.node) or no_answer(error)
+        yield why_unreachable(lab, error.node) or no_answer(error)
     except LabError as error:
         node = _node_of(error)
-        node_problem = why_silent(lab, node) if node else None
+        node_problem = why_unreachable(lab, node) if node else None
         if node_problem:
             yield node_problem
             return

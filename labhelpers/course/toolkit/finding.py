@@ -12,7 +12,7 @@ class Finding:
     Attributes:
         key: The kind of problem. It is the same in every language, and tests and statistics rely on it.
         node: The node that has the problem.
-        found: The observed state.
+        observed: The observed state.
         expected: The correct state.
         hint: The first hint: where to look.
         second: The second hint: what to do.
@@ -21,7 +21,7 @@ class Finding:
 
     key: str
     node: str
-    found: str
+    observed: str
     expected: str
     hint: str
     second: str = ""

@@ -11,20 +11,20 @@ from labhelpers.common.i18n import LazyText
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-WELL_SECONDS = 90.0
+HEALTHY_TIMEOUT_SECONDS = 90.0
 
 
 @dataclass(frozen=True, slots=True)
-class Proof:
+class RepairTest:
     """A test of a repaired lab, which leaves the lab as it was.
 
     Attributes:
         title: The test's description, shown to the trainee.
-        hold: Runs the test, and raises ``LabError`` if it fails.
+        run: Runs the test, and raises ``LabError`` if it fails.
     """
 
     title: LazyText
-    hold: Callable[[Lab], None]
+    run: Callable[[Lab], None]
 
 
 def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda node: None) -> None:
@@ -37,13 +37,13 @@ def switch_over_to_each_node(lab: Lab, then: Callable[[str], object] = lambda no
     Raises:
         LabError: A switchover fails, or the cluster does not become healthy again.
     """
-    leader = lab.patroni.wait_for_healthy(timeout=WELL_SECONDS).leader
+    leader = lab.patroni.wait_for_healthy(timeout=HEALTHY_TIMEOUT_SECONDS).leader
     assert leader is not None
     first_leader = leader.node
     for node in (*lab.topology.replicas(first_leader), first_leader):
         lab.patroni.switchover(node)
-        lab.patroni.wait_for_healthy(timeout=WELL_SECONDS)
+        lab.patroni.wait_for_healthy(timeout=HEALTHY_TIMEOUT_SECONDS)
         then(node)
 
 
-SWITCHOVERS = Proof(LazyText("a switchover to each node"), switch_over_to_each_node)
+SWITCHOVERS = RepairTest(LazyText("a switchover to each node"), switch_over_to_each_node)

@@ -30,8 +30,8 @@ from labhelpers.course.checks import (
     checks_of,
     find_check,
     nothing_to_check,
+    start_results,
 )
-from labhelpers.course.checks.registry import start_results
 from labhelpers.course.execution import start_states
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.incidents import auto_undo
@@ -103,7 +103,7 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError
             tr(
                 "This chapter's work is already done: {found}. To do it again: %goto {chapter}. To continue, run "
                 "the cell where you stopped.",
-                found=first.found,
+                found=first.observed,
                 chapter=chapter,
             )
         )
@@ -113,7 +113,7 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError
             tr(
                 "Chapter {chapter} can't start: {found}. Type this on {node}, then run this cell again: {typed}",
                 chapter=chapter,
-                found=first.found,
+                found=first.observed,
                 node=first.node,
                 typed=command,
             )
@@ -125,7 +125,7 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError
                 "{command}",
                 chapter=chapter,
                 node=first.node,
-                found=first.found,
+                found=first.observed,
                 command=first.command,
             )
         )
@@ -135,7 +135,7 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError
             "{chapter}, or do the chapters before it.",
             chapter=chapter,
             node=first.node,
-            found=first.found,
+            found=first.observed,
         )
     )
 

@@ -26,7 +26,7 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
     """
     groups: dict[tuple[str, str, str], list[Finding]] = {}
     for finding in findings:
-        groups.setdefault((finding.key, finding.found, finding.expected), []).append(finding)
+        groups.setdefault((finding.key, finding.observed, finding.expected), []).append(finding)
     merged_findings = []
     for group in groups.values():
         nodes = " ".join(dict.fromkeys(finding.node for finding in group))
@@ -136,7 +136,7 @@ def finding_html(finding: Finding, hints: int) -> str:
     """
     label = f"{MUTED};font-size:0.9em"
     rows = (
-        f'<div><b style="{MONO}">{escape(finding.node)}</b> {escape(finding.found)}</div>'
+        f'<div><b style="{MONO}">{escape(finding.node)}</b> {escape(finding.observed)}</div>'
         f'<div style="{label}">{tr("expected:")} {escape(finding.expected)}</div>'
     )
     if finding.hint and hints >= 1:
@@ -172,7 +172,7 @@ def result_text(
     if brief:
         return lines[0]
     for finding in merged(result.findings)[:SHOWN_FINDINGS]:
-        lines.append(f"    {finding.node}: {finding.found}")
+        lines.append(f"    {finding.node}: {finding.observed}")
         lines.append(f"        {tr('expected:')} {finding.expected}")
         hint_texts = [finding.hint, finding.second][: min(hints, 2)]
         lines += [f"        → {hint}" for hint in hint_texts if hint]
@@ -226,7 +226,7 @@ def report_of(result: CheckResult) -> dict[str, object]:
         "name": result.check.name,
         "passed": result.passed,
         "title": str(result.check.title),
-        "findings": [f"{finding.node}: {finding.found}" for finding in result.findings],
+        "findings": [f"{finding.node}: {finding.observed}" for finding in result.findings],
     }
 
 

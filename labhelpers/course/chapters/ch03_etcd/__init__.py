@@ -12,13 +12,13 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch03_etcd.etcd_config import EtcdFault, faults, parse_environment
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, run_probes
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.repair_verification import WELL_SECONDS, Proof
+from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
@@ -311,17 +311,17 @@ def _set_client_port(port: str) -> str:
 ANOTHER_PORT = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS, "port": ("2378", "2397", "23790", "12379")},
-    wrong=(changed("node", ETCD, _set_client_port("$port")), Script("node", "systemctl restart etcd")),
-    repair=(changed("node", ETCD, _set_client_port("2379")), Script("node", "systemctl restart etcd")),
+    injection=(change_file("node", ETCD, _set_client_port("$port")), Script("node", "systemctl restart etcd")),
+    repair=(change_file("node", ETCD, _set_client_port("2379")), Script("node", "systemctl restart etcd")),
 )
 """An etcd member listens on the wrong port, while clients on other machines connect to port 2379."""
 
 FOUNDED_ALONE = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS, "token": ("etcd-new", "cluster-2", "reinstalled")},
-    wrong=(
+    injection=(
         Script("node", f"systemctl stop etcd\nrm -rf {ETCD_DATA}\ninstall -d -o etcd -g etcd -m 700 {ETCD_DATA}"),
-        changed("node", ETCD, f"""\
+        change_file("node", ETCD, f"""\
 {_SET_OWN_ADDRESS}sed -i -E -e "s#^(ETCD_INITIAL_CLUSTER)=.*#\\1='$node=http://$own:2380'#" \\
   -e "s#^(ETCD_INITIAL_CLUSTER_STATE)=.*#\\1='new'#" -e "s#^(ETCD_INITIAL_CLUSTER_TOKEN)=.*#\\1='$token'#" $f"""),
         Script("node", "systemctl start etcd"),
@@ -352,11 +352,13 @@ def _each_etcd_member_restarts(lab: Lab) -> None:
         return cluster.run(lab).passed
 
     for node in lab.topology.etcd:
-        lab.nodes[node].run("systemctl restart etcd", timeout=WELL_SECONDS)
-        wait_until(one_cluster, goal=tr("{node} back in the cluster", node=node), timeout=WELL_SECONDS, every=1.0)
+        lab.nodes[node].run("systemctl restart etcd", timeout=HEALTHY_TIMEOUT_SECONDS)
+        wait_until(
+            one_cluster, goal=tr("{node} back in the cluster", node=node), timeout=HEALTHY_TIMEOUT_SECONDS, every=1.0
+        )
 
 
-RESTARTS = Proof(LazyText("each etcd member restarts"), _each_etcd_member_restarts)
+RESTARTS = RepairTest(LazyText("each etcd member restarts"), _each_etcd_member_restarts)
 
 CHAPTER = ChapterSpec(
     "03",

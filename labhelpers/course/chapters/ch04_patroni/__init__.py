@@ -21,7 +21,7 @@ from labhelpers.course.chapters.ch04_patroni.patroni_config import (
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import installed, on_cell, run_probes, started
+from labhelpers.course.toolkit.check_helpers import list_installed, on_cell, run_probes, start_commands
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import on, task
@@ -40,7 +40,7 @@ def _addresses(lab: Lab) -> dict[str, str]:
 def packages(lab: Lab) -> Iterator[Finding]:
     """Check that PostgreSQL, Patroni, its etcd library and pgBackRest are installed on every PostgreSQL node."""
     required = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"installed": installed(required)})
+    facts, unreachable = run_probes(lab, lab.topology.postgres, {"installed": list_installed(required)})
     yield from unreachable
     for node, fact in facts.items():
         missing = [package for package in required if package not in fact["installed"].split()]
@@ -126,7 +126,7 @@ def dcs(lab: Lab) -> Iterator[Finding]:
         else:
             faults = list(dcs_faults(document, _addresses(lab), lab.topology.etcd))
         for fault in faults:
-            yield Finding(fault.key, node, fault.found, fault.expected, *_dcs_hints(fault.key), repair)
+            yield Finding(fault.key, node, fault.observed, fault.expected, *_dcs_hints(fault.key), repair)
 
 
 def _dcs_hints(key: str) -> tuple[str, str]:
@@ -167,7 +167,7 @@ def config(lab: Lab) -> Iterator[Finding]:
             yield Finding(
                 fault.key,
                 node,
-                fault.found,
+                fault.observed,
                 fault.expected,
                 tr("Compare {path} with that of another node.", path=path),
                 tr("pg_createconfig_patroni writes it from {dcs}: repair that first, then write it again.", dcs=DCS),
@@ -300,7 +300,7 @@ def enabled(lab: Lab) -> Iterator[Finding]:
                 "enabled",
                 tr("What happens to this member when its node restarts?"),
                 tr("start is for now, enable is for every boot."),
-                on_cell(node, started(unit, fact["enabled"])),
+                on_cell(node, start_commands(unit, fact["enabled"])),
             )
         elif fact["active"] not in ("active", "activating"):
             yield Finding(
@@ -328,7 +328,7 @@ def _application_from(network: str) -> Script:
 ANOTHER_NETWORK = RepairableFault(
     cause="configuration",
     draws={"network": ("192.168.56.0/24", "172.16.4.0/24", "192.168.1.0/24")},
-    wrong=(_application_from("$network"),),
+    injection=(_application_from("$network"),),
     repair=(_application_from("samenet"),),
 )
 

@@ -16,8 +16,8 @@ from labhelpers.course.toolkit.check_helpers import (
     no_answer,
     on_cell,
     run_probes,
-    started,
-    why_silent,
+    start_commands,
+    why_unreachable,
 )
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
@@ -204,7 +204,7 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
         "active",
         tr("Was it started here? Its log says how it stopped."),
         tr("Start Patroni on this node."),
-        on_cell(node, started(unit, fact["enabled"])),
+        on_cell(node, start_commands(unit, fact["enabled"])),
     )
 
 
@@ -266,7 +266,7 @@ def _client_finding(lab: Lab, node: str) -> Finding | None:
     try:
         _, rows = lab.postgres.query(node, _RIGHTS, timeout=CLIENT_SECONDS)
     except PostgresUnreachableError as error:
-        return why_silent(lab, node) or _refused(lab, node, error)
+        return why_unreachable(lab, node) or _refused(lab, node, error)
     except SqlError as error:
         return _refused(lab, node, PostgresUnreachableError(node, str(error)))
     may_create, may_monitor = rows[0]

@@ -20,12 +20,12 @@ class PatroniFault:
 
     Attributes:
         key: The kind of mistake, such as ``config-scope``. It becomes the key of the finding.
-        found: The wrong setting, as written in the file.
+        observed: The wrong setting, as written in the file.
         expected: The correct setting, in the same notation.
     """
 
     key: str
-    found: str
+    observed: str
     expected: str
 
 
@@ -146,7 +146,7 @@ def config_faults(
     if document.get("name") != node:
         yield PatroniFault("config-name", f"name: {document.get('name', '—')}", f"name: {node}")
     for fault in dcs_faults(document, addresses, etcd):
-        yield PatroniFault("config-dcs", fault.found, fault.expected)
+        yield PatroniFault("config-dcs", fault.observed, fault.expected)
     for section, port in (("restapi", 8008), ("postgresql", 5432)):
         settings = document.get(section)
         connect_address = settings.get("connect_address") if isinstance(settings, Mapping) else None

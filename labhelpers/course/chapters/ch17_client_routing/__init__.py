@@ -17,7 +17,7 @@ from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, run_probes
 from labhelpers.course.toolkit.check_spec import check
@@ -207,26 +207,26 @@ def orders(lab: Lab) -> Iterator[Finding]:
 
 def _set_health_check(path: str) -> Script:
     """Return a script that sets the path that HAProxy's health check requests from each Patroni."""
-    return changed("backup", HAPROXY, f'sed -i -E "s#(httpchk +OPTIONS +)[^ ]+#\\1{path}#" $f')
+    return change_file("backup", HAPROXY, f'sed -i -E "s#(httpchk +OPTIONS +)[^ ]+#\\1{path}#" $f')
 
 
 WRONG_HEALTH_CHECK = RepairableFault(
     cause="proxy",
     draws={"path": ("/health", "/read-only")},
-    wrong=(_set_health_check("$path"), Script("backup", "systemctl reload haproxy")),
+    injection=(_set_health_check("$path"), Script("backup", "systemctl reload haproxy")),
     repair=(_set_health_check("/primary"), Script("backup", "systemctl reload haproxy")),
 )
 """HAProxy routes connections to every healthy PostgreSQL node, not only to the leader."""
 
 
 def _set_pool_target(target: str) -> Script:
-    return changed("backup", PGBOUNCER, f'sed -i -E "s#^app *=.*#app = {target}#" $f')
+    return change_file("backup", PGBOUNCER, f'sed -i -E "s#^app *=.*#app = {target}#" $f')
 
 
 POOLER_BYPASSES_HAPROXY = RepairableFault(
     cause="proxy",
     draws={"node": A_REPLICA},
-    wrong=(_set_pool_target("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
+    injection=(_set_pool_target("host=$node port=5432"), Script("backup", "systemctl restart pgbouncer")),
     repair=(_set_pool_target("host=127.0.0.1 port=5001"), Script("backup", "systemctl restart pgbouncer")),
 )
 """PgBouncer connects directly to a replica, as if that node had been the leader earlier."""

@@ -10,9 +10,16 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed, edit_config
+from labhelpers.course.toolkit.challenge_spec import (
+    A_REPLICA,
+    Challenge,
+    RepairableFault,
+    Script,
+    change_file,
+    edit_config,
+)
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, selected
+from labhelpers.course.toolkit.check_helpers import on_cell, query_rows
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
@@ -43,7 +50,7 @@ def candidates(lab: Lab) -> Iterator[Finding]:
 @check("23.replay", title=LazyText("No replica delays its replay"))
 def replay(lab: Lab) -> Iterator[Finding]:
     """Check that ``recovery_min_apply_delay`` is 0 on every PostgreSQL node."""
-    for node, delay in selected(lab, lab.topology.postgres, _DELAY):
+    for node, delay in query_rows(lab, lab.topology.postgres, _DELAY):
         yield Finding(
             "replay-delayed",
             node,
@@ -62,8 +69,8 @@ def replay(lab: Lab) -> Iterator[Finding]:
 NEVER_LEADS = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    wrong=(
-        changed(
+    injection=(
+        change_file(
             "node",
             PATRONI,
             "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f",
@@ -71,7 +78,7 @@ NEVER_LEADS = RepairableFault(
         Script("node", f"systemctl reload {UNIT}"),
     ),
     repair=(
-        changed("node", PATRONI, "sed -i '/^tags:/d; /^  nofailover:/d' $f"),
+        change_file("node", PATRONI, "sed -i '/^tags:/d; /^  nofailover:/d' $f"),
         Script("node", f"systemctl reload {UNIT}"),
     ),
 )
@@ -79,7 +86,7 @@ NEVER_LEADS = RepairableFault(
 DELAYED_REPLAY = RepairableFault(
     cause="configuration",
     draws={"delay": ("12h", "18h", "1d")},
-    wrong=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
+    injection=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
     repair=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=null"),),
 )
 

@@ -11,10 +11,10 @@ from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config, run_sql
 from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, selected
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, query_rows
 from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.course.toolkit.repair_verification import WELL_SECONDS, Proof
+from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.task_checks import on, task
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ _OFF = (
 def slots(lab: Lab) -> Iterator[Finding]:
     """Check that each logical slot is a permanent or a failover slot, and that the replicas copy failover slots."""
     leader, permanent = leader_or_first(lab), lab.patroni.config().get("slots") or {}
-    for _, slot in selected(lab, [leader], f"{_LOGICAL} and not failover"):
+    for _, slot in query_rows(lab, [leader], f"{_LOGICAL} and not failover"):
         if slot not in permanent:
             yield Finding(
                 "slot-stays",
@@ -46,8 +46,8 @@ def slots(lab: Lab) -> Iterator[Finding]:
                     "--user postgres",
                 ),
             )
-    if any(selected(lab, [leader], f"{_LOGICAL} and failover")):
-        for node, name in selected(lab, lab.topology.replicas(leader), _OFF):
+    if any(query_rows(lab, [leader], f"{_LOGICAL} and failover")):
+        for node, name in query_rows(lab, lab.topology.replicas(leader), _OFF):
             yield Finding(
                 "slots-not-copied",
                 node,
@@ -84,7 +84,7 @@ def _slot_sync_settings(value: str) -> list[str]:
 SLOT_STAYS = RepairableFault(
     cause="postgresql",
     draws={"on": ("on", "true", "yes")},
-    wrong=_logical_slot("false", "$on"),
+    injection=_logical_slot("false", "$on"),
     repair=(
         Script(
             "leader",
@@ -97,7 +97,7 @@ SLOT_STAYS = RepairableFault(
 SLOT_NOT_COPIED = RepairableFault(
     cause="configuration",
     draws={"off": ("off", "false", "null")},
-    wrong=_logical_slot("true", "$off"),
+    injection=_logical_slot("true", "$off"),
     repair=(edit_config(*_slot_sync_settings("on")),),
 )
 
@@ -110,14 +110,14 @@ def _wait_for_slot_copies(lab: Lab) -> None:
     copy_sql = "select 1 from pg_replication_slots where slot_name = 'parcels' and synced and not temporary"
 
     def copied() -> bool:
-        return any(selected(lab, [leader], consume_sql)) and len(list(selected(lab, replicas, copy_sql))) == len(
+        return any(query_rows(lab, [leader], consume_sql)) and len(list(query_rows(lab, replicas, copy_sql))) == len(
             replicas
         )
 
-    wait_until(copied, goal=title, timeout=WELL_SECONDS, every=2.0)
+    wait_until(copied, goal=title, timeout=HEALTHY_TIMEOUT_SECONDS, every=2.0)
 
 
-SLOT_COPIES: Proof = Proof(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)
+SLOT_COPIES: RepairTest = RepairTest(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)
 
 CHAPTER = ChapterSpec(
     "24",

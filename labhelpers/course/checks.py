@@ -31,7 +31,7 @@ class CheckFailedError(LabError):
     def __init__(self, results: Iterable[CheckResult]) -> None:
         self.results = tuple(result for result in results if not result.passed)
         summary = "; ".join(
-            f"{result.check.name} — {': '.join(filter(None, (finding.node, finding.found)))}"
+            f"{result.check.name} — {': '.join(filter(None, (finding.node, finding.observed)))}"
             for result in self.results
             for finding in result.findings[:1]
         )
