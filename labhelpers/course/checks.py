@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError, UsageError, WaitTimeoutError
 from labhelpers.common.i18n import tr
@@ -13,9 +12,7 @@ from labhelpers.course.chapters.loader import NUMBERS, all_chapters, load_chapte
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import START, TASK, Check, CheckResult
 from labhelpers.course.toolkit.task_checks import QuestionCheck
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 class CheckFailedError(LabError):

@@ -313,9 +313,7 @@ def _language_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]
         if cell.lang is None:
             if cell.kind != "code":
                 yield SourceError(
-                    path,
-                    cell.line,
-                    'prose without a language: put a line +++ {"lang": "en"} or "fr" before it',
+                    path, cell.line, 'prose without a language: put a line +++ {"lang": "en"} or "fr" before it'
                 )
         elif cell.lang not in LANGUAGES:
             yield SourceError(path, cell.line, f'the language {cell.lang!r} is neither "en" nor "fr"')

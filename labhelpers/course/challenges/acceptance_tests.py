@@ -6,7 +6,6 @@ import secrets
 import statistics
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
 from labhelpers.common.command_hints import command_hint
@@ -18,15 +17,13 @@ from labhelpers.course.challenges.case_studies import CASE_STUDIES, find
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.checks import CheckFailedError, check_in_order
 from labhelpers.course.toolkit.case_study_spec import TRIALS, AcceptanceTest, CaseStudy
+from labhelpers.lab.lab import Lab
 from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, set_lease
 from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.session import Session
 from labhelpers.recording.workload_process import Client
 from labhelpers.simulation.patroni_settings import Settings
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 Say = Callable[[str], None]
 

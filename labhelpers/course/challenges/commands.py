@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import tr
@@ -12,11 +11,9 @@ from labhelpers.common.paths import LabPaths
 from labhelpers.course.challenges import engine
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.state import read_challenge
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import load_topology
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 
 def listing() -> str:

@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError, UsageError, WaitTimeoutError, did_you_mean
@@ -29,14 +28,12 @@ from labhelpers.course.checks import CheckResult, Finding, run_check
 from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.lab import exam_mode, progress_log
+from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.client_impact import Cost, cost_of
 from labhelpers.recording.session import Session
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 Say = Callable[[str], None]
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
@@ -17,10 +16,8 @@ from labhelpers.common.i18n import duration, plural, tr
 from labhelpers.common.paths import LabPaths
 from labhelpers.common.state_files import try_read, write
 from labhelpers.lab import exam_mode
+from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import Cost
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 MARK = "/var/lib/workshop-challenge"
 COMMAND_TIMEOUT_SECONDS = 10.0

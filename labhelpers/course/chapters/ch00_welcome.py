@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit import ChapterSpec, Findings, check
 from labhelpers.course.toolkit.check_helpers import all_running, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import LookupTask, question
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("00.nodes", title=LazyText("The nodes run and answer"))
-def nodes(lab: Lab) -> Iterator[Finding]:
+def nodes(lab: Lab) -> Findings:
     """Check that every node is running and can execute a command."""
     stopped = list(all_running(lab, lab.topology.names))
     yield from stopped

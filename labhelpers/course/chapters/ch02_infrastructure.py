@@ -2,51 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
+from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.task_checks import LookupTask, question
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.containers import Containers
 from labhelpers.lab.nodes.host import bridge_is_up
 from labhelpers.lab.nodes.topology import load_topology, scratch_lab_name
 
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 
 @check("02.nodes", title=LazyText("Seven nodes run, each with its address"))
-def nodes(lab: Lab) -> Iterator[Finding]:
+def nodes(lab: Lab) -> Findings:
     """Check that every node has the address that the topology assigns to it."""
-    facts, unreachable = run_probes(
-        lab, lab.topology.names, {"addresses": "ip -4 -o addr show scope global | awk '{print $4}'"}
-    )
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.names, addresses="ip -4 -o addr show scope global | awk '{print $4}'")
     for node, fact in facts.items():
         expected = lab.topology.node(node).address
         addresses = [address.partition("/")[0] for address in fact["addresses"].split()]
         if expected not in addresses:
-            yield Finding(
-                "address",
-                node,
-                tr("its address is {found}", found=", ".join(addresses) or tr("missing")),
-                expected,
-                tr("What does `ip -4 addr` say on the node?"),
-                tr("The set-up gives each node its address. Run it again: it changes only what is wrong."),
-                command_hint("up", lab.topology.lab),
-            )
+            observed = tr("its address is {found}", found=", ".join(addresses) or tr("missing"))
+            hint = tr("What does `ip -4 addr` say on the node?")
+            remedy = tr("The set-up gives each node its address. Run it again: it changes only what is wrong.")
+            yield Finding("address", node, observed, expected, hint, remedy, command_hint("up", lab.topology.lab))
 
 
 @check("02.hosts", title=LazyText("Every node knows all names"))
-def hosts(lab: Lab) -> Iterator[Finding]:
+def hosts(lab: Lab) -> Findings:
     """Check that ``/etc/hosts`` on every node maps each node's name to its address."""
-    facts, unreachable = run_probes(lab, lab.topology.names, {"hosts": "cat /etc/hosts"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.names, hosts="cat /etc/hosts")
     for node, fact in facts.items():
         table = parse_hosts(fact["hosts"])
         missing = [spec.name for spec in lab.topology.nodes if spec.name not in table]
@@ -57,51 +41,41 @@ def hosts(lab: Lab) -> Iterator[Finding]:
         ]
         lines = "\n".join(f"{spec.address} {spec.name}" for spec in lab.topology.nodes)
         if missing:
-            yield Finding(
-                "hosts-missing",
-                node,
-                tr("/etc/hosts lacks {missing}", missing=", ".join(missing)),
-                tr("a line for each of the seven nodes"),
-                tr("Compare /etc/hosts of this node with another's."),
-                tr("Add the missing lines."),
-                f"%%file /etc/hosts {node} --append\n{lines}",
-            )
+            observed = tr("/etc/hosts lacks {missing}", missing=", ".join(missing))
+            expected = tr("a line for each of the seven nodes")
+            hint = tr("Compare /etc/hosts of this node with another's.")
+            remedy = tr("Add the missing lines.")
+            command = f"%%file /etc/hosts {node} --append\n{lines}"
+            yield Finding("hosts-missing", node, observed, expected, hint, remedy, command)
         if wrong_entries:
-            yield Finding(
-                "hosts-wrong",
+            observed = f"/etc/hosts: {', '.join(wrong_entries)}"
+            expected = tr("each name resolves to its node's address")
+            hint = tr("If a name is on several lines, the first one wins.")
+            remedy = tr("Correct the address, or remove the wrong line.")
+            command = on_cell(
                 node,
-                f"/etc/hosts: {', '.join(wrong_entries)}",
-                tr("each name resolves to its node's address"),
-                tr("If a name is on several lines, the first one wins."),
-                tr("Correct the address, or remove the wrong line."),
-                on_cell(
-                    node,
-                    "\n".join(
-                        f"sed -i -E 's/^[0-9.]+([[:space:]].*\\b{spec.name}\\b)/{spec.address}\\1/' /etc/hosts"
-                        for spec in lab.topology.nodes
-                        if table.get(spec.name, spec.address) != spec.address
-                    ),
+                "\n".join(
+                    f"sed -i -E 's/^[0-9.]+([[:space:]].*\\b{spec.name}\\b)/{spec.address}\\1/' /etc/hosts"
+                    for spec in lab.topology.nodes
+                    if table.get(spec.name, spec.address) != spec.address
                 ),
             )
+            yield Finding("hosts-wrong", node, observed, expected, hint, remedy, command)
 
 
 @check("02.scratch-gone", title=LazyText("The second lab is gone, and its network with it"))
-def scratch_gone(lab: Lab) -> Iterator[Finding]:
+def scratch_gone(lab: Lab) -> Findings:
     """Check that neither a container nor the bridge of the scratch lab remains."""
     scratch = load_topology(scratch_lab_name(lab.topology.lab))
     leftovers = [node for node, state in Containers(scratch).states().items() if state != "absent"]
     if bridge_is_up(scratch):
         leftovers.append(scratch.bridge)
     if leftovers:
-        yield Finding(
-            "scratch-left",
-            scratch.lab,
-            tr("still there: {left}", left=", ".join(leftovers)),
-            tr("nothing of it is left"),
-            tr("How did the teardown end? Its last line counts what failed."),
-            tr("Tear it down again; that does no harm."),
-            command_hint("down", scratch.lab),
-        )
+        observed = tr("still there: {left}", left=", ".join(leftovers))
+        hint = tr("How did the teardown end? Its last line counts what failed.")
+        remedy = tr("Tear it down again; that does no harm.")
+        command = command_hint("down", scratch.lab)
+        yield Finding("scratch-left", scratch.lab, observed, tr("nothing of it is left"), hint, remedy, command)
 
 
 def parse_hosts(text: str) -> dict[str, str]:

@@ -2,35 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import postgres_cell
 from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.lab.clients.patroni_responses import HistoryLine
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 SWITCHOVERS = 3
 
 
 @check("05.timelines", title=LazyText("Everybody follows the leader's timeline"))
-def timelines(lab: Lab) -> Iterator[Finding]:
+def timelines(lab: Lab) -> Findings:
     """Check that the cluster is healthy, with both replicas on the leader's timeline."""
     yield from cluster_findings.body(lab)
 
 
 @check("05.history", title=LazyText("Each node has been the leader"))
-def history(lab: Lab) -> Iterator[Finding]:
+def history(lab: Lab) -> Findings:
     """Check that Patroni's history shows at least three timeline changes, and every node as leader."""
     leader_member = lab.patroni.cluster().leader
     if leader_member is None:
@@ -46,24 +41,20 @@ def history(lab: Lab) -> Iterator[Finding]:
         yield _history_truncated(lab, unexplained, missing, leader)
     elif changes < SWITCHOVERS or missing:
         node = missing[0] if missing else lab.topology.postgres[0]
-        yield Finding(
-            "history-short",
-            node,
-            tr(
-                "{changes} changes of timeline; never the leader: {missing}",
-                changes=changes,
-                missing=", ".join(missing) or "—",
-            ),
-            tr("at least {switchovers}, each node once", switchovers=SWITCHOVERS),
-            tr("patronictl history tells who was leader, and when."),
-            tr("Switch over to {node}, then continue.", node=node),
-            _switchover(lab, leader, node),
+        observed = tr(
+            "{changes} changes of timeline; never the leader: {missing}",
+            changes=changes,
+            missing=", ".join(missing) or "—",
         )
+        expected = tr("at least {switchovers}, each node once", switchovers=SWITCHOVERS)
+        hint = tr("patronictl history tells who was leader, and when.")
+        remedy = tr("Switch over to {node}, then continue.", node=node)
+        yield Finding("history-short", node, observed, expected, hint, remedy, _switchover(lab, leader, node))
 
 
 def _switchover(lab: Lab, leader: str, candidate: str) -> str:
     command = f"patronictl switchover {lab.topology.scope} --leader {leader} --candidate {candidate} --force"
-    return on_cell(leader, command, "--user postgres")
+    return postgres_cell(leader, command)
 
 
 def unexplained_timelines(lines: Sequence[HistoryLine], timeline: int | None) -> list[int]:
@@ -86,38 +77,31 @@ def unexplained_timelines(lines: Sequence[HistoryLine], timeline: int | None) ->
 def _history_truncated(lab: Lab, timelines: Sequence[int], missing: Sequence[str], leader: str) -> Finding:
     node_list, node = ", ".join(missing), missing[0]
     timeline_list = ", ".join(map(str, timelines[:5])) + (", …" if len(timelines) > 5 else "")
-    return Finding(
-        "history-truncated",
-        node,
-        tr(
-            "Patroni's history is cut short: the leaders after timeline {ended} are missing, so it is not known "
-            "whether {listed} has been one",
-            ended=timeline_list,
-            listed=node_list,
-        ),
-        tr("each node once"),
-        tr("How many lines does max_timelines_history keep?"),
-        tr("Switch over to {node}, then back: the history will show it.", node=node),
-        _switchover(lab, leader, node),
+    observed = tr(
+        "Patroni's history is cut short: the leaders after timeline {ended} are missing, so it is not known "
+        "whether {listed} has been one",
+        ended=timeline_list,
+        listed=node_list,
     )
+    hint = tr("How many lines does max_timelines_history keep?")
+    remedy = tr("Switch over to {node}, then back: the history will show it.", node=node)
+    command = _switchover(lab, leader, node)
+    return Finding("history-truncated", node, observed, tr("each node once"), hint, remedy, command)
 
 
 @check("05.leader", title=LazyText("The first node is the leader again"))
-def leader(lab: Lab) -> Iterator[Finding]:
+def leader(lab: Lab) -> Findings:
     """Check that the first PostgreSQL node is the leader."""
     expected, actual = lab.topology.postgres[0], lab.patroni.leader()
     if actual is None:
         yield from cluster_findings.body(lab)
     elif actual != expected:
-        yield Finding(
-            "leader-elsewhere",
-            actual,
-            tr("{found} is the leader", found=actual),
-            tr("{wanted} is the leader", wanted=expected),
-            tr("Which node is the target of the chapter's last switchover?"),
-            tr("Switch over to {wanted}.", wanted=expected),
-            _switchover(lab, actual, expected),
-        )
+        observed = tr("{found} is the leader", found=actual)
+        expectation = tr("{wanted} is the leader", wanted=expected)
+        hint = tr("Which node is the target of the chapter's last switchover?")
+        remedy = tr("Switch over to {wanted}.", wanted=expected)
+        command = _switchover(lab, actual, expected)
+        yield Finding("leader-elsewhere", actual, observed, expectation, hint, remedy, command)
 
 
 LEADER_ELSEWHERE = RepairableFault(

@@ -2,30 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, FROZEN_ETCD_MEMBER
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import all_running, on_cell
-from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.etcd_remedies import rejoin_instructions
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import state, task
 from labhelpers.lab.diagnosis import Problem, why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import statuses_of
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("06.arbiters", title=LazyText("The three etcd members run and agree"))
-def etcd_members(lab: Lab) -> Iterator[Finding]:
+def etcd_members(lab: Lab) -> Findings:
     """Check that the three etcd members run, answer, and report the same leader."""
     stopped = list(all_running(lab, lab.topology.etcd))
     yield from stopped
@@ -38,15 +31,12 @@ def etcd_members(lab: Lab) -> Iterator[Finding]:
         yield _etcd_unreachable(lab, node, error, next((problem for problem in problems if problem.node == node), None))
     if len(set(leaders.values())) > 1 or None in leaders.values():
         suspects = [node for node, leader in leaders.items() if not leader] or list(leaders)
-        yield Finding(
-            "no-majority",
-            suspects[0],
-            tr("the etcd members do not name the same leader"),
-            tr("one etcd leader, the same for all"),
-            tr("An election may be going on: look again in a few seconds."),
-            tr("Ask each of them who is the leader."),
-            on_cell("e1", "etcdctl endpoint status --cluster -w table"),
-        )
+        observed = tr("the etcd members do not name the same leader")
+        expected = tr("one etcd leader, the same for all")
+        hint = tr("An election may be going on: look again in a few seconds.")
+        remedy = tr("Ask each of them who is the leader.")
+        command = on_cell("e1", "etcdctl endpoint status --cluster -w table")
+        yield Finding("no-majority", suspects[0], observed, expected, hint, remedy, command)
 
 
 def _etcd_unreachable(lab: Lab, node: str, error: EtcdUnreachableError, problem: Problem | None) -> Finding:
@@ -54,40 +44,31 @@ def _etcd_unreachable(lab: Lab, node: str, error: EtcdUnreachableError, problem:
     command = on_cell(node, "ps -C etcd -o pid,stat,cmd\nsystemctl restart --no-block etcd")
     if problem and problem.kind == "etcd-removed":
         remedy, command = rejoin_instructions(lab, node)
-    return Finding(
-        "etcd-silent",
-        node,
-        problem.said if problem else tr("etcd does not answer ({reason})", reason=error.reason),
-        tr("etcd answers"),
-        tr("Does its service run, and what does its process do? After a thaw it needs a few seconds."),
-        remedy,
-        command,
-    )
+    observed = problem.said if problem else tr("etcd does not answer ({reason})", reason=error.reason)
+    hint = tr("Does its service run, and what does its process do? After a thaw it needs a few seconds.")
+    return Finding("etcd-silent", node, observed, tr("etcd answers"), hint, remedy, command)
 
 
 @check("06.writers", title=LazyText("One PostgreSQL node accepts writes, and it is the leader"))
-def writers(lab: Lab) -> Iterator[Finding]:
+def writers(lab: Lab) -> Findings:
     """Check that the leader is the only PostgreSQL node that is not in recovery."""
     leader = lab.patroni.leader()
     writable = [node for node in lab.topology.postgres if not lab.postgres.is_in_recovery(node)]
     if leader is not None and writable == [leader]:
         return
     node_list = ", ".join(writable) or tr("none")
-    yield Finding(
-        "writers",
-        leader or lab.topology.postgres[0],
-        tr("accepting writes: {listed}; leader: {leader}", listed=node_list, leader=leader or "—"),
-        tr("the leader, and it alone"),
-        tr("What does each Patroni say of its own instance?"),
-        tr(
-            "After a thaw, wait until a member holds the leader key again. A node that accepts writes without being "
-            "the leader has lost its Patroni."
-        ),
-        on_cell(
-            "postgres",
-            "systemctl is-active patroni@17-main; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
-        ),
+    observed = tr("accepting writes: {listed}; leader: {leader}", listed=node_list, leader=leader or "—")
+    expected = tr("the leader, and it alone")
+    hint = tr("What does each Patroni say of its own instance?")
+    remedy = tr(
+        "After a thaw, wait until a member holds the leader key again. A node that accepts writes without being "
+        "the leader has lost its Patroni."
     )
+    command = on_cell(
+        "postgres",
+        "systemctl is-active patroni@17-main; curl -s http://$(hostname):8008/patroni | jq -c '{role, state}'",
+    )
+    yield Finding("writers", leader or lab.topology.postgres[0], observed, expected, hint, remedy, command)
 
 
 NO_SPACE = RepairableFault(

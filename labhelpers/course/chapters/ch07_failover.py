@@ -5,26 +5,18 @@ It checks that pg-1 is the leader, pg_rewind is usable, and all nodes have the s
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings, divergence_remedy
 from labhelpers.course.chapters.shared_faults import FROZEN_ETCD_MEMBER, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.clients.postgres import SqlError
-
-if TYPE_CHECKING:
-    from labhelpers.course.toolkit.check_helpers import Facts
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 HOME = "pg-1"
 UNDEFINED_TABLE = "42P01"
@@ -71,41 +63,32 @@ SQL"""
 
 
 @check("07.home", title=LazyText("pg-1 is the leader, and nothing is paused"))
-def home(lab: Lab) -> Iterator[Finding]:
+def home(lab: Lab) -> Findings:
     """Check that pg-1 is the leader and that the cluster is not paused, as the experiments require."""
     cluster = lab.patroni.cluster()
     if cluster.leader is None:
         yield from cluster_findings.body(lab)
     elif cluster.leader.node != HOME:
-        yield Finding(
-            "not-home",
-            HOME,
-            tr("leader: {leader}", leader=cluster.leader.node),
-            tr("leader: {home}", home=HOME),
-            tr("The experiments start with pg-1 as the leader."),
-            tr("Make it leader again."),
-            on_cell(HOME, f"patronictl switchover --candidate {HOME} --force", "--user postgres"),
-        )
+        observed = tr("leader: {leader}", leader=cluster.leader.node)
+        hint = tr("The experiments start with pg-1 as the leader.")
+        remedy = tr("Make it leader again.")
+        command = postgres_cell(HOME, f"patronictl switchover --candidate {HOME} --force")
+        yield Finding("not-home", HOME, observed, tr("leader: {home}", home=HOME), hint, remedy, command)
     if cluster.paused:
-        yield Finding(
-            "paused",
-            HOME,
-            tr("the cluster is paused: nobody would take over"),
-            tr("not paused"),
-            tr("Who paused it, and is the reason gone?"),
-            tr("End the pause."),
-            on_cell(HOME, "patronictl resume", "--user postgres"),
-        )
+        observed = tr("the cluster is paused: nobody would take over")
+        hint = tr("Who paused it, and is the reason gone?")
+        remedy = tr("End the pause.")
+        command = postgres_cell(HOME, "patronictl resume")
+        yield Finding("paused", HOME, observed, tr("not paused"), hint, remedy, command)
 
 
 @check("07.rewind", title=LazyText("Patroni can use pg_rewind"))
-def rewind_findings(lab: Lab) -> Iterator[Finding]:
+def rewind_findings(lab: Lab) -> Findings:
     """Check that each node's rewind role can log in on the leader and read files. ``start.rewind`` reuses this."""
     leader = lab.patroni.leader() or HOME
     script = _REWIND_LOGIN.format(instance=lab.topology.instance, leader=lab.topology.node(leader).address)
     user = _REWIND_USER.format(instance=lab.topology.instance)
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"login": script, "user": user})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, login=script, user=user)
     for node, fact in facts.items():
         if not fact.ok("login"):
             yield _rewind_finding(lab, node, fact)
@@ -115,44 +98,29 @@ def _rewind_finding(lab: Lab, node: str, fact: Facts) -> Finding:
     last_line = fact["login"].splitlines()[-1] if fact["login"] else tr("no answer")
     expected = tr("the rewind role logs in on the leader and reads files")
     if last_line == "unset":
-        return Finding(
-            "rewind-unset",
-            node,
-            tr("no rewind role in the configuration"),
-            expected,
-            tr(
-                "Look below authentication: in /etc/patroni/{instance}.yml of this node.",
-                instance=lab.topology.instance,
-            ),
-            tr(
-                "The section is there, commented out. Uncomment it and set the password on every node, then reload "
-                "Patroni."
-            ),
-            _write_login(lab, node),
+        observed = tr("no rewind role in the configuration")
+        hint = tr(
+            "Look below authentication: in /etc/patroni/{instance}.yml of this node.", instance=lab.topology.instance
         )
+        remedy = tr(
+            "The section is there, commented out. Uncomment it and set the password on every node, then reload Patroni."
+        )
+        return Finding("rewind-unset", node, observed, expected, hint, remedy, _write_login(lab, node))
     if "permission denied" in last_line:
-        return Finding(
-            "rewind-grant",
-            node,
-            last_line,
-            expected,
-            tr("The role logs in, but is not allowed to read the files."),
-            tr("Grant it the four functions, in the database postgres of the leader."),
-            on_cell("leader", f'psql -c "{_GRANTS}{fact["user"] or "rewind"}"', "--user postgres"),
-        )
-    return Finding(
-        "rewind-login",
-        node,
-        last_line,
-        expected,
-        tr("Which line of pg_hba lets the role in, and does the role have this password?"),
-        tr("Three things must match: role and password on the leader, the same in the node's file, a line in pg_hba."),
+        hint = tr("The role logs in, but is not allowed to read the files.")
+        remedy = tr("Grant it the four functions, in the database postgres of the leader.")
+        command = postgres_cell("leader", f'psql -c "{_GRANTS}{fact["user"] or "rewind"}"')
+        return Finding("rewind-grant", node, last_line, expected, hint, remedy, command)
+    hint = tr("Which line of pg_hba lets the role in, and does the role have this password?")
+    remedy = tr(
+        "Three things must match: role and password on the leader, the same in the node's file, a line in pg_hba."
+    )
+    command = (
         _open_pg_hba()
         if "no pg_hba.conf entry" in last_line
-        else on_cell("leader", _ROLE, "--user postgres --secret REWIND_PASSWORD=rewind")
-        + "\n\n"
-        + _write_login(lab, node),
+        else postgres_cell("leader", _ROLE, "--secret REWIND_PASSWORD=rewind") + "\n\n" + _write_login(lab, node)
     )
+    return Finding("rewind-login", node, last_line, expected, hint, remedy, command)
 
 
 def _write_login(lab: Lab, node: str) -> str:
@@ -170,15 +138,13 @@ def _write_login(lab: Lab, node: str) -> str:
 def _open_pg_hba() -> str:
     """Return a cell that adds the pg_hba line for the rewind role to the dynamic configuration."""
     line = "host    postgres        rewind          samenet                 scram-sha-256"
-    return on_cell(
-        "leader",
-        f'patronictl show-config | sed "/pg_hba:/a\\  - {line}" | patronictl edit-config --replace - --force',
-        "--user postgres",
+    return postgres_cell(
+        "leader", f'patronictl show-config | sed "/pg_hba:/a\\  - {line}" | patronictl edit-config --replace - --force'
     )
 
 
 @check("07.one-history", title=LazyText("The three PostgreSQL nodes hold the same data"))
-def one_history(lab: Lab) -> Iterator[Finding]:
+def one_history(lab: Lab) -> Findings:
     """Check that every PostgreSQL node has the leader's timeline and number of rows in ``commits``."""
     leader = lab.patroni.leader() or HOME
     try:
@@ -186,32 +152,25 @@ def one_history(lab: Lab) -> Iterator[Finding]:
     except SqlError as error:
         if error.sqlstate != UNDEFINED_TABLE:
             raise
-        yield Finding(
-            "commits-missing",
-            error.node,
-            tr("there is no table commits"),
-            tr("the table in which the clients write"),
-            tr("Who creates this table, and when?"),
-            tr("The clients of a recording create it. Start one, and stop it once it writes."),
-            'from labhelpers import experiment\nexperiment.start(lab, "07-commits").stop()',
-        )
+        expected = tr("the table in which the clients write")
+        hint = tr("Who creates this table, and when?")
+        remedy = tr("The clients of a recording create it. Start one, and stop it once it writes.")
+        command = 'from labhelpers import experiment\nexperiment.start(lab, "07-commits").stop()'
+        yield Finding("commits-missing", error.node, tr("there is no table commits"), expected, hint, remedy, command)
         return
     for node, (rows, timeline) in histories.items():
         if (rows, timeline) != histories[leader]:
-            yield Finding(
-                "other-history",
-                node,
-                tr("{rows} rows in commits, timeline {timeline}", rows=rows, timeline=timeline),
-                tr(
-                    "{leader_rows} rows, timeline {leader_timeline}, as on {leader}",
-                    leader_rows=histories[leader][0],
-                    leader_timeline=histories[leader][1],
-                    leader=leader,
-                ),
-                tr("Does the node follow the leader? Look at timeline and state, not at the lag."),
-                divergence_remedy(),
-                command_hint("heal", lab.topology.lab),
+            observed = tr("{rows} rows in commits, timeline {timeline}", rows=rows, timeline=timeline)
+            expected = tr(
+                "{leader_rows} rows, timeline {leader_timeline}, as on {leader}",
+                leader_rows=histories[leader][0],
+                leader_timeline=histories[leader][1],
+                leader=leader,
             )
+            hint = tr("Does the node follow the leader? Look at timeline and state, not at the lag.")
+            remedy = divergence_remedy()
+            command = command_hint("heal", lab.topology.lab)
+            yield Finding("other-history", node, observed, expected, hint, remedy, command)
 
 
 def _history(lab: Lab, node: str) -> tuple[int, int]:

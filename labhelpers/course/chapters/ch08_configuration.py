@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping
+from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.patroni_config import read_yaml
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 PARAMETER = "max_connections"
 TARGET_VALUE = 123
@@ -28,17 +24,13 @@ _RECOVERY = ("restore_command", "recovery_target", "recovery_end_command", "arch
 
 
 @check("08.applied", title=LazyText("max_connections is stored and in use on all three"))
-def applied(lab: Lab) -> Iterator[Finding]:
+def applied(lab: Lab) -> Findings:
     """Check that ``max_connections`` is in the dynamic configuration and in effect, with no restart pending."""
-    facts, unreachable = run_probes(
-        lab,
-        lab.topology.postgres,
-        {
-            "value": f"cd /; su postgres -c \"psql -XAtc 'show {PARAMETER}'\"",
-            "patroni": f"cat {lab.topology.patroni_config}",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "value": f"cd /; su postgres -c \"psql -XAtc 'show {PARAMETER}'\"",
+        "patroni": f"cat {lab.topology.patroni_config}",
+    }
+    facts = yield from probe(lab, lab.topology.postgres, **probes)
     documents = {node: read_yaml(fact["patroni"])[0] for node, fact in facts.items()}
     storage_findings = list(_not_stored(lab, lab.patroni.config(), documents))
     yield from storage_findings
@@ -79,14 +71,10 @@ def _effective_value(config: Mapping[str, Any]) -> Any:
     return effective["postgresql"]["parameters"].get(PARAMETER) if effective else None
 
 
-def _not_stored(
-    lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Mapping[str, Any] | None]
-) -> Iterator[Finding]:
+def _not_stored(lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Mapping[str, Any] | None]) -> Findings:
     leader = leader_or_first(lab)
-    edit = on_cell(
-        leader,
-        f"patronictl edit-config -s postgresql.parameters.{PARAMETER}={TARGET_VALUE}",
-        "--user postgres --input y",
+    edit = postgres_cell(
+        leader, f"patronictl edit-config -s postgresql.parameters.{PARAMETER}={TARGET_VALUE}", "--input y"
     )
     expected = f"postgresql.parameters.{PARAMETER}: {TARGET_VALUE}"
     stored_value = parameters_of(config).get(PARAMETER)
@@ -94,62 +82,43 @@ def _not_stored(
     if effective == TARGET_VALUE:
         return
     if stored_value is not None and str(effective) != str(stored_value):
-        yield Finding(
-            "config-invalid",
-            leader,
-            f"{PARAMETER}: {stored_value}",
-            expected,
-            tr("PostgreSQL cannot use this value. According to Patroni's log, which one does it use instead?"),
-            tr("At the next restart Patroni would use its own default. Store a number."),
-            edit,
-        )
+        hint = tr("PostgreSQL cannot use this value. According to Patroni's log, which one does it use instead?")
+        remedy = tr("At the next restart Patroni would use its own default. Store a number.")
+        yield Finding("config-invalid", leader, f"{PARAMETER}: {stored_value}", expected, hint, remedy, edit)
         return
     for node, document in documents.items():
         bootstrap = (document or {}).get("bootstrap")
         bootstrap_dcs = bootstrap.get("dcs") if isinstance(bootstrap, Mapping) else None
         if str(parameters_of(bootstrap_dcs).get(PARAMETER)) == str(TARGET_VALUE):
-            yield Finding(
-                "config-in-bootstrap",
-                node,
-                f"{lab.topology.patroni_config}: bootstrap.dcs … {PARAMETER}: {TARGET_VALUE}",
-                expected,
-                tr("When is the section bootstrap.dcs read?"),
-                tr("Only when the cluster is created. Change an existing cluster with edit-config."),
-                edit,
-            )
+            observed = f"{lab.topology.patroni_config}: bootstrap.dcs … {PARAMETER}: {TARGET_VALUE}"
+            hint = tr("When is the section bootstrap.dcs read?")
+            remedy = tr("Only when the cluster is created. Change an existing cluster with edit-config.")
+            yield Finding("config-in-bootstrap", node, observed, expected, hint, remedy, edit)
             return
-    yield Finding(
-        "config-not-stored",
-        leader,
-        f"{PARAMETER}: {stored_value if stored_value is not None else '—'}",
-        expected,
-        tr("What does patronictl show-config say below parameters?"),
-        tr("Store the value once, for all members."),
-        edit,
-    )
+    observed = f"{PARAMETER}: {stored_value if stored_value is not None else '—'}"
+    hint = tr("What does patronictl show-config say below parameters?")
+    remedy = tr("Store the value once, for all members.")
+    yield Finding("config-not-stored", leader, observed, expected, hint, remedy, edit)
 
 
-def _local_overrides(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Iterator[Finding]:
+def _local_overrides(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Findings:
     for node, document in documents.items():
         value = parameters_of(document).get(PARAMETER)
         if value is not None and str(value) != str(TARGET_VALUE):
-            yield Finding(
-                "local-override",
-                node,
-                f"{lab.topology.patroni_config}: {PARAMETER}: {value}",
-                tr("no value of its own on this node"),
-                tr("This node differs from the two others. What is set only here?"),
-                tr(
-                    "Remove {parameter} from {file} on this node, then reload Patroni there.",
-                    parameter=PARAMETER,
-                    file=lab.topology.patroni_config,
-                ),
-                on_cell(
-                    node,
-                    f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
-                    f"systemctl reload {lab.topology.patroni_unit}",
-                ),
+            observed = f"{lab.topology.patroni_config}: {PARAMETER}: {value}"
+            expected = tr("no value of its own on this node")
+            hint = tr("This node differs from the two others. What is set only here?")
+            remedy = tr(
+                "Remove {parameter} from {file} on this node, then reload Patroni there.",
+                parameter=PARAMETER,
+                file=lab.topology.patroni_config,
             )
+            command = on_cell(
+                node,
+                f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
+                f"systemctl reload {lab.topology.patroni_unit}",
+            )
+            yield Finding("local-override", node, observed, expected, hint, remedy, command)
 
 
 def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
@@ -165,48 +134,34 @@ def _not_in_use(lab: Lab, node: str, value: str, pending: bool) -> Finding:
     else:
         remedy = tr("It is stored, and waits for a restart.")
         command = f"{restart} --force"
-    return Finding(
-        "pending-restart" if pending else "value-differs",
-        node,
-        f"show {PARAMETER}: {value or '—'}",
-        str(TARGET_VALUE),
-        tr("A stored value is not yet in use. What does patronictl list say in its last columns?"),
-        remedy,
-        on_cell("leader", command, "--user postgres"),
-    )
+    observed = f"show {PARAMETER}: {value or '—'}"
+    expected = str(TARGET_VALUE)
+    hint = tr("A stored value is not yet in use. What does patronictl list say in its last columns?")
+    cell = postgres_cell("leader", command)
+    return Finding("pending-restart" if pending else "value-differs", node, observed, expected, hint, remedy, cell)
 
 
 def _pending(lab: Lab, node: str) -> Finding:
-    return Finding(
-        "pending-restart",
-        node,
-        tr("a restart is pending"),
-        tr("no restart pending"),
-        tr("For which parameter? patronictl list gives the reason."),
-        tr("Restart the members that need it, at a quiet hour."),
-        on_cell("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres"),
-    )
+    hint = tr("For which parameter? patronictl list gives the reason.")
+    remedy = tr("Restart the members that need it, at a quiet hour.")
+    command = postgres_cell("leader", f"patronictl restart {lab.topology.scope} --force")
+    return Finding("pending-restart", node, tr("a restart is pending"), tr("no restart pending"), hint, remedy, command)
 
 
 @check("08.one-source", title=LazyText("No instance has settings of its own"))
-def one_source(lab: Lab) -> Iterator[Finding]:
+def one_source(lab: Lab) -> Findings:
     """Check that no instance has a setting made by ``ALTER SYSTEM``."""
     path = f"{lab.topology.data_directory}/postgresql.auto.conf"
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"auto": f"cat {path}", "there": f"test -r {path}"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, auto=f"cat {path}", there=f"test -r {path}")
     for node, fact in facts.items():
         settings = _alter_system_settings(fact)
         if settings:
             reset = " ".join(f'-c "alter system reset {name}"' for name in settings)
-            yield Finding(
-                "alter-system",
-                node,
-                "postgresql.auto.conf: " + ", ".join(f"{name} = {value}" for name, value in settings.items()),
-                tr("nothing set by ALTER SYSTEM"),
-                tr("Which setting wins on this node, and is it the same on the others?"),
-                tr("ALTER SYSTEM changes one instance only. Reset it, and use edit-config."),
-                on_cell(node, f'psql {reset} -c "select pg_reload_conf()"', "--user postgres"),
-            )
+            observed = "postgresql.auto.conf: " + ", ".join(f"{name} = {value}" for name, value in settings.items())
+            hint = tr("Which setting wins on this node, and is it the same on the others?")
+            remedy = tr("ALTER SYSTEM changes one instance only. Reset it, and use edit-config.")
+            command = postgres_cell(node, f'psql {reset} -c "select pg_reload_conf()"')
+            yield Finding("alter-system", node, observed, tr("nothing set by ALTER SYSTEM"), hint, remedy, command)
 
 
 def _alter_system_settings(fact: Facts) -> dict[str, str]:
@@ -221,7 +176,7 @@ def _alter_system_settings(fact: Facts) -> dict[str, str]:
 
 
 @check("08.timeouts", title=LazyText("ttl, loop_wait and retry_timeout agree"))
-def timeouts(lab: Lab) -> Iterator[Finding]:
+def timeouts(lab: Lab) -> Findings:
     """Check that the dynamic configuration satisfies ``loop_wait + 2 * retry_timeout <= ttl``."""
     # https://patroni.readthedocs.io/en/latest/dynamic_configuration.html
     config = lab.patroni.config()
@@ -236,17 +191,9 @@ def timeouts(lab: Lab) -> Iterator[Finding]:
         observed = tr("{written}; Patroni uses {changed} instead", written=observed, changed=_format_settings(adjusted))
     else:
         return
-    yield Finding(
-        key,
-        leader,
-        observed,
-        "loop_wait + 2 × retry_timeout ≤ ttl",
-        hint,
-        tr("Go back to the defaults."),
-        on_cell(
-            leader, "patronictl edit-config -s ttl=30 -s loop_wait=10 -s retry_timeout=10", "--user postgres --input y"
-        ),
-    )
+    remedy = tr("Go back to the defaults.")
+    command = postgres_cell(leader, "patronictl edit-config -s ttl=30 -s loop_wait=10 -s retry_timeout=10", "--input y")
+    yield Finding(key, leader, observed, "loop_wait + 2 × retry_timeout ≤ ttl", hint, remedy, command)
 
 
 def _format_settings(settings: Mapping[str, Any]) -> str:

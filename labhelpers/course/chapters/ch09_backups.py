@@ -7,26 +7,30 @@ from __future__ import annotations
 
 import configparser
 import re
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping
+from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, PAUSED
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, node_finding, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import (
+    Facts,
+    leader_or_first,
+    node_finding,
+    on_cell,
+    postgres_cell,
+    probe,
+    run_probes,
+)
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
+from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import is_on
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 CONFIG = "/etc/pgbackrest.conf"
 READ_FIRST = "/etc/pgbackrest/pgbackrest.conf"
@@ -46,37 +50,31 @@ REFUSED = re.compile("WAL file '([0-9A-F]{24})' already exists")
 
 
 @check("09.config", title=LazyText("pgBackRest knows the instance and the repository"))
-def config(lab: Lab) -> Iterator[Finding]:
+def config(lab: Lab) -> Findings:
     """Check the pgBackRest configuration on the PostgreSQL nodes and on the backup server."""
     nodes = (*lab.topology.postgres, *lab.topology.backup)
     print_path = f"if [ -e {READ_FIRST} ]; then echo {READ_FIRST}; else echo {CONFIG}; fi"
-    facts, unreachable = run_probes(
-        lab,
-        nodes,
-        {
-            "there": "command -v pgbackrest",
-            "path": print_path,
-            "file": f"cat $({print_path})",
-            "readable": f"{AS_POSTGRES} test -r $({print_path})",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "there": "command -v pgbackrest",
+        "path": print_path,
+        "file": f"cat $({print_path})",
+        "readable": f"{AS_POSTGRES} test -r $({print_path})",
+    }
+    facts = yield from probe(lab, nodes, **probes)
     for node, fact in facts.items():
         path = fact["path"]
         if not fact["there"]:
             yield _not_installed(node)
         elif not fact.ok("readable"):
-            yield Finding(
-                "config-unreadable",
-                node,
-                tr("postgres can't read {path}", path=path),
-                "postgres:postgres 640",
-                tr("Which user does pgBackRest run as, and who owns the file?"),
-                tr("Make postgres its owner."),
+            observed = tr("postgres can't read {path}", path=path)
+            hint = tr("Which user does pgBackRest run as, and who owns the file?")
+            remedy = tr("Make postgres its owner.")
+            command = (
                 on_cell(node, f"chown postgres:postgres {path}\nchmod 640 {path}")
                 if fact["file"]
-                else _config_cell(lab, node, path),
+                else _config_cell(lab, node, path)
             )
+            yield Finding("config-unreadable", node, observed, "postgres:postgres 640", hint, remedy, command)
         else:
             yield from _config_findings(lab, node, path, read_ini(fact["file"]))
 
@@ -112,32 +110,22 @@ def _config_cell(lab: Lab, node: str, path: str) -> str:
     return f"%%file {path} {node} --owner postgres:postgres --mode 640\n" + "\n".join(lines)
 
 
-def _config_findings(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping[str, str]]) -> Iterator[Finding]:
+def _config_findings(lab: Lab, node: str, file: str, sections: Mapping[str, Mapping[str, str]]) -> Findings:
     data_directory = lab.topology.data_directory
     repair = _config_cell(lab, node, file)
     stanza, global_options = sections.get(STANZA, {}), sections.get("global", {})
     if STANZA not in sections and "pg1-path" not in global_options:
-        yield Finding(
-            "stanza-section",
-            node,
-            tr("{file} has no section [{stanza}]", file=file, stanza=STANZA),
-            f"[{STANZA}]",
-            tr("What is the stanza called in the commands?"),
-            tr("The section has the stanza's name."),
-            repair,
-        )
+        observed = tr("{file} has no section [{stanza}]", file=file, stanza=STANZA)
+        hint = tr("What is the stanza called in the commands?")
+        remedy = tr("The section has the stanza's name.")
+        yield Finding("stanza-section", node, observed, f"[{STANZA}]", hint, remedy, repair)
         return
     path = stanza.get("pg1-path") or global_options.get("pg1-path", "")
     if path.rstrip("/") != data_directory:
-        yield Finding(
-            "stanza-path",
-            node,
-            f"pg1-path={path or '—'}",
-            f"pg1-path={data_directory}",
-            tr("Does this directory exist on the PostgreSQL nodes? The handout's PostgreSQL is older than yours."),
-            tr("pg1-path is the instance's data directory: show data_directory."),
-            repair,
-        )
+        expected = f"pg1-path={data_directory}"
+        hint = tr("Does this directory exist on the PostgreSQL nodes? The handout's PostgreSQL is older than yours.")
+        remedy = tr("pg1-path is the instance's data directory: show data_directory.")
+        yield Finding("stanza-path", node, f"pg1-path={path or '—'}", expected, hint, remedy, repair)
     host = stanza.get("repo1-host") or global_options.get("repo1-host", "")
     backup = lab.topology.backup[0]
     if node in lab.topology.backup:
@@ -146,31 +134,20 @@ def _config_findings(lab: Lab, node: str, file: str, sections: Mapping[str, Mapp
     elif host not in (backup, lab.topology.node(backup).address):
         yield _repo_host(node, host, f"repo1-host={backup}", repair)
     elif (stanza.get("repo1-host-user") or global_options.get("repo1-host-user", "pgbackrest")) != "postgres":
-        yield Finding(
-            "repo-user",
-            node,
-            f"repo1-host-user={global_options.get('repo1-host-user', '—')}",
-            "repo1-host-user=postgres",
-            tr("As which user does this node log in to the backup server?"),
-            tr("Without this line pgBackRest logs in as pgbackrest, which does not exist here."),
-            repair,
-        )
+        observed = f"repo1-host-user={global_options.get('repo1-host-user', '—')}"
+        hint = tr("As which user does this node log in to the backup server?")
+        remedy = tr("Without this line pgBackRest logs in as pgbackrest, which does not exist here.")
+        yield Finding("repo-user", node, observed, "repo1-host-user=postgres", hint, remedy, repair)
 
 
 def _repo_host(node: str, host: str, expected: str, repair: str) -> Finding:
-    return Finding(
-        "repo-host",
-        node,
-        f"repo1-host={host or '—'}",
-        expected,
-        tr("Where is the repository, seen from this node?"),
-        tr("The PostgreSQL nodes name the backup server; the backup server names no host."),
-        repair,
-    )
+    hint = tr("Where is the repository, seen from this node?")
+    remedy = tr("The PostgreSQL nodes name the backup server; the backup server names no host.")
+    return Finding("repo-host", node, f"repo1-host={host or '—'}", expected, hint, remedy, repair)
 
 
 @check("09.keys", title=LazyText("postgres logs in without a password, both ways"))
-def keys(lab: Lab) -> Iterator[Finding]:
+def keys(lab: Lab) -> Findings:
     """Check that postgres can use SSH without a password between the backup server and each PostgreSQL node."""
     backup = lab.topology.backup[0]
     ssh = f"{AS_POSTGRES} ssh -o BatchMode=yes -o ConnectTimeout=4"
@@ -187,21 +164,21 @@ def keys(lab: Lab) -> Iterator[Finding]:
 def _ssh_refused(node: str, other: str, output: str) -> Finding:
     last_line = (output.splitlines() or ["—"])[-1]
     is_unknown_host = "host key verification failed" in output.lower()
-    return Finding(
-        "ssh-host-unknown" if is_unknown_host else "ssh-refused",
-        node,
-        f"ssh {other}: {last_line}",
-        tr("postgres on {node} reaches {other} without a password", node=node, other=other),
+    observed = f"ssh {other}: {last_line}"
+    expected = tr("postgres on {node} reaches {other} without a password", node=node, other=other)
+    hint = (
         tr("Does {node} know the host {other}?", node=node, other=other)
         if is_unknown_host
-        else tr("Whose keys are in authorized_keys of postgres on {other}?", other=other),
-        tr("The playbook exchanges them all; run it again."),
-        EXCHANGE_KEYS,
+        else tr("Whose keys are in authorized_keys of postgres on {other}?", other=other)
+    )
+    remedy = tr("The playbook exchanges them all; run it again.")
+    return Finding(
+        "ssh-host-unknown" if is_unknown_host else "ssh-refused", node, observed, expected, hint, remedy, EXCHANGE_KEYS
     )
 
 
 @check("09.stanza", title=LazyText("The stanza belongs to this cluster"))
-def stanza(lab: Lab) -> Iterator[Finding]:
+def stanza(lab: Lab) -> Findings:
     """Check that the repository has a stanza with the cluster's system identifier."""
     yield from _verified_stanza(lab)[1]
 
@@ -228,29 +205,18 @@ def read_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
             return None, unreachable
         if not facts[backup]["there"]:
             return None, [_not_installed(backup)]
-        return None, [
-            Finding(
-                "repository-silent",
-                backup,
-                tr("pgbackrest info fails: {why}", why=error.why),
-                tr("pgBackRest says what it holds"),
-                tr("Run it yourself, as postgres on this node."),
-                tr("Most often the configuration is at fault: look at 09.config first."),
-                "%check 09.config",
-            )
-        ]
+        observed = tr("pgbackrest info fails: {why}", why=error.why)
+        expected = tr("pgBackRest says what it holds")
+        hint = tr("Run it yourself, as postgres on this node.")
+        remedy = tr("Most often the configuration is at fault: look at 09.config first.")
+        return None, [Finding("repository-silent", backup, observed, expected, hint, remedy, "%check 09.config")]
 
 
 def _not_installed(node: str) -> Finding:
-    return Finding(
-        "package-missing",
-        node,
-        tr("pgBackRest is not installed"),
-        "pgbackrest",
-        tr("Which of the seven nodes need it?"),
-        tr("The three PostgreSQL nodes and the backup server."),
-        on_cell(node, "apt-get install -y pgbackrest", "--timeout 300"),
-    )
+    hint = tr("Which of the seven nodes need it?")
+    remedy = tr("The three PostgreSQL nodes and the backup server.")
+    command = on_cell(node, "apt-get install -y pgbackrest", "--timeout 300")
+    return Finding("package-missing", node, tr("pgBackRest is not installed"), "pgbackrest", hint, remedy, command)
 
 
 def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
@@ -259,19 +225,12 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     if failures:
         return None, failures
     backup = lab.topology.backup[0]
-    create = on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-create", "--user postgres")
+    create = postgres_cell("leader", f"pgbackrest --stanza {STANZA} stanza-create")
     if repository is None:
-        return None, [
-            Finding(
-                "stanza-missing",
-                backup,
-                tr("the repository has no stanza {stanza}", stanza=STANZA),
-                STANZA,
-                tr("What does pgbackrest info say on the backup server?"),
-                tr("Create it from the leader, once."),
-                create,
-            )
-        ]
+        observed = tr("the repository has no stanza {stanza}", stanza=STANZA)
+        hint = tr("What does pgbackrest info say on the backup server?")
+        remedy = tr("Create it from the leader, once.")
+        return None, [Finding("stanza-missing", backup, observed, STANZA, hint, remedy, create)]
     control = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata"
     datadir = lab.topology.data_directory
     leader = leader_or_first(lab)
@@ -281,46 +240,37 @@ def _verified_stanza(lab: Lab) -> tuple[Stanza | None, list[Finding]]:
     if failures:
         return repository, failures
     if facts[leader]["system"] != str(repository.system_id):
-        return repository, [
-            Finding(
-                "stanza-mismatch",
-                backup,
-                tr("the stanza belongs to system {system_id}", system_id=repository.system_id),
-                facts[leader]["system"],
-                tr("Has the cluster been created again since then?"),
-                tr(
-                    "stanza-create refuses to overwrite another cluster's identity. stanza-upgrade adds the new one "
-                    "and keeps the old backups."
-                ),
-                on_cell("leader", f"pgbackrest --stanza {STANZA} stanza-upgrade", "--user postgres"),
-            )
-        ]
+        observed = tr("the stanza belongs to system {system_id}", system_id=repository.system_id)
+        expected = facts[leader]["system"]
+        hint = tr("Has the cluster been created again since then?")
+        remedy = tr(
+            "stanza-create refuses to overwrite another cluster's identity. stanza-upgrade adds the new one "
+            "and keeps the old backups."
+        )
+        command = postgres_cell("leader", f"pgbackrest --stanza {STANZA} stanza-upgrade")
+        return repository, [Finding("stanza-mismatch", backup, observed, expected, hint, remedy, command)]
     return repository, []
 
 
 @check("09.archiving", title=LazyText("Every node can archive, and the leader does"))
-def archiving(lab: Lab) -> Iterator[Finding]:
+def archiving(lab: Lab) -> Findings:
     """Check that every PostgreSQL node is configured to archive with pgBackRest, and that archiving does not fail."""
     _, stanza_findings = _verified_stanza(lab)
     if stanza_findings:
         yield from stanza_findings
         return
     psql = f"{AS_POSTGRES} psql -XAt -F' ' -c '"
-    facts, unreachable = run_probes(
-        lab,
-        lab.topology.postgres,
-        {
-            "mode": psql + "show archive_mode'",
-            "command": psql + "show archive_command'",
-            # A former leader still reports its last failure, because it archives nothing that would clear it.
-            "failing": psql + "select not pg_is_in_recovery() and "
-            "coalesce(last_failed_time > last_archived_time, last_failed_time is not null) "
-            "from pg_stat_archiver'",
-            "timeline": psql + "select timeline_id from pg_control_checkpoint()'",
-            "refused": f"tail -n {LINES} {log_path(lab.topology)} | grep -F 'with a different checksum'",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "mode": psql + "show archive_mode'",
+        "command": psql + "show archive_command'",
+        # A former leader still reports its last failure, because it archives nothing that would clear it.
+        "failing": psql + "select not pg_is_in_recovery() and "
+        "coalesce(last_failed_time > last_archived_time, last_failed_time is not null) "
+        "from pg_stat_archiver'",
+        "timeline": psql + "select timeline_id from pg_control_checkpoint()'",
+        "refused": f"tail -n {LINES} {log_path(lab.topology)} | grep -F 'with a different checksum'",
+    }
+    facts = yield from probe(lab, lab.topology.postgres, **probes)
     is_stored = stores_archiving(lab.patroni.config())
     for node, fact in facts.items():
         yield from _archiving_findings(lab, node, fact, is_stored)
@@ -336,62 +286,50 @@ def stores_archiving(config: Mapping[str, Any]) -> bool:
     return is_on(mode) or str(mode).lower() == "always"
 
 
-def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Iterator[Finding]:
-    edit = on_cell(
+def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Findings:
+    edit = postgres_cell(
         "leader",
         f"patronictl edit-config -p archive_mode=on -p 'archive_command=pgbackrest --stanza={STANZA} archive-push %p'",
-        "--user postgres --input y",
+        "--input y",
     )
     if fact["mode"] not in ("on", "always"):
-        yield Finding(
-            "archive-pending" if is_stored else "archive-off",
-            node,
-            f"archive_mode: {fact['mode'] or '—'}",
-            "archive_mode: on",
+        observed = f"archive_mode: {fact['mode'] or '—'}"
+        expected = "archive_mode: on"
+        hint = (
             tr("Is it only stored, or already in use? See patronictl list.")
             if is_stored
-            else tr("Error 087. Where is this parameter set for all nodes at once?"),
+            else tr("Error 087. Where is this parameter set for all nodes at once?")
+        )
+        remedy = (
             tr("It needs a restart.")
             if is_stored
-            else tr("In the dynamic configuration, with archive_command; then restart."),
-            on_cell("leader", f"patronictl restart {lab.topology.scope} --force", "--user postgres")
-            if is_stored
-            else edit,
+            else tr("In the dynamic configuration, with archive_command; then restart.")
+        )
+        command = postgres_cell("leader", f"patronictl restart {lab.topology.scope} --force") if is_stored else edit
+        yield Finding(
+            "archive-pending" if is_stored else "archive-off", node, observed, expected, hint, remedy, command
         )
     elif "pgbackrest" not in fact["command"] or "archive-push" not in fact["command"] or "%p" not in fact["command"]:
-        yield Finding(
-            "archive-command",
-            node,
-            f"archive_command: {fact['command'] or '—'}",
-            "pgbackrest --stanza=main archive-push %p",
-            tr("What does PostgreSQL run for each finished segment?"),
-            tr("pgBackRest's archive-push, with %p for the segment's path."),
-            edit,
-        )
+        observed = f"archive_command: {fact['command'] or '—'}"
+        hint = tr("What does PostgreSQL run for each finished segment?")
+        remedy = tr("pgBackRest's archive-push, with %p for the segment's path.")
+        yield Finding("archive-command", node, observed, "pgbackrest --stanza=main archive-push %p", hint, remedy, edit)
     elif fact["failing"] == "t" and (segment := _refused_segment(fact)):
         status = f"{lab.topology.data_directory}/pg_wal/archive_status/{segment}"
-        yield Finding(
-            "archive-refused",
-            node,
-            tr("pgBackRest refuses {segment}: the archive has it, with other content", segment=segment),
-            tr("segments arrive in the repository"),
-            tr("The first eight digits are the segment's timeline. Which one is the cluster on now?"),
-            tr(
-                "That timeline has ended, and the archive has the version of its last leader. Mark the segment as "
-                "archived: PostgreSQL then goes on with the next one."
-            ),
-            on_cell(node, f"mv {status}.ready {status}.done", "--user postgres"),
+        observed = tr("pgBackRest refuses {segment}: the archive has it, with other content", segment=segment)
+        hint = tr("The first eight digits are the segment's timeline. Which one is the cluster on now?")
+        remedy = tr(
+            "That timeline has ended, and the archive has the version of its last leader. Mark the segment as "
+            "archived: PostgreSQL then goes on with the next one."
         )
+        command = postgres_cell(node, f"mv {status}.ready {status}.done")
+        yield Finding("archive-refused", node, observed, tr("segments arrive in the repository"), hint, remedy, command)
     elif fact["failing"] == "t":
-        yield Finding(
-            "archive-failing",
-            node,
-            tr("the last attempt to archive failed"),
-            tr("segments arrive in the repository"),
-            tr("PostgreSQL's log contains pgBackRest's message."),
-            tr("Repair what it reports, then run pgbackrest check."),
-            on_cell(node, f"pgbackrest --stanza {STANZA} check", "--user postgres"),
-        )
+        observed = tr("the last attempt to archive failed")
+        hint = tr("PostgreSQL's log contains pgBackRest's message.")
+        remedy = tr("Repair what it reports, then run pgbackrest check.")
+        command = postgres_cell(node, f"pgbackrest --stanza {STANZA} check")
+        yield Finding("archive-failing", node, observed, tr("segments arrive in the repository"), hint, remedy, command)
 
 
 def _refused_segment(fact: Facts) -> str | None:
@@ -405,94 +343,63 @@ def _refused_segment(fact: Facts) -> str | None:
 
 
 @check("09.leader-script", title=LazyText("leader.sh on the backup server names the leader"))
-def leader_script(lab: Lab) -> Iterator[Finding]:
+def leader_script(lab: Lab) -> Findings:
     """Check that postgres can run ``leader.sh`` on the backup server, and that it prints the leader's name."""
     backup, leader = lab.topology.backup[0], lab.patroni.leader()
-    facts, unreachable = run_probes(
-        lab,
-        [backup],
-        {
-            "there": f"test -e {SCRIPT}",
-            "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
-            "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}",
-            "home": "getent passwd postgres",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "there": f"test -e {SCRIPT}",
+        "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
+        "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}",
+        "home": "getent passwd postgres",
+    }
+    facts = yield from probe(lab, [backup], **probes)
     for node, fact in facts.items():
         repair = (
             f"%%file {SCRIPT} {node} --owner postgres:postgres --mode 755\n#! /bin/bash\n"
             "curl -s http://pg-1:8008/cluster | jq -r '.members[] | select(.role == \"leader\") | .name'"
         )
         if not fact.ok("there"):
-            yield Finding(
-                "script-missing",
-                node,
-                tr("{script} is not there", script=SCRIPT),
-                SCRIPT,
-                tr("Use the script of the PostgreSQL nodes, with a fixed scope."),
-                tr("Ask etcd by its v3 API, or Patroni's /cluster."),
-                repair,
-            )
+            observed = tr("{script} is not there", script=SCRIPT)
+            hint = tr("Use the script of the PostgreSQL nodes, with a fixed scope.")
+            remedy = tr("Ask etcd by its v3 API, or Patroni's /cluster.")
+            yield Finding("script-missing", node, observed, SCRIPT, hint, remedy, repair)
         elif not fact.ok("executable"):
-            yield Finding(
-                "script-not-executable",
-                node,
-                tr("postgres is not allowed to execute it"),
-                "755",
-                tr("What does ls -l say?"),
-                tr("Make postgres its owner, and make it executable."),
-                on_cell(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}"),
-            )
+            observed = tr("postgres is not allowed to execute it")
+            hint = tr("What does ls -l say?")
+            remedy = tr("Make postgres its owner, and make it executable.")
+            command = on_cell(node, f"chown postgres: {SCRIPT}\nchmod 755 {SCRIPT}")
+            yield Finding("script-not-executable", node, observed, "755", hint, remedy, command)
         elif fact["says"].strip() != (leader or ""):
-            yield Finding(
-                "script-wrong",
-                node,
-                tr("it says {says}", says=fact["says"] or tr("nothing")),
-                leader or "—",
-                tr("Which scope does it ask for, and through which API?"),
-                tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope),
-                repair,
-            )
+            observed = tr("it says {says}", says=fact["says"] or tr("nothing"))
+            hint = tr("Which scope does it ask for, and through which API?")
+            remedy = tr("The scope is {scope}; the v3 API wants base64, and v2 is off.", scope=lab.topology.scope)
+            yield Finding("script-wrong", node, observed, leader or "—", hint, remedy, repair)
 
 
 @check("09.backup", title=LazyText("There is a full backup, and it is sound"))
-def backup(lab: Lab) -> Iterator[Finding]:
+def backup(lab: Lab) -> Findings:
     """Check that a full backup exists, and that neither it, a later backup nor the stanza reports an error."""
     node = lab.topology.backup[0]
     repository, stanza_findings = _verified_stanza(lab)
     yield from stanza_findings
     if repository is None:
         return
-    take_backup = on_cell(
-        node,
-        f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info",
-        "--user postgres",
+    take_backup = postgres_cell(
+        node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info"
     )
     full_backups = repository.of_kind("full")
     if not full_backups:
-        yield Finding(
-            "no-backup",
-            node,
-            tr("a stanza without a backup"),
-            tr("a full backup"),
-            tr("What does pgbackrest info list below the archive?"),
-            tr("Take one, from the leader."),
-            take_backup,
-        )
+        observed = tr("a stanza without a backup")
+        hint = tr("What does pgbackrest info list below the archive?")
+        remedy = tr("Take one, from the leader.")
+        yield Finding("no-backup", node, observed, tr("a full backup"), hint, remedy, take_backup)
     elif (
         any(entry.failed for entry in repository.backups[repository.backups.index(full_backups[-1]) :])
         or not repository.is_ok
     ):
-        yield Finding(
-            "backup-error",
-            node,
-            f"status: {repository.status}",
-            "status: ok",
-            tr("pgbackrest info tells which backup has an error."),
-            tr("Find the damaged page, and take a new full backup."),
-            take_backup,
-        )
+        hint = tr("pgbackrest info tells which backup has an error.")
+        remedy = tr("Find the damaged page, and take a new full backup.")
+        yield Finding("backup-error", node, f"status: {repository.status}", "status: ok", hint, remedy, take_backup)
 
 
 PGBACKREST = "/etc/pgbackrest.conf"

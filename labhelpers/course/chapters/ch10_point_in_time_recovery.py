@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping
+from typing import Any
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch04_patroni.patroni_config import read_yaml
 from labhelpers.course.chapters.ch09_backups import read_stanza, stores_archiving
 from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_MEMBER, PAUSED
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe, run_probes
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.pgbackrest import STANZA
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 CUSTOMERS = 1000
 TARGETS = ("recovery_target", *(f"recovery_target_{kind}" for kind in ("time", "xid", "lsn", "name")))
@@ -39,92 +35,71 @@ _COUNT = (
 
 
 @check("10.cluster", title=LazyText("The cluster is whole, on one timeline"))
-def cluster(lab: Lab) -> Iterator[Finding]:
+def cluster(lab: Lab) -> Findings:
     """Check that the cluster has a leader and two streaming replicas on one timeline."""
     yield from cluster_findings.body(lab)
 
 
 @check("10.rows", title=LazyText("The dropped table is back on every node"))
-def rows(lab: Lab) -> Iterator[Finding]:
+def rows(lab: Lab) -> Findings:
     """Check that the table ``customers`` has exactly its original rows on every PostgreSQL node."""
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"rows": _COUNT})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, rows=_COUNT)
     for node, fact in facts.items():
         if not fact.ok("rows"):
-            yield Finding(
-                "table-missing",
-                node,
-                tr("there is no table customers"),
-                f"{CUSTOMERS}",
-                tr("To which moment did you go back? The log says where recovery stopped."),
-                tr(
-                    "The target is the moment before the DROP. Stop everything and restore again, to a slightly "
-                    "earlier time."
-                ),
-                on_cell(
-                    node,
-                    f"grep 'stopping before' /var/log/postgresql/postgresql-{lab.topology.instance}.log | tail -n 1",
-                ),
+            observed = tr("there is no table customers")
+            hint = tr("To which moment did you go back? The log says where recovery stopped.")
+            remedy = tr(
+                "The target is the moment before the DROP. Stop everything and restore again, to a slightly "
+                "earlier time."
             )
+            command = on_cell(
+                node, f"grep 'stopping before' /var/log/postgresql/postgresql-{lab.topology.instance}.log | tail -n 1"
+            )
+            yield Finding("table-missing", node, observed, f"{CUSTOMERS}", hint, remedy, command)
         elif fact["rows"] != f"{CUSTOMERS} {CUSTOMERS}":
             total, original = fact["rows"].split()
-            yield Finding(
-                "rows-differ",
-                node,
-                tr(
-                    "{total} rows, with {right} of the {customers} customers",
-                    total=total,
-                    right=original,
-                    customers=CUSTOMERS,
-                ),
-                f"{CUSTOMERS}",
-                tr("Was it a DROP, or has somebody written to it since then?"),
-                tr("The restored table has what it had before the mistake."),
-                on_cell(
-                    "leader",
-                    f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
-                    f"insert into customers select n, 'customer ' || n from generate_series(1, {CUSTOMERS}) n\n"
-                    "where not exists (select from customers where id = n);\nSQL",
-                    "--user postgres",
-                ),
+            observed = tr(
+                "{total} rows, with {right} of the {customers} customers",
+                total=total,
+                right=original,
+                customers=CUSTOMERS,
             )
+            hint = tr("Was it a DROP, or has somebody written to it since then?")
+            remedy = tr("The restored table has what it had before the mistake.")
+            command = postgres_cell(
+                "leader",
+                f"psql -d app <<'SQL'\ndelete from customers where id > {CUSTOMERS};\n"
+                f"insert into customers select n, 'customer ' || n from generate_series(1, {CUSTOMERS}) n\n"
+                "where not exists (select from customers where id = n);\nSQL",
+            )
+            yield Finding("rows-differ", node, observed, f"{CUSTOMERS}", hint, remedy, command)
 
 
 @check("10.config-kept", title=LazyText("The configuration survived, archiving included"))
-def config_kept(lab: Lab) -> Iterator[Finding]:
+def config_kept(lab: Lab) -> Findings:
     """Check that the dynamic configuration still enables archiving and sets no recovery target."""
     config = lab.patroni.config()
     leader = leader_or_first(lab)
     if not stores_archiving(config):
-        yield Finding(
-            "config-lost",
-            leader,
-            tr("the dynamic configuration has no archive_mode"),
-            "archive_mode: on",
-            tr("What did patronictl remove delete, and where is your copy?"),
-            tr("Restore your copy, then restart the members that need it."),
-            on_cell("pg-1", "patronictl edit-config --replace config_before.yml", "--user postgres --input y"),
-        )
+        observed = tr("the dynamic configuration has no archive_mode")
+        hint = tr("What did patronictl remove delete, and where is your copy?")
+        remedy = tr("Restore your copy, then restart the members that need it.")
+        command = postgres_cell("pg-1", "patronictl edit-config --replace config_before.yml", "--input y")
+        yield Finding("config-lost", leader, observed, "archive_mode: on", hint, remedy, command)
     recovery: Any = (config.get("postgresql") or {}).get("recovery_conf")
     targets = [name for name in recovery or {} if name in TARGETS]
     if isinstance(recovery, Mapping) and targets:
-        yield Finding(
-            "recovery-target",
-            leader,
-            f"recovery_conf: {', '.join(targets)}",
-            tr("no recovery target for replicas"),
-            tr("Where would the next replica stop?"),
-            tr("A target belongs to one restore, not to the cluster."),
-            on_cell(
-                leader,
-                f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null",
-                "--user postgres --input y",
-            ),
+        observed = f"recovery_conf: {', '.join(targets)}"
+        hint = tr("Where would the next replica stop?")
+        remedy = tr("A target belongs to one restore, not to the cluster.")
+        command = postgres_cell(
+            leader, f"patronictl edit-config -s postgresql.recovery_conf.{targets[0]}=null", "--input y"
         )
+        yield Finding("recovery-target", leader, observed, tr("no recovery target for replicas"), hint, remedy, command)
 
 
 @check("10.backup-after", title=LazyText("A full backup was taken since the restore"))
-def backup_after(lab: Lab) -> Iterator[Finding]:
+def backup_after(lab: Lab) -> Findings:
     """Check that the newest full backup is not from a timeline before the last restore."""
     node = lab.topology.backup[0]
     stanza, failures = read_stanza(lab)
@@ -135,19 +110,13 @@ def backup_after(lab: Lab) -> Iterator[Finding]:
     full_backups = stanza.of_kind("full") if stanza else ()
     newest, timeline = (full_backups[-1].timeline if full_backups else None), (leader.timeline if leader else None)
     if newest is None or timeline is None or newest < _last_restore_timeline(lab, leader.node if leader else node):
-        yield Finding(
-            "backup-before-restore",
-            node,
-            tr("the newest full backup is from timeline {newest}", newest=newest or "—"),
-            tr("one of the restored cluster"),
-            tr("Which past would the next restore start from?"),
-            tr("Take a full backup now."),
-            on_cell(
-                node,
-                f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info",
-                "--user postgres",
-            ),
+        observed = tr("the newest full backup is from timeline {newest}", newest=newest or "—")
+        hint = tr("Which past would the next restore start from?")
+        remedy = tr("Take a full backup now.")
+        command = postgres_cell(
+            node, f"pgbackrest --stanza {STANZA} --pg1-host=$(./leader.sh) backup --type=full --log-level-console=info"
         )
+        yield Finding("backup-before-restore", node, observed, tr("one of the restored cluster"), hint, remedy, command)
 
 
 def _last_restore_timeline(lab: Lab, leader: str) -> int:
@@ -187,11 +156,10 @@ def restored_onto(text: str) -> int:
 
 
 @check("10.method", title=LazyText("A replica can be built from the backup"))
-def method(lab: Lab) -> Iterator[Finding]:
+def method(lab: Lab) -> Findings:
     """Check that at least one node creates its replica from the backup, and that a ``restore_command`` is set."""
     path, nodes = lab.topology.patroni_config, lab.topology.postgres
-    facts, unreachable = run_probes(lab, nodes, {"config": f"cat {path}"})
-    yield from unreachable
+    facts = yield from probe(lab, nodes, config=f"cat {path}")
     findings = {node: _method_finding(lab, node, path, read_yaml(fact["config"])) for node, fact in facts.items()}
     if findings and None not in findings.values():
         finding = findings.get(nodes[-1]) or next(iter(findings.values()))
@@ -199,20 +167,17 @@ def method(lab: Lab) -> Iterator[Finding]:
             yield finding
     elif findings and not _has_restore_command(lab):
         node = next(node for node, finding in findings.items() if finding is None)
-        yield Finding(
-            "method-no-archive",
-            node,
-            tr("replicas have no restore_command"),
-            'restore_command: pgbackrest --stanza=main archive-get %f "%p"',
-            tr("The backup is a few hours old. Where does the WAL written since then come from?"),
-            tr("From the leader as long as it has it, then from the archive: give the replicas a restore_command."),
-            on_cell(
-                "leader",
-                "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
-                'pgbackrest --stanza=main archive-get %f "%p"\'',
-                "--user postgres --input y",
-            ),
+        observed = tr("replicas have no restore_command")
+        expected = 'restore_command: pgbackrest --stanza=main archive-get %f "%p"'
+        hint = tr("The backup is a few hours old. Where does the WAL written since then come from?")
+        remedy = tr("From the leader as long as it has it, then from the archive: give the replicas a restore_command.")
+        command = postgres_cell(
+            "leader",
+            "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
+            'pgbackrest --stanza=main archive-get %f "%p"\'',
+            "--input y",
         )
+        yield Finding("method-no-archive", node, observed, expected, hint, remedy, command)
 
 
 def _has_restore_command(lab: Lab) -> bool:
@@ -224,40 +189,24 @@ def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str
     """Return a finding unless the node's first replica creation method, whatever its name, restores the backup."""
     document, yaml_error = parse_result
     if document is None:
-        return Finding(
-            "config-yaml",
+        hint = tr("Count the spaces at the start of the line.")
+        remedy = tr("Write Debian's own file again, then add the method to it.")
+        command = on_cell(
             node,
-            tr("not YAML: {why}", why=yaml_error),
-            path,
-            tr("Count the spaces at the start of the line."),
-            tr("Write Debian's own file again, then add the method to it."),
-            on_cell(
-                node,
-                f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
-                f"systemctl reload {lab.topology.patroni_unit}",
-            ),
+            f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
+            f"systemctl reload {lab.topology.patroni_unit}",
         )
+        return Finding("config-yaml", node, tr("not YAML: {why}", why=yaml_error), path, hint, remedy, command)
     key, observed = judge_methods(document.get("postgresql"))
     if key == "method-missing":
-        return Finding(
-            key,
-            node,
-            observed,
-            f"{METHOD}, …",
-            tr("Methods are tried in order. Which comes first?"),
-            tr("Put the backup before the copy of the leader."),
-            _write_method(lab, node, path),
-        )
+        hint = tr("Methods are tried in order. Which comes first?")
+        remedy = tr("Put the backup before the copy of the leader.")
+        return Finding(key, node, observed, f"{METHOD}, …", hint, remedy, _write_method(lab, node, path))
     if key:
-        return Finding(
-            key,
-            node,
-            observed,
-            "command: pgbackrest … restore, no_params: true, keep_data: true",
-            tr("Which command does Patroni run, with which arguments?"),
-            tr("Without no_params, Patroni adds --scope and others, which pgBackRest refuses."),
-            _write_method(lab, node, path),
-        )
+        expected = "command: pgbackrest … restore, no_params: true, keep_data: true"
+        hint = tr("Which command does Patroni run, with which arguments?")
+        remedy = tr("Without no_params, Patroni adds --scope and others, which pgBackRest refuses.")
+        return Finding(key, node, observed, expected, hint, remedy, _write_method(lab, node, path))
     return None
 
 

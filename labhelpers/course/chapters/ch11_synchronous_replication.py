@@ -2,39 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, edit_config
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import postgres_cell
+from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 
 @check("11.settings", title=LazyText("Replication is as it was before"))
-def settings(lab: Lab) -> Iterator[Finding]:
+def settings(lab: Lab) -> Findings:
     """Check that ``synchronous_mode`` is off."""
     if Settings.from_config(lab.patroni.config()).synchronous != "off":
-        yield Finding(
-            "synchronous-left",
-            HOME,
-            "synchronous_mode: true",
-            tr("synchronous_mode off"),
-            tr("The chapter turns it on for one experiment."),
-            tr("Turn it off again."),
-            on_cell(HOME, "patronictl edit-config --force -s synchronous_mode=null", "--user postgres"),
-        )
+        expected = tr("synchronous_mode off")
+        hint = tr("The chapter turns it on for one experiment.")
+        remedy = tr("Turn it off again.")
+        command = postgres_cell(HOME, "patronictl edit-config --force -s synchronous_mode=null")
+        yield Finding("synchronous-left", HOME, "synchronous_mode: true", expected, hint, remedy, command)
 
 
 SYNCHRONOUS = RepairableFault(

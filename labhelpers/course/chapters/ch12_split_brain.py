@@ -6,9 +6,6 @@ settings again. The check ``12.restart`` therefore passes only during the chapte
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
@@ -16,101 +13,75 @@ from labhelpers.course.chapters.ch06_dcs_loss import writers
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("12.restart", title=LazyText("systemd starts a killed Patroni again"))
-def restart(lab: Lab) -> Iterator[Finding]:
+def restart(lab: Lab) -> Findings:
     """Check that systemd is configured to restart Patroni after SIGKILL on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
-    facts, unreachable = run_probes(
-        lab,
-        lab.topology.postgres,
-        {
-            "restart": f"systemctl show --value -p Restart {unit}",
-            "unread": f"systemctl show --value -p NeedDaemonReload {unit}",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "restart": f"systemctl show --value -p Restart {unit}",
+        "unread": f"systemctl show --value -p NeedDaemonReload {unit}",
+    }
+    facts = yield from probe(lab, lab.topology.postgres, **probes)
     for node, fact in facts.items():
         if fact["restart"] in RESTARTED_AFTER_SIGKILL:
             continue
         if fact["unread"] == "yes":
-            yield Finding(
-                "unit-not-read",
-                node,
-                tr("the unit's files have changed, and systemd has not read them"),
-                "Restart=always",
-                tr("Who has to read the file again?"),
-                tr("systemd does: reload it. Patroni goes on meanwhile."),
-                on_cell(node, "systemctl daemon-reload"),
-            )
+            observed = tr("the unit's files have changed, and systemd has not read them")
+            hint = tr("Who has to read the file again?")
+            remedy = tr("systemd does: reload it. Patroni goes on meanwhile.")
+            command = on_cell(node, "systemctl daemon-reload")
+            yield Finding("unit-not-read", node, observed, "Restart=always", hint, remedy, command)
             continue
-        yield Finding(
-            "restart-off",
+        hint = tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit)
+        remedy = tr("A drop-in changes a line and leaves the package's file alone: systemctl edit {unit}", unit=unit)
+        command = on_cell(
             node,
-            f"Restart={fact['restart'] or '?'}",
-            "Restart=always",
-            tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit),
-            tr("A drop-in changes a line and leaves the package's file alone: systemctl edit {unit}", unit=unit),
-            on_cell(
-                node,
-                f"mkdir -p /etc/systemd/system/{unit}.service.d\n"
-                f"printf '[Service]\\nRestart=always\\n' > /etc/systemd/system/{unit}.service.d/restart.conf\n"
-                "systemctl daemon-reload",
-            ),
+            f"mkdir -p /etc/systemd/system/{unit}.service.d\n"
+            f"printf '[Service]\\nRestart=always\\n' > /etc/systemd/system/{unit}.service.d/restart.conf\n"
+            "systemctl daemon-reload",
         )
+        yield Finding("restart-off", node, f"Restart={fact['restart'] or '?'}", "Restart=always", hint, remedy, command)
 
 
 @check("12.alive", title=LazyText("No Patroni is frozen"))
-def alive(lab: Lab) -> Iterator[Finding]:
+def alive(lab: Lab) -> Findings:
     """Check that no Patroni process is stopped by a signal."""
     unit = lab.topology.patroni_unit
     state = f"ps -o stat= -p $(systemctl show --value -p MainPID {unit})"
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"state": state})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, state=state)
     for node, fact in facts.items():
         if fact["state"].startswith("T"):
-            yield Finding(
-                "patroni-frozen",
-                node,
-                tr("its Patroni is in state {state}: stopped by a signal", state=fact["state"]),
-                tr("its Patroni runs"),
-                tr("For systemd a service is active as long as its process is there. But what is the process doing?"),
-                tr("A process in state T goes on when it gets SIGCONT."),
-                on_cell(node, f"systemctl kill --kill-whom=main --signal=CONT {unit}"),
-            )
+            observed = tr("its Patroni is in state {state}: stopped by a signal", state=fact["state"])
+            hint = tr("For systemd a service is active as long as its process is there. But what is the process doing?")
+            remedy = tr("A process in state T goes on when it gets SIGCONT.")
+            command = on_cell(node, f"systemctl kill --kill-whom=main --signal=CONT {unit}")
+            yield Finding("patroni-frozen", node, observed, tr("its Patroni runs"), hint, remedy, command)
 
 
 @check("12.watchdog", title=LazyText("Every member has the watchdog that it requires"))
-def watchdog(lab: Lab) -> Iterator[Finding]:
+def watchdog(lab: Lab) -> Findings:
     """Check that no member reports ``watchdog_failed``."""
     for node in lab.topology.postgres:
         if not (lab.patroni.node_status(node, timeout=3) or {}).get("watchdog_failed"):
             continue
         path = lab.topology.patroni_config
-        yield Finding(
-            "watchdog-missing",
+        expected = tr("a member that may become leader")
+        hint = tr("What does its Patroni say about itself? curl -s http://{node}:8008/patroni | jq", node=node)
+        remedy = tr("Its file requires a device that does not exist. Remove the section watchdog, then reload Patroni.")
+        command = on_cell(
             node,
-            "watchdog_failed: true",
-            tr("a member that may become leader"),
-            tr("What does its Patroni say about itself? curl -s http://{node}:8008/patroni | jq", node=node),
-            tr("Its file requires a device that does not exist. Remove the section watchdog, then reload Patroni."),
-            on_cell(
-                node,
-                f"sed -i '/^watchdog:/,/^[^ ]/{{/^watchdog:/d; /^ /d}}' {path}\n"
-                f"systemctl reload {lab.topology.patroni_unit}",
-            ),
+            f"sed -i '/^watchdog:/,/^[^ ]/{{/^watchdog:/d; /^ /d}}' {path}\n"
+            f"systemctl reload {lab.topology.patroni_unit}",
         )
+        yield Finding("watchdog-missing", node, "watchdog_failed: true", expected, hint, remedy, command)
 
 
 FROZEN_PATRONI = RepairableFault(

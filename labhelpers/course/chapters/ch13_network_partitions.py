@@ -2,25 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
 from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
+from labhelpers.course.toolkit.check_helpers import on_cell, probe
+from labhelpers.lab.lab import Lab
 
 _UNREACHABLE = """\
 for way in {ways}; do
@@ -30,30 +22,25 @@ wait"""
 
 
 @check("13.network", title=LazyText("Every PostgreSQL node reaches etcd and the other PostgreSQL nodes"))
-def network(lab: Lab) -> Iterator[Finding]:
+def network(lab: Lab) -> Findings:
     """Check that every PostgreSQL node can connect to etcd, and to PostgreSQL and Patroni on each node."""
     # Neither Patroni nor etcd reports a single blocked link, so each node tries each endpoint itself.
     etcd_nodes, postgres_nodes = lab.topology.etcd, lab.topology.postgres
     endpoints = [f"{node}:2379" for node in etcd_nodes] + [
         f"{node}:{port}" for node in postgres_nodes for port in (5432, 8008)
     ]
-    facts, unreachable = run_probes(lab, postgres_nodes, {"unreachable": _UNREACHABLE.format(ways=" ".join(endpoints))})
-    yield from unreachable
+    facts = yield from probe(lab, postgres_nodes, unreachable=_UNREACHABLE.format(ways=" ".join(endpoints)))
     for node, fact in facts.items():
         for endpoint in sorted(fact["unreachable"].split()):
             other = endpoint.partition(":")[0]
-            yield Finding(
-                "unreachable",
-                node,
-                tr("{way} does not answer this node", way=endpoint),
-                tr("{way} answers", way=endpoint),
-                tr(
-                    "Does {way} answer other nodes? Then the service runs, and the network path to it is blocked.",
-                    way=endpoint,
-                ),
-                tr("Look at both ends: at the routes of this node, and at the firewalls."),
-                on_cell(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset"),
+            observed = tr("{way} does not answer this node", way=endpoint)
+            hint = tr(
+                "Does {way} answer other nodes? Then the service runs, and the network path to it is blocked.",
+                way=endpoint,
             )
+            remedy = tr("Look at both ends: at the routes of this node, and at the firewalls.")
+            command = on_cell(f"{node} {other}" if node != other else node, "ip route\nnft list ruleset")
+            yield Finding("unreachable", node, observed, tr("{way} answers", way=endpoint), hint, remedy, command)
 
 
 ONE_ETCD_MEMBER_LEFT = RepairableFault(

@@ -2,57 +2,50 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.shared_faults import PROTECTED_API
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import accepts_writes, on_cell
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 
 @check("14.writer", title=LazyText("One PostgreSQL node accepts writes"))
-def writer(lab: Lab) -> Iterator[Finding]:
+def writer(lab: Lab) -> Findings:
     """Check that exactly one PostgreSQL node accepts writes, ignoring nodes that do not answer."""
     states = lab.containers.states()
     writable = [node for node in lab.topology.postgres if states.get(node) == "running" and accepts_writes(lab, node)]
     if len(writable) != 1:
+        observed = tr("accepting writes: {listed}", listed=", ".join(writable) or tr("none"))
+        expected = tr("one PostgreSQL node, the leader")
+        hint = tr("What does Patroni need before it may promote a PostgreSQL?")
+        remedy = tr("It needs the leader key. Is there a majority of etcd members that can grant it?")
+        command = command_hint("status", lab.topology.lab)
         yield Finding(
             "no-writer" if not writable else "several-writers",
             (writable or lab.topology.postgres)[0],
-            tr("accepting writes: {listed}", listed=", ".join(writable) or tr("none")),
-            tr("one PostgreSQL node, the leader"),
-            tr("What does Patroni need before it may promote a PostgreSQL?"),
-            tr("It needs the leader key. Is there a majority of etcd members that can grant it?"),
-            command_hint("status", lab.topology.lab),
+            observed,
+            expected,
+            hint,
+            remedy,
+            command,
         )
 
 
 @check("14.settings", title=LazyText("Failsafe mode is off, as before"))
-def settings(lab: Lab) -> Iterator[Finding]:
+def settings(lab: Lab) -> Findings:
     """Check that ``failsafe_mode`` is off."""
     if Settings.from_config(lab.patroni.config()).failsafe:
-        yield Finding(
-            "failsafe-left",
-            HOME,
-            "failsafe_mode: true",
-            tr("failsafe_mode off"),
-            tr("Which line of patronictl show-config is new?"),
-            tr("Turn it off again."),
-            on_cell(HOME, "patronictl edit-config --force -s failsafe_mode=null", "--user postgres"),
-        )
+        hint = tr("Which line of patronictl show-config is new?")
+        remedy = tr("Turn it off again.")
+        command = postgres_cell(HOME, "patronictl edit-config --force -s failsafe_mode=null")
+        yield Finding("failsafe-left", HOME, "failsafe_mode: true", tr("failsafe_mode off"), hint, remedy, command)
 
 
 FAILSAFE = RepairableFault(

@@ -6,26 +6,18 @@ asynchronous again.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.task_checks import on, task
+from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 
 _WEAK = ("off", "local")
 """Values of ``synchronous_commit`` with which a commit waits for no standby; with ``off``, not even for the disk."""
@@ -43,52 +35,42 @@ An unresponsive standby stays in ``pg_stat_replication`` for a minute; a healthy
 
 
 @check("15.commits", title=LazyText("No commit waits in vain for a standby"))
-def commits(lab: Lab) -> Iterator[Finding]:
+def commits(lab: Lab) -> Findings:
     """Check that commits on the leader do not wait for a standby that is absent or unresponsive."""
     leader = leader_or_first(lab)
-    facts, unreachable = run_probes(lab, [leader], {"names": f'{AS_POSTGRES} psql -XAtc "{_AWAITED_STANDBYS}"'})
-    yield from unreachable
+    facts = yield from probe(lab, [leader], names=f'{AS_POSTGRES} psql -XAtc "{_AWAITED_STANDBYS}"')
     for node, fact in facts.items():
         if fact["names"]:
-            yield Finding(
-                "commits-wait",
-                node,
-                tr("commits wait for: {names}", names=fact["names"]),
-                tr("a standby that answers, or none"),
-                tr("Who told PostgreSQL to wait for it: Patroni's configuration, or somebody else?"),
-                tr(
-                    "See which file sets it. In postgresql.auto.conf it was ALTER SYSTEM: reset it, and reload. "
-                    "Otherwise strict mode keeps the leader from going on alone."
-                ),
-                on_cell(
-                    node,
-                    "psql -c \"select setting, sourcefile from pg_settings where name = 'synchronous_standby_names'\"\n"
-                    "patronictl show-config | grep synchronous",
-                    "--user postgres",
-                ),
+            observed = tr("commits wait for: {names}", names=fact["names"])
+            hint = tr("Who told PostgreSQL to wait for it: Patroni's configuration, or somebody else?")
+            remedy = tr(
+                "See which file sets it. In postgresql.auto.conf it was ALTER SYSTEM: reset it, and reload. "
+                "Otherwise strict mode keeps the leader from going on alone."
             )
+            command = postgres_cell(
+                node,
+                "psql -c \"select setting, sourcefile from pg_settings where name = 'synchronous_standby_names'\"\n"
+                "patronictl show-config | grep synchronous",
+            )
+            yield Finding("commits-wait", node, observed, tr("a standby that answers, or none"), hint, remedy, command)
 
 
 @check("15.promise", title=LazyText("The application's commits wait for what they should"))
-def promise(lab: Lab) -> Iterator[Finding]:
+def promise(lab: Lab) -> Findings:
     """Check that ``synchronous_commit`` is neither ``off`` nor ``local`` in the application's sessions."""
     leader = leader_or_first(lab)
     _, rows = lab.postgres.query(leader, "show synchronous_commit")
     value = rows[0][0]
     if value in _WEAK:
-        yield Finding(
-            "promise-waived",
-            leader,
-            f"synchronous_commit = {value}",
-            "synchronous_commit = on",
-            tr("This is what the application's sessions get. The cluster's configuration may say something else."),
-            tr("A role and a database can have settings of their own. Reset those."),
-            on_cell(leader, r"psql -c '\drds'", "--user postgres"),
-        )
+        observed = f"synchronous_commit = {value}"
+        hint = tr("This is what the application's sessions get. The cluster's configuration may say something else.")
+        remedy = tr("A role and a database can have settings of their own. Reset those.")
+        command = postgres_cell(leader, r"psql -c '\drds'")
+        yield Finding("promise-waived", leader, observed, "synchronous_commit = on", hint, remedy, command)
 
 
 @check("15.settings", title=LazyText("Replication is as it was before"))
-def settings(lab: Lab) -> Iterator[Finding]:
+def settings(lab: Lab) -> Findings:
     """Check that the three settings of synchronous mode have their default values."""
     config = lab.patroni.config()
     effective = Settings.from_config(config)
@@ -100,15 +82,11 @@ def settings(lab: Lab) -> Iterator[Finding]:
     leftovers = [name for name, is_left in in_use.items() if is_left]
     if leftovers:
         reset = " ".join(f"-s {name}=null" for name in leftovers)
-        yield Finding(
-            "synchronous-left",
-            HOME,
-            ", ".join(f"{name}: {config[name]}" for name in leftovers),
-            tr("none of these settings"),
-            tr("The chapter sets them for its experiments."),
-            tr("Remove them again."),
-            on_cell(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
-        )
+        observed = ", ".join(f"{name}: {config[name]}" for name in leftovers)
+        hint = tr("The chapter sets them for its experiments.")
+        remedy = tr("Remove them again.")
+        command = postgres_cell(HOME, f"patronictl edit-config --force {reset}")
+        yield Finding("synchronous-left", HOME, observed, tr("none of these settings"), hint, remedy, command)
 
 
 ABSENT_STANDBY = RepairableFault(

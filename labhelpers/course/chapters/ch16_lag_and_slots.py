@@ -5,26 +5,18 @@ At its end a node accepts writes, every replication slot on the leader is active
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import HOME, home
 from labhelpers.course.chapters.ch08_configuration import parameters_of
 from labhelpers.course.chapters.ch09_backups import AS_POSTGRES
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 
 KEEP = "max_slot_wal_keep_size"
 _LAG = "maximum_lag_on_failover"
@@ -32,48 +24,38 @@ _UNUSED = "select string_agg(slot_name, ', ' order by slot_name) from pg_replica
 
 
 @check("16.writer", title=LazyText("A PostgreSQL node accepts writes"))
-def writer(lab: Lab) -> Iterator[Finding]:
+def writer(lab: Lab) -> Findings:
     """Check that a PostgreSQL node accepts writes, ignoring nodes that are not running."""
     states = lab.containers.states()
     running = [node for node in lab.topology.postgres if states.get(node) == "running"]
     if not any(accepts_writes(lab, node) for node in running):
-        yield Finding(
-            "no-writer",
-            (running or lab.topology.postgres)[0],
-            tr("no PostgreSQL node accepts writes"),
-            tr("a leader that accepts writes"),
-            tr("What does Patroni's log on a running replica say about its WAL position?"),
-            tr("If Patroni promotes nobody by itself, a person may: patronictl has a command for it."),
-            "patronictl failover --help",
-        )
+        observed = tr("no PostgreSQL node accepts writes")
+        expected = tr("a leader that accepts writes")
+        hint = tr("What does Patroni's log on a running replica say about its WAL position?")
+        remedy = tr("If Patroni promotes nobody by itself, a person may: patronictl has a command for it.")
+        command = "patronictl failover --help"
+        yield Finding("no-writer", (running or lab.topology.postgres)[0], observed, expected, hint, remedy, command)
 
 
 @check("16.slots", title=LazyText("Somebody reads from each slot of the leader"))
-def slots(lab: Lab) -> Iterator[Finding]:
+def slots(lab: Lab) -> Findings:
     """Check that every replication slot on the leader is active."""
     leader = leader_or_first(lab)
-    facts, unreachable = run_probes(lab, [leader], {"unused": f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"'})
-    yield from unreachable
+    facts = yield from probe(lab, [leader], unused=f'{AS_POSTGRES} psql -XAtc "{_UNUSED}"')
     for node, fact in facts.items():
         if fact["unused"]:
-            yield Finding(
-                "slot-unused",
-                node,
-                tr("nobody reads from: {slots}", slots=fact["unused"]),
-                tr("a connected reader for each slot"),
-                tr("Whom is the WAL of this slot kept for, and does this reader still exist?"),
-                tr(
-                    "A member's slot goes with its member. Any other is named in the configuration, below slots. "
-                    "Remove it there, or Patroni creates it again."
-                ),
-                on_cell(
-                    node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config", "--user postgres"
-                ),
+            observed = tr("nobody reads from: {slots}", slots=fact["unused"])
+            hint = tr("Whom is the WAL of this slot kept for, and does this reader still exist?")
+            remedy = tr(
+                "A member's slot goes with its member. Any other is named in the configuration, below slots. "
+                "Remove it there, or Patroni creates it again."
             )
+            command = postgres_cell(node, "psql -c 'select * from pg_replication_slots'\npatronictl show-config")
+            yield Finding("slot-unused", node, observed, tr("a connected reader for each slot"), hint, remedy, command)
 
 
 @check("16.settings", title=LazyText("The limits are as they were before"))
-def settings(lab: Lab) -> Iterator[Finding]:
+def settings(lab: Lab) -> Findings:
     """Check that the chapter's limits on lag, slots and start time are back at their defaults."""
     config = lab.patroni.config()
     default = Settings().maximum_lag_bytes
@@ -86,15 +68,12 @@ def settings(lab: Lab) -> Iterator[Finding]:
     leftovers = {name: value for name, value in leftovers.items() if value is not None}
     if leftovers:
         reset = " ".join(f"-s {name}={default if name == _LAG else 'null'}" for name in leftovers)
-        yield Finding(
-            "limits-left",
-            HOME,
-            ", ".join(f"{name}: {value}" for name, value in leftovers.items()),
-            tr("{setting}: {default}, and no limit for slots", setting=_LAG, default=default),
-            tr("Which limits does patronictl show-config name, and whom does each of them protect?"),
-            tr("Set them back. null removes a setting."),
-            on_cell(HOME, f"patronictl edit-config --force {reset}", "--user postgres"),
-        )
+        observed = ", ".join(f"{name}: {value}" for name, value in leftovers.items())
+        expected = tr("{setting}: {default}, and no limit for slots", setting=_LAG, default=default)
+        hint = tr("Which limits does patronictl show-config name, and whom does each of them protect?")
+        remedy = tr("Set them back. null removes a setting.")
+        command = postgres_cell(HOME, f"patronictl edit-config --force {reset}")
+        yield Finding("limits-left", HOME, observed, expected, hint, remedy, command)
 
 
 TIGHT_LIMIT = RepairableFault(

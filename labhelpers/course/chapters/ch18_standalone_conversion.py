@@ -5,8 +5,8 @@ from __future__ import annotations
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
+from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 
 FOREIGN_DATA = RepairableFault(

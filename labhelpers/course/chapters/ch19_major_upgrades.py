@@ -2,21 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, query_rows
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
+from labhelpers.lab.lab import Lab
 
 _SEQUENCES_BEHIND = r"""
 select format('select %L from %s where last_value + is_called::int <= (select max(%I) from %s)',
@@ -36,33 +28,25 @@ Autovacuum analyses the other tables by itself, once enough of their rows have c
 
 
 @check("19.sequences", title=LazyText("Each sequence is ahead of its table"))
-def sequences(lab: Lab) -> Iterator[Finding]:
+def sequences(lab: Lab) -> Findings:
     """Check that the next value of each serial sequence is above the highest value in its column."""
     for node, repair in query_rows(lab, [leader_or_first(lab)], _SEQUENCES_BEHIND):
-        yield Finding(
-            "sequence-behind",
-            node,
-            tr("a sequence of {table} gives numbers that are taken", table=repair.split()[-1]),
-            tr("new numbers"),
-            tr("Insert a row, and read the error."),
-            tr("Set the sequence to the highest number in the table."),
-            on_cell(node, f'psql -d app -c "{repair}"', "--user postgres"),
-        )
+        observed = tr("a sequence of {table} gives numbers that are taken", table=repair.split()[-1])
+        hint = tr("Insert a row, and read the error.")
+        remedy = tr("Set the sequence to the highest number in the table.")
+        command = postgres_cell(node, f'psql -d app -c "{repair}"')
+        yield Finding("sequence-behind", node, observed, tr("new numbers"), hint, remedy, command)
 
 
 @check("19.statistics", title=LazyText("No table waits in vain for statistics"))
-def statistics(lab: Lab) -> Iterator[Finding]:
+def statistics(lab: Lab) -> Findings:
     """Check that no table with data lacks statistics while its autovacuum is off."""
     for node, table in query_rows(lab, [leader_or_first(lab)], _TABLES_WITHOUT_STATISTICS):
-        yield Finding(
-            "no-statistics",
-            node,
-            tr("{table} has no statistics", table=table),
-            tr("rows in pg_stats"),
-            tr("Compare the estimated rows with the real ones: EXPLAIN ANALYZE."),
-            tr("Collect the statistics."),
-            on_cell(node, "vacuumdb --all --analyze-only", "--user postgres"),
-        )
+        observed = tr("{table} has no statistics", table=table)
+        hint = tr("Compare the estimated rows with the real ones: EXPLAIN ANALYZE.")
+        remedy = tr("Collect the statistics.")
+        command = postgres_cell(node, "vacuumdb --all --analyze-only")
+        yield Finding("no-statistics", node, observed, tr("rows in pg_stats"), hint, remedy, command)
 
 
 SEQUENCE_BEHIND = RepairableFault(

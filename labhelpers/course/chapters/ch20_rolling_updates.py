@@ -2,24 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
+from labhelpers.lab.lab import Lab
 
 _OUTDATED = """\
 started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
@@ -27,19 +19,15 @@ started=$(systemctl show -P ExecMainStartTimestamp --timestamp=unix {unit})
 
 
 @check("20.running", title=LazyText("The installed Patroni is the one that runs"))
-def running(lab: Lab) -> Iterator[Finding]:
+def running(lab: Lab) -> Findings:
     """Check that Patroni was started after its package was installed, on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
     for node, _ in output_lines(lab, lab.topology.postgres, _OUTDATED.format(unit=unit)):
-        yield Finding(
-            "not-restarted",
-            node,
-            tr("Patroni was started before its package was installed"),
-            tr("a restart after the installation"),
-            tr("Compare /var/log/dpkg.log with the start of the service."),
-            tr("Restart Patroni there. On the leader, switch over first."),
-            on_cell(node, f"systemctl restart {unit}"),
-        )
+        observed = tr("Patroni was started before its package was installed")
+        hint = tr("Compare /var/log/dpkg.log with the start of the service.")
+        remedy = tr("Restart Patroni there. On the leader, switch over first.")
+        command = on_cell(node, f"systemctl restart {unit}")
+        yield Finding("not-restarted", node, observed, tr("a restart after the installation"), hint, remedy, command)
 
 
 NOT_RESTARTED = RepairableFault(

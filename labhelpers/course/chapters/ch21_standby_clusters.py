@@ -5,38 +5,28 @@ At its end the first site accepts writes again, with all its members.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
 from labhelpers.course.toolkit.task_checks import on, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("21.writes", title=LazyText("The cluster follows no other"))
-def writes(lab: Lab) -> Iterator[Finding]:
+def writes(lab: Lab) -> Findings:
     """Check that the dynamic configuration has no ``standby_cluster`` section."""
     if lab.patroni.config().get("standby_cluster"):
         node = leader_or_first(lab)
-        yield Finding(
-            "standby-cluster",
-            node,
-            tr("this is a standby cluster"),
-            tr("a leader that accepts writes"),
-            tr("Read the leader's role in the list."),
-            tr("Make sure that no other site writes, then promote this one."),
-            on_cell(node, "patronictl edit-config --force -s standby_cluster=null", "--user postgres"),
-        )
+        expected = tr("a leader that accepts writes")
+        hint = tr("Read the leader's role in the list.")
+        remedy = tr("Make sure that no other site writes, then promote this one.")
+        command = postgres_cell(node, "patronictl edit-config --force -s standby_cluster=null")
+        yield Finding("standby-cluster", node, tr("this is a standby cluster"), expected, hint, remedy, command)
 
 
 STANDBY_CLUSTER = RepairableFault(

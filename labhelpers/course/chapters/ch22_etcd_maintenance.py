@@ -2,40 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
 from labhelpers.course.toolkit.check_helpers import on_cell
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import on, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
-def members(lab: Lab) -> Iterator[Finding]:
+def members(lab: Lab) -> Findings:
     """Check that every etcd member is one of the three etcd nodes."""
     node = lab.topology.etcd[0]
     for member in lab.etcd.members():
         if member.name not in lab.topology.etcd:
-            yield Finding(
-                "member-too-many",
-                node,
-                tr("the member {id} is none of the etcd nodes", id=member.id),
-                ", ".join(lab.topology.etcd),
-                tr("How many members does etcd list, and how many are a majority?"),
-                tr("Remove the member that never came."),
-                on_cell(node, f"etcdctl member remove {member.id}"),
-            )
+            observed = tr("the member {id} is none of the etcd nodes", id=member.id)
+            hint = tr("How many members does etcd list, and how many are a majority?")
+            remedy = tr("Remove the member that never came.")
+            command = on_cell(node, f"etcdctl member remove {member.id}")
+            yield Finding("member-too-many", node, observed, ", ".join(lab.topology.etcd), hint, remedy, command)
 
 
 FOURTH_ETCD_MEMBER = RepairableFault(

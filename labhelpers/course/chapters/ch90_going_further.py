@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 TAG = "nofailover"
 
 
 @check("90.never-leads", title=LazyText("The last PostgreSQL node never becomes leader"))
-def never_leads(lab: Lab) -> Iterator[Finding]:
+def never_leads(lab: Lab) -> Findings:
     """Check that the DCS shows the last PostgreSQL node as excluded from failover by a tag."""
     node, path = lab.topology.postgres[-1], lab.topology.patroni_config
     facts, unreachable = run_probes(lab, [node], {"written": f"grep -Ei '^ *{TAG}: *(true|yes|on)' {path}"})
@@ -30,29 +23,20 @@ def never_leads(lab: Lab) -> Iterator[Finding]:
         return
     reload = f"systemctl reload {lab.topology.patroni_unit}"
     if facts[node].ok("written"):
-        yield Finding(
-            "tag-not-in-use",
-            node,
-            tr("{tag} is in the file but not in use", tag=TAG),
-            f"tags: {TAG}: true",
-            tr("A tag in the file is not yet in use. Who has to read the file again?"),
-            tr("Patroni does: reload its service."),
-            on_cell(node, reload),
-        )
+        observed = tr("{tag} is in the file but not in use", tag=TAG)
+        hint = tr("A tag in the file is not yet in use. Who has to read the file again?")
+        remedy = tr("Patroni does: reload its service.")
+        yield Finding("tag-not-in-use", node, observed, f"tags: {TAG}: true", hint, remedy, on_cell(node, reload))
         return
-    yield Finding(
-        "tag-missing",
+    observed = tr("its Patroni has no tag {tag}", tag=TAG)
+    hint = tr("Which section of the node's own file says what is special about it?")
+    remedy = tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG)
+    command = on_cell(
         node,
-        tr("its Patroni has no tag {tag}", tag=TAG),
-        f"tags: {TAG}: true",
-        tr("Which section of the node's own file says what is special about it?"),
-        tr("Set {tag} to true below tags in {path}, then reload Patroni.", path=path, tag=TAG),
-        on_cell(
-            node,
-            f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
-            f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}",
-        ),
+        f"f={path}\nsed -i 's/{TAG}: false/{TAG}: true/' $f\n"
+        f"grep -q '{TAG}: true' $f || printf 'tags:\\n  {TAG}: true\\n' >> $f\n{reload}",
     )
+    yield Finding("tag-missing", node, observed, f"tags: {TAG}: true", hint, remedy, command)
 
 
 CHAPTER = ChapterSpec("90", checks=(never_leads,))

@@ -5,9 +5,6 @@ A finding with the key ``already-done`` means that the chapter's work is already
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch03_etcd import cluster as etcd_cluster
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
@@ -15,12 +12,9 @@ from labhelpers.course.chapters.ch07_failover import rewind_findings
 from labhelpers.course.chapters.ch08_configuration import PARAMETER, parameters_of
 from labhelpers.course.chapters.ch09_backups import backup as full_backup
 from labhelpers.course.chapters.ch09_backups import stores_archiving
-from labhelpers.course.toolkit.check_helpers import all_running, leader_or_first, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.course.toolkit import Finding, Findings, check
+from labhelpers.course.toolkit.check_helpers import all_running, leader_or_first, probe
+from labhelpers.lab.lab import Lab
 
 ALREADY_DONE = "already-done"
 
@@ -30,32 +24,31 @@ def _already_done(node: str, observed: str) -> Finding:
 
 
 @check("start.nodes", title=LazyText("seven running nodes"))
-def nodes(lab: Lab) -> Iterator[Finding]:
+def nodes(lab: Lab) -> Findings:
     """Check that all nodes are running."""
     yield from all_running(lab, lab.topology.names)
 
 
 @check("start.no-etcd", title=LazyText("no etcd yet"))
-def no_etcd(lab: Lab) -> Iterator[Finding]:
+def no_etcd(lab: Lab) -> Findings:
     """Check that etcd is not installed on any etcd node."""
     yield from _not_installed(lab, lab.topology.etcd, "etcd")
 
 
 @check("start.etcd", title=LazyText("one etcd cluster with a leader"))
-def etcd(lab: Lab) -> Iterator[Finding]:
+def etcd(lab: Lab) -> Findings:
     """Check that the etcd members form one cluster with a leader."""
     yield from etcd_cluster.body(lab)
 
 
 @check("start.no-patroni", title=LazyText("no Patroni yet"))
-def no_patroni(lab: Lab) -> Iterator[Finding]:
+def no_patroni(lab: Lab) -> Findings:
     """Check that Patroni is not installed on any PostgreSQL node."""
     yield from _not_installed(lab, lab.topology.postgres, "patroni")
 
 
-def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[Finding]:
-    facts, unreachable = run_probes(lab, nodes, {program: f"command -v {program}"})
-    yield from unreachable
+def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Findings:
+    facts = yield from probe(lab, nodes, **{program: f"command -v {program}"})
     installed_on = [node for node, fact in facts.items() if fact[program]]
     if installed_on:
         node_list = ", ".join(installed_on)
@@ -65,13 +58,13 @@ def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Iterator[F
 
 
 @check("start.healthy", title=LazyText("a leader and two streaming replicas"))
-def healthy(lab: Lab) -> Iterator[Finding]:
+def healthy(lab: Lab) -> Findings:
     """Check that the cluster has a leader and two streaming replicas."""
     yield from cluster_findings.body(lab)
 
 
 @check("start.default-connections", title=LazyText("max_connections at its default"))
-def default_connections(lab: Lab) -> Iterator[Finding]:
+def default_connections(lab: Lab) -> Findings:
     """Check that the dynamic configuration does not set ``max_connections``."""
     value = parameters_of(lab.patroni.config()).get(PARAMETER)
     if value is not None:
@@ -80,7 +73,7 @@ def default_connections(lab: Lab) -> Iterator[Finding]:
 
 
 @check("start.no-archiving", title=LazyText("no archiving yet"))
-def no_archiving(lab: Lab) -> Iterator[Finding]:
+def no_archiving(lab: Lab) -> Findings:
     """Check that the dynamic configuration does not enable WAL archiving."""
     if stores_archiving(lab.patroni.config()):
         node = leader_or_first(lab)
@@ -88,13 +81,13 @@ def no_archiving(lab: Lab) -> Iterator[Finding]:
 
 
 @check("start.backup", title=LazyText("a backup to restore"))
-def backup(lab: Lab) -> Iterator[Finding]:
+def backup(lab: Lab) -> Findings:
     """Check that the repository has a full backup without errors."""
     yield from full_backup.body(lab)
 
 
 @check("start.rewind", title=LazyText("pg_rewind ready to use"))
-def rewind(lab: Lab) -> Iterator[Finding]:
+def rewind(lab: Lab) -> Findings:
     """Check that Patroni can use pg_rewind on every PostgreSQL node."""
     yield from rewind_findings.body(lab)
 

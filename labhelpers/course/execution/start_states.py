@@ -13,7 +13,6 @@ import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageError, did_you_mean
@@ -30,6 +29,7 @@ from labhelpers.course.authoring.start_state_cells import (
     required_chapters,
 )
 from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
@@ -48,9 +48,6 @@ from labhelpers.lifecycle.snapshots.records import (
 )
 from labhelpers.lifecycle.snapshots.restore import Transition
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, notify
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 
 def goto(lab: Lab, target: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:

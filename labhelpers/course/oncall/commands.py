@@ -13,7 +13,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from labhelpers.common import state_files
 from labhelpers.common.child_environment import as_child, for_python, python_argv
@@ -28,13 +27,11 @@ from labhelpers.course.oncall import report, state
 from labhelpers.course.oncall.scenarios import CASES, CAUSES
 from labhelpers.course.oncall.state import Call, ShiftState, changing
 from labhelpers.lab import exam_mode
+from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult
 from labhelpers.recording.recording_lock import take_lock
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 MINUTES, MINUTES_A_CALL = 45, 7.5
 FIRST_YEAR = "03-17"

@@ -10,7 +10,6 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
 from labhelpers.common.errors import LabError, WaitTimeoutError
@@ -27,11 +26,9 @@ from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.course.toolkit.challenge_spec import run_scripts
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import exam_mode, progress_log
+from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.session import Session
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 QUIET_SHARE = (0.02, 0.15)
 """The part of a call's time that passes before its fault."""

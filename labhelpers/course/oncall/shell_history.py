@@ -6,13 +6,10 @@ Debian's bash reads ``/etc/bash.bashrc`` in both cases. The lab's own commands s
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
 
 from labhelpers.course.oncall.state import ShellCommand
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh_command_line import BASH
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 HOOK, LOG = "/etc/workshop-shift.sh", "/var/log/workshop-shift"
 COMMAND_TIMEOUT_SECONDS = 10.0

@@ -9,14 +9,11 @@ from __future__ import annotations
 import random
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText
 from labhelpers.course.toolkit.repair_verification import SWITCHOVERS, RepairTest
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-    from labhelpers.lab.nodes.topology import Topology
+from labhelpers.lab.lab import Lab
+from labhelpers.lab.nodes.topology import Topology
 
 A_REPLICA = ("replica",)
 """Choices for a value: any PostgreSQL node that is not the leader when the challenge begins."""

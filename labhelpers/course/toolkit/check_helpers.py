@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import MAIN, command_hint
 from labhelpers.common.errors import (
@@ -17,9 +16,7 @@ from labhelpers.common.errors import (
 from labhelpers.common.i18n import tr
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 PROBE_SECONDS = 15.0
 _MARK = "=====workshop:"
@@ -75,6 +72,25 @@ def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tup
         else:
             facts[result.node] = _read(result.stdout)
     return facts, findings
+
+
+def probe(lab: Lab, nodes: Iterable[str], /, **commands: str) -> Generator[Finding, None, dict[str, Facts]]:
+    """Run shell commands on several nodes. A check calls this with ``yield from``.
+
+    Args:
+        lab: The lab to inspect.
+        nodes: The names of the nodes.
+        **commands: The shell commands, by a name of the caller's choice.
+
+    Yields:
+        A finding for each node that did not answer.
+
+    Returns:
+        The facts of the nodes that answered, by node.
+    """
+    facts, unreachable = run_probes(lab, nodes, commands)
+    yield from unreachable
+    return facts
 
 
 def _read(output: str) -> Facts:
@@ -156,19 +172,14 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
         "stopped": f"sudo lxc-start{path} {node}",
         "absent": command_hint("up", lab.topology.lab),
     }[state]
-    return Finding(
-        f"node-{state}",
-        node,
-        {
-            "frozen": tr("the node is frozen"),
-            "stopped": tr("the node is stopped"),
-            "absent": tr("the node does not exist"),
-        }[state],
-        tr("the node runs"),
-        tr("Look at the state of the containers: sudo lxc-ls -f"),
-        tr("Bring the node back, then wait a few seconds."),
-        remedy,
-    )
+    observed = {
+        "frozen": tr("the node is frozen"),
+        "stopped": tr("the node is stopped"),
+        "absent": tr("the node does not exist"),
+    }[state]
+    hint = tr("Look at the state of the containers: sudo lxc-ls -f")
+    advice = tr("Bring the node back, then wait a few seconds.")
+    return Finding(f"node-{state}", node, observed, tr("the node runs"), hint, advice, remedy)
 
 
 def why_unreachable(lab: Lab, node: str) -> Finding | None:
@@ -198,15 +209,10 @@ def hanging(problem: Problem) -> Finding:
         The finding, with the problem's remedy.
     """
     node = problem.node or ""
-    return Finding(
-        problem.kind,
-        node,
-        problem.text,
-        tr("{service} answers", service="PostgreSQL"),
-        tr("In which state are its processes? ps -C postgres -o pid,stat,args"),
-        tr("Let the process go on, or find out what it waits for."),
-        on_cell(node, problem.remedy),
-    )
+    expected = tr("{service} answers", service="PostgreSQL")
+    hint = tr("In which state are its processes? ps -C postgres -o pid,stat,args")
+    remedy = tr("Let the process go on, or find out what it waits for.")
+    return Finding(problem.kind, node, problem.text, expected, hint, remedy, on_cell(node, problem.remedy))
 
 
 def no_answer(error: ServiceUnreachableError) -> Finding:
@@ -219,37 +225,26 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
         A finding with the key ``service-silent`` or ``rest-protected``.
     """
     if isinstance(error, PatroniRefusedError):
-        return Finding(
-            "rest-protected",
-            error.node,
-            tr("Patroni refuses the request ({reason})", reason=error.reason),
-            tr("Patroni answers this machine"),
-            tr("What does its file say below restapi?"),
-            rest_api_access_hint(),
-            on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml"),
-        )
+        observed = tr("Patroni refuses the request ({reason})", reason=error.reason)
+        expected = tr("Patroni answers this machine")
+        hint = tr("What does its file say below restapi?")
+        remedy = rest_api_access_hint()
+        command = on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml")
+        return Finding("rest-protected", error.node, observed, expected, hint, remedy, command)
     unit = {"etcd": "etcd", "Patroni": "'patroni@*'", "PostgreSQL": "'postgresql@*' 'patroni@*'"}[error.service]
-    return Finding(
-        "service-silent",
-        error.node,
-        tr("{service} does not answer ({reason})", service=error.service, reason=error.reason),
-        tr("{service} answers", service=error.service),
-        tr("Does the service run on {node}, and what does its log say?", node=error.node),
-        tr("Read the last lines of its log, correct the configuration, then start the service."),
-        f"systemctl status {unit} ; journalctl -n 30 -u {unit}",
-    )
+    observed = tr("{service} does not answer ({reason})", service=error.service, reason=error.reason)
+    expected = tr("{service} answers", service=error.service)
+    hint = tr("Does the service run on {node}, and what does its log say?", node=error.node)
+    remedy = tr("Read the last lines of its log, correct the configuration, then start the service.")
+    command = f"systemctl status {unit} ; journalctl -n 30 -u {unit}"
+    return Finding("service-silent", error.node, observed, expected, hint, remedy, command)
 
 
 def _no_ssh_finding(lab: Lab, node: str, reason: str) -> Finding:
-    return Finding(
-        "node-silent",
-        node,
-        reason or tr("no answer"),
-        tr("the node answers"),
-        tr("Does SSH answer on the node?"),
-        tr("Look at the lab's state."),
-        command_hint("status", lab.topology.lab),
-    )
+    hint = tr("Does SSH answer on the node?")
+    remedy = tr("Look at the lab's state.")
+    command = command_hint("status", lab.topology.lab)
+    return Finding("node-silent", node, reason or tr("no answer"), tr("the node answers"), hint, remedy, command)
 
 
 def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
@@ -335,6 +330,20 @@ def on_cell(nodes: str, command: str, options: str = "") -> str:
         The magic's line and the command below it.
     """
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
+
+
+def postgres_cell(nodes: str, command: str, options: str = "") -> str:
+    """Build the text of an ``%%on`` cell that runs as the user postgres.
+
+    Args:
+        nodes: The nodes or groups, as the magic takes them.
+        command: The cell's body.
+        options: Further options of the magic.
+
+    Returns:
+        The magic's line and the command below it.
+    """
+    return on_cell(nodes, command, f"--user postgres {options}".rstrip())
 
 
 def lxc_option(lab: Lab) -> str:

@@ -4,7 +4,7 @@ A check inspects the nodes, never the notebook, so it does not matter how the st
 :class:`Finding` for each problem, from cause to consequence, and nothing if it passes::
 
     @check("03.packages", title=LazyText("etcd is installed"))
-    def packages(lab: Lab) -> Iterator[Finding]:
+    def packages(lab: Lab) -> Findings:
         ...
 
 Declaring a check does not register it: its chapter lists it in ``CHAPTER``.
@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
@@ -22,9 +21,7 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import progress_log
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 Body = Callable[["Lab"], Iterable[Finding]]
 """A check's function."""
@@ -127,15 +124,10 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
         if node_problem:
             yield node_problem
             return
-        yield Finding(
-            "unknown",
-            node or "—",
-            str(error),
-            str(check.title),
-            tr("The check could not reach the lab. Is it up?"),
-            tr("See what runs."),
-            command_hint("status", lab.topology.lab),
-        )
+        hint = tr("The check could not reach the lab. Is it up?")
+        remedy = tr("See what runs.")
+        command = command_hint("status", lab.topology.lab)
+        yield Finding("unknown", node or "—", str(error), str(check.title), hint, remedy, command)
 
 
 def _node_of(error: LabError) -> str:

@@ -7,7 +7,6 @@ Patroni's keys, only the member outside the cluster joins again, and the others 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import tr
@@ -16,9 +15,7 @@ from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.etcd import EtcdMember
 from labhelpers.lab.diagnosis import Problem, rejoin
 from labhelpers.lab.diagnosis.etcd_members import DATA
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 WIPE_AND_RESTART = f"systemctl stop etcd\nrm -rf {DATA}\nsystemctl start --no-block etcd"
 RECLAIM_SPACE = """\

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 
@@ -26,3 +27,7 @@ class Finding:
     hint: str
     second: str = ""
     command: str = ""
+
+
+Findings = Iterator[Finding]
+"""The problems that a check yields, from cause to consequence."""

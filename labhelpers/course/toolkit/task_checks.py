@@ -9,16 +9,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, lxc_option, run_probes
 from labhelpers.course.toolkit.check_spec import TASK, Check
 from labhelpers.course.toolkit.finding import Finding
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 TOOLS = """\
 api() { curl -sf -m 3 "http://$(hostname):${api:-8008}/$1" | jq -ern "input | $2"; }

@@ -4,28 +4,24 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch03_etcd.etcd_config import EtcdFault, faults, parse_environment
 from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import Facts, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
+from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
+from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings, rejoin_instructions
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.clients.etcd import EtcdMember, EtcdStatus
 from labhelpers.lab.diagnosis import why_etcd_fails
 from labhelpers.lab.diagnosis.etcd_members import LAST_RUN, OUTSIDE, member_of, peer_url, statuses_of
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 COMMANDS = ("etcd", "etcdctl", "curl", "jq", "ping")
 FILE = "/etc/default/etcd"
@@ -50,34 +46,27 @@ ETCD_ADVERTISE_CLIENT_URLS='http://{{ address }}:2379'
 
 
 @check("03.packages", title=LazyText("etcd is installed on the three etcd nodes"))
-def packages(lab: Lab) -> Iterator[Finding]:
+def packages(lab: Lab) -> Findings:
     """Check that each etcd node has the etcd service and the commands that the chapter uses."""
     script = "for c in " + " ".join(COMMANDS) + "; do command -v $c >/dev/null && echo $c; done"
-    facts, unreachable = run_probes(lab, lab.topology.etcd, {"commands": script, "unit": "systemctl cat etcd"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.etcd, commands=script, unit="systemctl cat etcd")
     for node, fact in facts.items():
         missing = [command for command in COMMANDS if command not in fact["commands"].split()]
         if not fact.ok("unit") and "etcd" not in missing:
             missing.insert(0, "etcd.service")
         if missing:
-            yield Finding(
-                "package-missing",
-                node,
-                tr("missing: {missing}", missing=", ".join(missing)),
-                "etcd-server etcd-client curl iputils-ping jq",
-                tr("Did the installation end well on this node? Debian has no package named etcd."),
-                tr("Install the server and the client. Packages that are already installed stay as they are."),
-                on_cell(node, "apt-get install -y etcd-server etcd-client curl iputils-ping jq", "--timeout 300"),
-            )
+            observed = tr("missing: {missing}", missing=", ".join(missing))
+            expected = "etcd-server etcd-client curl iputils-ping jq"
+            hint = tr("Did the installation end well on this node? Debian has no package named etcd.")
+            remedy = tr("Install the server and the client. Packages that are already installed stay as they are.")
+            cell = on_cell(node, "apt-get install -y etcd-server etcd-client curl iputils-ping jq", "--timeout 300")
+            yield Finding("package-missing", node, observed, expected, hint, remedy, cell)
 
 
 @check("03.config", title=LazyText("The three configurations describe one cluster"))
-def config(lab: Lab) -> Iterator[Finding]:
+def config(lab: Lab) -> Findings:
     """Check that ``/etc/default/etcd`` describes the same cluster on the three etcd nodes."""
-    facts, unreachable = run_probes(
-        lab, lab.topology.etcd, {"file": f"cat {FILE}", "state": "systemctl is-active etcd"}
-    )
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.etcd, file=f"cat {FILE}", state="systemctl is-active etcd")
     files = {node: parse_environment(fact["file"]) for node, fact in facts.items()}
     addresses = {spec.name: spec.address for spec in lab.topology.nodes}
     for fault in faults(files, addresses, lab.topology.etcd):
@@ -167,10 +156,9 @@ _HINTS = {
 
 
 @check("03.compaction", title=LazyText("etcd forgets old values, so that it does not run full"))
-def compaction(lab: Lab) -> Iterator[Finding]:
+def compaction(lab: Lab) -> Findings:
     """Check that automatic compaction is configured on every etcd member."""
-    facts, unreachable = run_probes(lab, lab.topology.etcd, {"file": f"cat {FILE}"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.etcd, file=f"cat {FILE}")
     for node, fact in facts.items():
         retention = parse_environment(fact["file"]).get(RETENTION)
         if not re.search("[1-9]", retention):
@@ -178,10 +166,9 @@ def compaction(lab: Lab) -> Iterator[Finding]:
 
 
 @check("03.cluster", title=LazyText("One cluster of three members with one leader"))
-def cluster(lab: Lab) -> Iterator[Finding]:
+def cluster(lab: Lab) -> Findings:
     """Check that the three etcd members run, answer, and form one cluster with a leader."""
-    facts, unreachable = run_probes(lab, lab.topology.etcd, {"state": "systemctl is-active etcd", "log": LAST_RUN})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.etcd, state="systemctl is-active etcd", log=LAST_RUN)
     active = [node for node, fact in facts.items() if fact["state"] == "active"]
     statuses, errors = statuses_of(lab.etcd, active)
     members = next((lab.etcd.members(via=node) for node, status in statuses.items() if status.leader_id), ())
@@ -196,27 +183,18 @@ def cluster(lab: Lab) -> Iterator[Finding]:
         yield from etcd_wide_findings(lab, why_etcd_fails(lab.etcd, lab.nodes, states, lab.topology))
     if len(statuses) == len(lab.topology.etcd) and not any(status.leader_id for status in statuses.values()):
         node = lab.topology.etcd[0]
-        yield Finding(
-            "cluster-no-leader",
-            node,
-            tr("no member is the leader"),
-            tr("one leader"),
-            tr("Is a majority running?"),
-            tr("Start the three together."),
-            on_cell("etcd", "systemctl restart --no-block etcd"),
-        )
+        hint = tr("Is a majority running?")
+        remedy = tr("Start the three together.")
+        command = on_cell("etcd", "systemctl restart --no-block etcd")
+        yield Finding("cluster-no-leader", node, tr("no member is the leader"), tr("one leader"), hint, remedy, command)
 
 
 def _unreachable(node: str, error: EtcdUnreachableError) -> Finding:
-    return Finding(
-        "etcd-unreachable",
-        node,
-        tr("etcd runs but does not answer on port 2379 ({reason})", reason=error.reason),
-        tr("it answers on the node's address"),
-        tr("Is there a majority? On which addresses does it listen?"),
-        tr("Compare what runs with what is configured, then restart."),
-        on_cell(node, "ss -ltn | grep 23; journalctl -u etcd -n 20 --no-pager"),
-    )
+    observed = tr("etcd runs but does not answer on port 2379 ({reason})", reason=error.reason)
+    hint = tr("Is there a majority? On which addresses does it listen?")
+    remedy = tr("Compare what runs with what is configured, then restart.")
+    command = on_cell(node, "ss -ltn | grep 23; journalctl -u etcd -n 20 --no-pager")
+    return Finding("etcd-unreachable", node, observed, tr("it answers on the node's address"), hint, remedy, command)
 
 
 def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) -> Finding:
@@ -242,18 +220,12 @@ def _stopped(lab: Lab, node: str, fact: Facts, members: Sequence[EtcdMember]) ->
 def _old_data(lab: Lab, node: str, observed: str, hint: str = "") -> Finding:
     """Return the finding for a member whose data directory does not belong to the current cluster."""
     remedy, command = rejoin_instructions(lab, node)
-    return Finding(
-        "cluster-old-data",
-        node,
-        observed,
-        tr("a member of the cluster of three"),
-        hint or tr("When does etcd read ETCD_INITIAL_CLUSTER: at every start, or only once?"),
-        remedy,
-        command,
-    )
+    expected = tr("a member of the cluster of three")
+    first_hint = hint or tr("When does etcd read ETCD_INITIAL_CLUSTER: at every start, or only once?")
+    return Finding("cluster-old-data", node, observed, expected, first_hint, remedy, command)
 
 
-def _membership_findings(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[Finding]:
+def _membership_findings(lab: Lab, statuses: dict[str, EtcdStatus]) -> Findings:
     """Check that the answering nodes form one cluster, without any member besides the three etcd nodes."""
     if not statuses:
         return
@@ -269,33 +241,24 @@ def _membership_findings(lab: Lab, statuses: dict[str, EtcdStatus]) -> Iterator[
             )
         elif extra_members and node == next(iter(statuses)):
             member_list = ", ".join(f"{member.name or '?'} ({' '.join(member.peer_urls)})" for member in extra_members)
-            yield Finding(
-                "cluster-members",
-                node,
-                tr("a member that is not one of the three etcd nodes: {listed}", listed=member_list),
-                ", ".join(lab.topology.etcd),
-                tr("Which member does not belong there? etcdctl member list -w table"),
-                tr("Remove it: it counts towards the majority but never votes."),
-                on_cell(node, "\n".join(f"etcdctl member remove {member.id}" for member in extra_members)),
-            )
+            observed = tr("a member that is not one of the three etcd nodes: {listed}", listed=member_list)
+            hint = tr("Which member does not belong there? etcdctl member list -w table")
+            remedy = tr("Remove it: it counts towards the majority but never votes.")
+            command = on_cell(node, "\n".join(f"etcdctl member remove {member.id}" for member in extra_members))
+            yield Finding("cluster-members", node, observed, ", ".join(lab.topology.etcd), hint, remedy, command)
 
 
 @check("03.enabled", title=LazyText("etcd starts with its node"))
-def enabled(lab: Lab) -> Iterator[Finding]:
+def enabled(lab: Lab) -> Findings:
     """Check that the etcd service is enabled at boot on every etcd node."""
-    facts, unreachable = run_probes(lab, lab.topology.etcd, {"enabled": "systemctl is-enabled etcd"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.etcd, enabled="systemctl is-enabled etcd")
     for node, fact in facts.items():
         if fact["enabled"] not in ("enabled", "alias", "static"):
-            yield Finding(
-                "etcd-not-enabled",
-                node,
-                f"systemctl is-enabled etcd: {fact['enabled'] or '?'}",
-                "enabled",
-                tr("What happens to this etcd member when its node restarts?"),
-                tr("Enable the service."),
-                on_cell(node, "systemctl enable etcd"),
-            )
+            observed = f"systemctl is-enabled etcd: {fact['enabled'] or '?'}"
+            hint = tr("What happens to this etcd member when its node restarts?")
+            remedy = tr("Enable the service.")
+            command = on_cell(node, "systemctl enable etcd")
+            yield Finding("etcd-not-enabled", node, observed, "enabled", hint, remedy, command)
 
 
 ETCD_DATA = "/var/lib/etcd/default"

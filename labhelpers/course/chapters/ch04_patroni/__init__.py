@@ -6,8 +6,6 @@ The checks of the running cluster and its clients are in the module ``cluster``.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
@@ -19,15 +17,18 @@ from labhelpers.course.chapters.ch04_patroni.patroni_config import (
     replication_login,
 )
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import list_installed, on_cell, run_probes, start_commands
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import (
+    list_installed,
+    on_cell,
+    postgres_cell,
+    probe,
+    run_probes,
+    start_commands,
+)
 from labhelpers.course.toolkit.task_checks import on, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 DCS = "/etc/patroni/dcs.yml"
 
@@ -37,84 +38,61 @@ def _addresses(lab: Lab) -> dict[str, str]:
 
 
 @check("04.packages", title=LazyText("PostgreSQL, Patroni and pgBackRest are installed"))
-def packages(lab: Lab) -> Iterator[Finding]:
+def packages(lab: Lab) -> Findings:
     """Check that PostgreSQL, Patroni, its etcd library and pgBackRest are installed on every PostgreSQL node."""
     required = (f"postgresql-{lab.topology.postgres_version}", "patroni", "python3-etcd", "pgbackrest")
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"installed": list_installed(required)})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, installed=list_installed(required))
     for node, fact in facts.items():
         missing = [package for package in required if package not in fact["installed"].split()]
         if missing:
-            yield Finding(
-                "package-missing",
-                node,
-                tr("not installed: {missing}", missing=", ".join(missing)),
-                ", ".join(required),
-                tr("What does dpkg -l say on this node?"),
-                tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd."),
-                on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
-            )
+            observed = tr("not installed: {missing}", missing=", ".join(missing))
+            hint = tr("What does dpkg -l say on this node?")
+            remedy = tr("Install them. Name python3-etcd too: Patroni needs it to talk to etcd.")
+            command = on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600")
+            yield Finding("package-missing", node, observed, ", ".join(required), hint, remedy, command)
 
 
 @check("04.disabled", title=LazyText("Only Patroni starts PostgreSQL"))
-def disabled(lab: Lab) -> Iterator[Finding]:
+def disabled(lab: Lab) -> Findings:
     """Check that Debian's own PostgreSQL units are neither enabled nor active."""
     version = lab.topology.postgres_version
     unit = f"postgresql@{version}-main"
-    facts, unreachable = run_probes(
-        lab,
-        lab.topology.postgres,
-        {
-            "there": "systemctl cat postgresql",
-            "service": "systemctl is-enabled postgresql",
-            "instance": f"systemctl is-enabled {unit}",
-            "active": f"systemctl is-active {unit}",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "there": "systemctl cat postgresql",
+        "service": "systemctl is-enabled postgresql",
+        "instance": f"systemctl is-enabled {unit}",
+        "active": f"systemctl is-active {unit}",
+    }
+    facts = yield from probe(lab, lab.topology.postgres, **probes)
     hint = tr("What would start PostgreSQL when this node boots?")
     for node, fact in facts.items():
         if not fact.ok("there"):
-            yield Finding(
-                "package-missing",
-                node,
-                tr("PostgreSQL is not installed"),
-                "04.packages",
-                tr("Do the previous step first."),
-                tr("Install the four packages."),
-                on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600"),
-            )
+            observed = tr("PostgreSQL is not installed")
+            first_hint = tr("Do the previous step first.")
+            remedy = tr("Install the four packages.")
+            command = on_cell(node, "apt-get install -y postgresql patroni python3-etcd pgbackrest", "--timeout 600")
+            yield Finding("package-missing", node, observed, "04.packages", first_hint, remedy, command)
             continue
         by_service = fact["service"] == "enabled"
         by_instance = fact["instance"] == "enabled"
         if by_service or by_instance:
             enabled_unit = "postgresql" if by_service else unit
-            yield Finding(
-                "postgresql-enabled",
-                node,
-                f"systemctl is-enabled {enabled_unit}: enabled",
-                "disabled",
-                hint,
-                tr("Two units can do it: postgresql and {unit}. Disable both.", unit=unit),
-                on_cell(node, f"systemctl disable postgresql {unit}"),
-            )
+            observed = f"systemctl is-enabled {enabled_unit}: enabled"
+            remedy = tr("Two units can do it: postgresql and {unit}. Disable both.", unit=unit)
+            command = on_cell(node, f"systemctl disable postgresql {unit}")
+            yield Finding("postgresql-enabled", node, observed, "disabled", hint, remedy, command)
         if fact["active"] in ("active", "activating"):
-            yield Finding(
-                "postgresql-running",
-                node,
-                f"systemctl is-active {unit}: {fact['active']}",
-                "inactive",
-                tr("Which unit do the PostgreSQL processes belong to?"),
-                tr("Stop the instance that the package started; Patroni starts its own."),
-                on_cell(node, f"systemctl disable --now {unit}"),
-            )
+            observed = f"systemctl is-active {unit}: {fact['active']}"
+            first_hint = tr("Which unit do the PostgreSQL processes belong to?")
+            remedy = tr("Stop the instance that the package started; Patroni starts its own.")
+            command = on_cell(node, f"systemctl disable --now {unit}")
+            yield Finding("postgresql-running", node, observed, "inactive", first_hint, remedy, command)
 
 
 @check("04.dcs", title=LazyText("Patroni knows the three etcd members"))
-def dcs(lab: Lab) -> Iterator[Finding]:
+def dcs(lab: Lab) -> Findings:
     """Check that ``dcs.yml`` on every PostgreSQL node lists the three etcd members under ``etcd3``."""
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"dcs": f"cat {DCS}"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, dcs=f"cat {DCS}")
     hosts = ", ".join(f"{node}:2379" for node in lab.topology.etcd)
     repair = f"%%file {DCS} postgres\netcd3:\n  hosts: {hosts}"
     for node, fact in facts.items():
@@ -147,11 +125,10 @@ def _dcs_hints(key: str) -> tuple[str, str]:
 
 
 @check("04.config", title=LazyText("Each node has its Patroni configuration"))
-def config(lab: Lab) -> Iterator[Finding]:
+def config(lab: Lab) -> Findings:
     """Check the scope, name, DCS and addresses in the Patroni configuration of every PostgreSQL node."""
     path = lab.topology.patroni_config
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"config": f"cat {path}"})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, config=f"cat {path}")
     version = lab.topology.postgres_version
     for node, fact in facts.items():
         move_old = f"mv {path} {path}.old\n" if fact["config"] else ""
@@ -164,64 +141,48 @@ def config(lab: Lab) -> Iterator[Finding]:
         else:
             faults = list(config_faults(document, node, lab.topology.scope, _addresses(lab), lab.topology.etcd))
         for fault in faults:
-            yield Finding(
-                fault.key,
-                node,
-                fault.observed,
-                fault.expected,
-                tr("Compare {path} with that of another node.", path=path),
-                tr("pg_createconfig_patroni writes it from {dcs}: repair that first, then write it again.", dcs=DCS),
-                repair,
+            hint = tr("Compare {path} with that of another node.", path=path)
+            remedy = tr(
+                "pg_createconfig_patroni writes it from {dcs}: repair that first, then write it again.", dcs=DCS
             )
+            yield Finding(fault.key, node, fault.observed, fault.expected, hint, remedy, repair)
 
 
 @check("04.replication", title=LazyText("The role for replication can replicate"))
-def replication(lab: Lab) -> Iterator[Finding]:
+def replication(lab: Lab) -> Findings:
     """Check that the replication role exists, may replicate, and accepts the password of every other node."""
-    facts, unreachable = run_probes(
-        lab, lab.topology.postgres, {"config": f"cat {lab.topology.patroni_config}", "roles": _psql(_ROLES)}
+    facts = yield from probe(
+        lab, lab.topology.postgres, config=f"cat {lab.topology.patroni_config}", roles=_psql(_ROLES)
     )
-    yield from unreachable
     primary = _primary({node: fact["roles"] for node, fact in facts.items()})
     if primary is None:
-        yield Finding(
-            "no-primary",
+        observed = tr("no PostgreSQL accepts writes")
+        expectation = tr("a PostgreSQL that does, to create the role there")
+        hint = tr("Does PostgreSQL run on the first node?")
+        remedy = tr("Create the role before Patroni takes over, while PostgreSQL still runs on its own.")
+        command = on_cell(
             lab.topology.postgres[0],
-            tr("no PostgreSQL accepts writes"),
-            tr("a PostgreSQL that does, to create the role there"),
-            tr("Does PostgreSQL run on the first node?"),
-            tr("Create the role before Patroni takes over, while PostgreSQL still runs on its own."),
-            on_cell(
-                lab.topology.postgres[0],
-                f"systemctl status --no-pager postgresql@{lab.topology.instance} {lab.topology.patroni_unit}",
-            ),
+            f"systemctl status --no-pager postgresql@{lab.topology.instance} {lab.topology.patroni_unit}",
         )
+        yield Finding("no-primary", lab.topology.postgres[0], observed, expectation, hint, remedy, command)
         return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
     login, password = replication_login(read_yaml(facts[primary]["config"])[0])
     login = login or "replicator"
     expected = f"create user {login} replication password '…'"
     if login not in roles:
-        yield Finding(
-            "role-missing",
-            primary,
-            tr("there is no role {login}", login=login),
-            expected,
-            tr("Which role do the replicas log in with?"),
-            tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config),
-            on_cell(primary, f"psql -c \"create user {login} replication password '{password}'\"", "--user postgres"),
-        )
+        observed = tr("there is no role {login}", login=login)
+        hint = tr("Which role do the replicas log in with?")
+        remedy = tr("Its name and password are in {file}, under authentication.", file=lab.topology.patroni_config)
+        command = postgres_cell(primary, f"psql -c \"create user {login} replication password '{password}'\"")
+        yield Finding("role-missing", primary, observed, expected, hint, remedy, command)
         return
     if roles[login] != "t|t":
-        yield Finding(
-            "role-not-replication",
-            primary,
-            tr("{login} lacks the right to replicate or to log in", login=login),
-            "LOGIN REPLICATION",
-            tr("What does \\du say about it?"),
-            tr("A role needs the attributes LOGIN and REPLICATION for this."),
-            on_cell(primary, f'psql -c "alter role {login} login replication"', "--user postgres"),
-        )
+        observed = tr("{login} lacks the right to replicate or to log in", login=login)
+        hint = tr("What does \\du say about it?")
+        remedy = tr("A role needs the attributes LOGIN and REPLICATION for this.")
+        command = postgres_cell(primary, f'psql -c "alter role {login} login replication"')
+        yield Finding("role-not-replication", primary, observed, "LOGIN REPLICATION", hint, remedy, command)
         return
     yield from _logins(lab, primary, login, password)
 
@@ -243,7 +204,7 @@ def _primary(role_listings: dict[str, str]) -> str | None:
     return writable[0] if writable else None
 
 
-def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -> Iterator[Finding]:
+def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -> Findings:
     """Try a replication connection to the primary from each other node, with that node's role and password.
 
     The primary's file is the reference: the finding repairs a node that differs from it, and otherwise the role. Until
@@ -263,55 +224,45 @@ def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -
             timeout=10,
         )
         if result.failed and "password authentication failed" in result.stderr:
-            yield Finding(
-                "role-password",
-                node,
-                tr("{node} logs in as {login}, and its password is refused", node=node, login=login),
-                tr("one password, in the role and in the three configurations"),
-                tr("Where does each side get the password from?"),
-                tr(
-                    "The role has the password that create user was given; the nodes use the one in {file}.",
-                    file=lab.topology.patroni_config,
-                ),
-                on_cell(primary, f"psql -c \"alter role {login} password '{password}'\"", "--user postgres")
+            observed = tr("{node} logs in as {login}, and its password is refused", node=node, login=login)
+            expected = tr("one password, in the role and in the three configurations")
+            hint = tr("Where does each side get the password from?")
+            remedy = tr(
+                "The role has the password that create user was given; the nodes use the one in {file}.",
+                file=lab.topology.patroni_config,
+            )
+            command = (
+                postgres_cell(primary, f"psql -c \"alter role {login} password '{password}'\"")
                 if (login, password) == (primary_login, primary_password)
                 else on_cell(
                     node,
                     f'sed -i \'/^    replication:/,/password:/{{s/username:.*/username: "{primary_login}"/;'
                     f's/password:.*/password: "{primary_password}"/}}\' {lab.topology.patroni_config}\n'
                     f"systemctl reload {lab.topology.patroni_unit}",
-                ),
+                )
             )
+            yield Finding("role-password", node, observed, expected, hint, remedy, command)
 
 
 @check("04.enabled", title=LazyText("Patroni runs on the three nodes, and starts with each of them"))
-def enabled(lab: Lab) -> Iterator[Finding]:
+def enabled(lab: Lab) -> Findings:
     """Check that the Patroni service is enabled and active on every PostgreSQL node."""
     unit = lab.topology.patroni_unit
     probes = {"enabled": f"systemctl is-enabled {unit}", "active": f"systemctl is-active {unit}"}
-    facts, unreachable = run_probes(lab, lab.topology.postgres, probes)
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, **probes)
     for node, fact in facts.items():
         if fact["enabled"] != "enabled":
-            yield Finding(
-                "patroni-not-enabled",
-                node,
-                f"systemctl is-enabled {unit}: {fact['enabled'] or '?'}",
-                "enabled",
-                tr("What happens to this member when its node restarts?"),
-                tr("start is for now, enable is for every boot."),
-                on_cell(node, start_commands(unit, fact["enabled"])),
-            )
+            observed = f"systemctl is-enabled {unit}: {fact['enabled'] or '?'}"
+            hint = tr("What happens to this member when its node restarts?")
+            remedy = tr("start is for now, enable is for every boot.")
+            command = on_cell(node, start_commands(unit, fact["enabled"]))
+            yield Finding("patroni-not-enabled", node, observed, "enabled", hint, remedy, command)
         elif fact["active"] not in ("active", "activating"):
-            yield Finding(
-                "patroni-stopped",
-                node,
-                f"systemctl is-active {unit}: {fact['active'] or '?'}",
-                "active",
-                tr("It starts at the next boot. And until then?"),
-                tr("enable is for every boot, start is for now; --now does both."),
-                on_cell(node, f"systemctl enable --now {unit}"),
-            )
+            observed = f"systemctl is-active {unit}: {fact['active'] or '?'}"
+            hint = tr("It starts at the next boot. And until then?")
+            remedy = tr("enable is for every boot, start is for now; --now does both.")
+            command = on_cell(node, f"systemctl enable --now {unit}")
+            yield Finding("patroni-stopped", node, observed, "active", hint, remedy, command)
 
 
 def _application_from(network: str) -> Script:

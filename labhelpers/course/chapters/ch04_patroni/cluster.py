@@ -3,35 +3,32 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.toolkit import Finding, Findings, check
 from labhelpers.course.toolkit.check_helpers import (
     Facts,
     all_running,
     hanging,
     no_answer,
     on_cell,
-    run_probes,
+    postgres_cell,
+    probe,
     start_commands,
     why_unreachable,
 )
-from labhelpers.course.toolkit.check_spec import check
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, diagnose
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("04.cluster", title=LazyText("A leader and two streaming replicas"))
-def cluster_findings(lab: Lab) -> Iterator[Finding]:
+def cluster_findings(lab: Lab) -> Findings:
     """Check that the cluster has a leader and two streaming replicas. Later chapters reuse this check."""
     stopped = list(all_running(lab, lab.topology.postgres + lab.topology.etcd))
     yield from stopped
@@ -39,17 +36,13 @@ def cluster_findings(lab: Lab) -> Iterator[Finding]:
     data_directory = lab.topology.data_directory
     controldata = f"/usr/lib/postgresql/{lab.topology.postgres_version}/bin/pg_controldata -D {data_directory}"
     unit = lab.topology.patroni_unit
-    facts, unreachable = run_probes(
-        lab,
-        [node for node in lab.topology.postgres if node not in down],
-        {
-            "active": f"systemctl is-active {unit}",
-            "enabled": f"systemctl is-enabled {unit}",
-            "system": controldata + " | sed -n 's/^Database system identifier: *//p'",
-            "log": f"journalctl -qu {unit} -n 25 -o cat",
-        },
-    )
-    yield from unreachable
+    probes = {
+        "active": f"systemctl is-active {unit}",
+        "enabled": f"systemctl is-enabled {unit}",
+        "system": controldata + " | sed -n 's/^Database system identifier: *//p'",
+        "log": f"journalctl -qu {unit} -n 25 -o cat",
+    }
+    facts = yield from probe(lab, [node for node in lab.topology.postgres if node not in down], **probes)
     inactive = [node for node, fact in facts.items() if fact["active"] != "active"]
     try:
         cluster = lab.patroni.cluster()
@@ -63,54 +56,36 @@ def cluster_findings(lab: Lab) -> Iterator[Finding]:
     yield from _member_findings(lab, cluster, facts, problems)
 
 
-def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Iterator[Finding]:
+def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
     """Yield findings for problems of the whole cluster, which may occur although every member works."""
     yield from etcd_wide_findings(lab, problems)
     for problem in problems:
         if problem.kind == "paused":
-            yield Finding(
-                "paused",
-                lab.topology.postgres[0],
-                problem.text,
-                tr("Patroni watches over the cluster"),
-                tr("What does patronictl list say below the table?"),
-                tr("End the pause: while it lasts, nobody is promoted."),
-                on_cell(
-                    "leader" if lab.patroni.leader() else lab.topology.postgres[0], problem.remedy, "--user postgres"
-                ),
-            )
+            expected = tr("Patroni watches over the cluster")
+            hint = tr("What does patronictl list say below the table?")
+            remedy = tr("End the pause: while it lasts, nobody is promoted.")
+            command = postgres_cell("leader" if lab.patroni.leader() else lab.topology.postgres[0], problem.remedy)
+            yield Finding("paused", lab.topology.postgres[0], problem.text, expected, hint, remedy, command)
         elif problem.kind == "member-name":
             node, path = problem.node or "", lab.topology.patroni_config
-            yield Finding(
-                "member-name",
-                node,
-                problem.text,
-                f"name: {node}",
-                tr("Which name does its Patroni file give it?"),
-                problem.remedy,
-                on_cell(
-                    node,
-                    f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\nsystemctl restart {lab.topology.patroni_unit}",
-                ),
+            hint = tr("Which name does its Patroni file give it?")
+            remedy = problem.remedy
+            command = on_cell(
+                node, f"sed -i 's/^name: .*/name: \"{node}\"/' {path}\nsystemctl restart {lab.topology.patroni_unit}"
             )
+            yield Finding("member-name", node, problem.text, f"name: {node}", hint, remedy, command)
         elif problem.kind == "postgres-hangs":
             yield hanging(problem)
         elif problem.kind == "rest-protected":
             node = problem.node or ""
-            yield Finding(
-                "rest-protected",
-                node,
-                problem.text,
-                tr("Patroni accepts what the other nodes send"),
-                tr("What does its file say below restapi?"),
-                problem.remedy,
-                on_cell(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}"),
-            )
+            expected = tr("Patroni accepts what the other nodes send")
+            hint = tr("What does its file say below restapi?")
+            remedy = problem.remedy
+            command = on_cell(node, f"grep -A12 '^restapi:' {lab.topology.patroni_config}")
+            yield Finding("rest-protected", node, problem.text, expected, hint, remedy, command)
 
 
-def _member_findings(
-    lab: Lab, cluster: Cluster, facts: dict[str, Facts], problems: Sequence[Problem]
-) -> Iterator[Finding]:
+def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], problems: Sequence[Problem]) -> Findings:
     """Yield findings for a missing leader, and for members that are stopped, absent or not streaming."""
     leader = cluster.leader
     leader_node = leader.node if leader else ""
@@ -122,28 +97,21 @@ def _member_findings(
         elif fact["active"] != "active":
             yield _patroni_stopped(lab, node, fact)
         elif node not in members:
-            yield Finding(
-                "member-missing",
-                node,
-                tr("Patroni runs but is not listed"),
-                tr("a member of the cluster"),
-                tr("What does its Patroni say in its log?"),
-                tr("It must reach the etcd members and have the same scope."),
-                on_cell(node, f"journalctl -u {lab.topology.patroni_unit} -n 20 --no-pager"),
-            )
+            observed = tr("Patroni runs but is not listed")
+            hint = tr("What does its Patroni say in its log?")
+            advice = tr("It must reach the etcd members and have the same scope.")
+            command = on_cell(node, f"journalctl -u {lab.topology.patroni_unit} -n 20 --no-pager")
+            yield Finding("member-missing", node, observed, tr("a member of the cluster"), hint, advice, command)
     if leader is None:
         node = lab.topology.postgres[0]
         blockers = [problem for problem in problems if problem.bars]
-        yield Finding(
-            "no-leader",
-            node,
-            "; ".join(problem.said for problem in blockers) or tr("there is no leader"),
-            tr("one leader"),
-            tr("What are they waiting for? Their logs say so."),
-            next((problem.remedy for problem in blockers if problem.remedy), "")
-            or tr("A leader that can't read its own timeline waits forever: does the replication role exist?"),
-            on_cell("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager"),
+        observed = "; ".join(problem.said for problem in blockers) or tr("there is no leader")
+        hint = tr("What are they waiting for? Their logs say so.")
+        advice = next((problem.remedy for problem in blockers if problem.remedy), "") or tr(
+            "A leader that can't read its own timeline waits forever: does the replication role exist?"
         )
+        command = on_cell("postgres", f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager")
+        yield Finding("no-leader", node, observed, tr("one leader"), hint, advice, command)
         return
     for node, member in members.items():
         if node not in facts or _other_system(facts[node], facts.get(leader_node)):
@@ -157,15 +125,12 @@ def _member_findings(
             remedy = problem.remedy if problem else ""
             yield _not_streaming(lab, node, f"{member.role} {member.state}{explanation}", expected_state, remedy)
         elif member.timeline != leader.timeline:
-            yield Finding(
-                "timeline-differs",
-                node,
-                f"timeline {member.timeline}" + (f" — {problem.said}" if problem else ""),
-                f"timeline {leader.timeline} ({leader_node})",
-                tr("It is in the same list, but its history differs: what does its PostgreSQL log say?"),
-                divergence_remedy(),
-                command_hint("heal", lab.topology.lab),
-            )
+            observed = f"timeline {member.timeline}" + (f" — {problem.said}" if problem else "")
+            expected = f"timeline {leader.timeline} ({leader_node})"
+            hint = tr("It is in the same list, but its history differs: what does its PostgreSQL log say?")
+            advice = divergence_remedy()
+            command = command_hint("heal", lab.topology.lab)
+            yield Finding("timeline-differs", node, observed, expected, hint, advice, command)
 
 
 def divergence_remedy() -> str:
@@ -177,15 +142,10 @@ def divergence_remedy() -> str:
 
 
 def _diverged(problem: Problem, leader_node: str) -> Finding:
-    return Finding(
-        "diverged",
-        problem.node or "",
-        problem.said,
-        tr("the leader's history"),
-        tr("Where did the leader's timeline fork from its own?"),
-        tr("It has diverged from the leader; rebuild it from the leader."),
-        on_cell(leader_node, f"{problem.remedy} --force", "--user postgres"),
-    )
+    hint = tr("Where did the leader's timeline fork from its own?")
+    remedy = tr("It has diverged from the leader; rebuild it from the leader.")
+    command = postgres_cell(leader_node, f"{problem.remedy} --force")
+    return Finding("diverged", problem.node or "", problem.said, tr("the leader's history"), hint, remedy, command)
 
 
 def _other_system(fact: Facts, leader: Facts | None) -> bool:
@@ -197,54 +157,43 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
     unit = lab.topology.patroni_unit
     if "system ID mismatch" in fact["log"]:
         return _not_wiped(lab, node)
-    return Finding(
-        "patroni-stopped",
-        node,
-        f"systemctl is-active {unit}: {fact['active'] or '?'}",
-        "active",
-        tr("Was it started here? Its log says how it stopped."),
-        tr("Start Patroni on this node."),
-        on_cell(node, start_commands(unit, fact["enabled"])),
-    )
+    observed = f"systemctl is-active {unit}: {fact['active'] or '?'}"
+    hint = tr("Was it started here? Its log says how it stopped.")
+    remedy = tr("Start Patroni on this node.")
+    command = on_cell(node, start_commands(unit, fact["enabled"]))
+    return Finding("patroni-stopped", node, observed, "active", hint, remedy, command)
 
 
 def _not_wiped(lab: Lab, node: str) -> Finding:
     unit, version = lab.topology.patroni_unit, lab.topology.postgres_version
-    return Finding(
-        "replica-not-wiped",
+    observed = tr("its data belongs to another PostgreSQL instance: the one that the package created")
+    hint = tr("Patroni does not overwrite this data. Whose is it?")
+    remedy = tr("Move the directory away; Patroni then copies the leader by itself.")
+    command = on_cell(
         node,
-        tr("its data belongs to another PostgreSQL instance: the one that the package created"),
-        tr("a copy of the leader"),
-        tr("Patroni does not overwrite this data. Whose is it?"),
-        tr("Move the directory away; Patroni then copies the leader by itself."),
-        on_cell(
-            node,
-            f"systemctl stop {unit}\ncd /var/lib/postgresql/{version}\nmv main main.$(date +%s)\n"
-            f"install -d -o postgres -g postgres -m 700 main\nsystemctl start {unit}",
-        ),
+        f"systemctl stop {unit}\ncd /var/lib/postgresql/{version}\nmv main main.$(date +%s)\n"
+        f"install -d -o postgres -g postgres -m 700 main\nsystemctl start {unit}",
     )
+    return Finding("replica-not-wiped", node, observed, tr("a copy of the leader"), hint, remedy, command)
 
 
 def _not_streaming(lab: Lab, node: str, observed: str, expected: str, remedy: str) -> Finding:
-    return Finding(
-        "member-state",
-        node,
-        observed,
-        expected,
-        tr("Which line do its logs repeat?") if remedy else tr("A copy takes a few seconds. Is it still running?"),
+    hint = tr("Which line do its logs repeat?") if remedy else tr("A copy takes a few seconds. Is it still running?")
+    advice = (
         tr("To repair it: {remedy}", remedy=remedy)
         if remedy
-        else tr("If this lasts, the node's PostgreSQL log says what is refused."),
-        on_cell(
-            node,
-            f"tail -n 15 /var/log/postgresql/postgresql-{lab.topology.instance}.log; "
-            f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager",
-        ),
+        else tr("If this lasts, the node's PostgreSQL log says what is refused.")
     )
+    command = on_cell(
+        node,
+        f"tail -n 15 /var/log/postgresql/postgresql-{lab.topology.instance}.log; "
+        f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager",
+    )
+    return Finding("member-state", node, observed, expected, hint, advice, command)
 
 
 @check("04.client", title=LazyText("An application can connect to each node"))
-def client(lab: Lab) -> Iterator[Finding]:
+def client(lab: Lab) -> Findings:
     """Check that the application can connect to every PostgreSQL node and has the privileges it needs."""
     yield from all_running(lab, lab.topology.postgres)
     reported_keys: set[str] = set()
@@ -272,95 +221,72 @@ def _client_finding(lab: Lab, node: str) -> Finding | None:
     may_create, may_monitor = rows[0]
     leader = "leader"
     if not may_create:
-        return Finding(
-            "client-rights",
-            node,
-            tr("app is not allowed to create tables in its database"),
-            tr("app owns the database app"),
-            tr("Who owns the database?"),
-            tr("Make app its owner."),
-            on_cell(leader, 'psql -c "alter database app owner to app"', "--user postgres"),
-        )
+        observed = tr("app is not allowed to create tables in its database")
+        hint = tr("Who owns the database?")
+        remedy = tr("Make app its owner.")
+        command = postgres_cell(leader, 'psql -c "alter database app owner to app"')
+        return Finding("client-rights", node, observed, tr("app owns the database app"), hint, remedy, command)
     if not may_monitor:
-        return Finding(
-            "client-monitor",
-            node,
-            tr("app is not a member of pg_monitor"),
-            "pg_monitor",
-            tr("Later chapters read statistics as app."),
-            tr("Grant the role pg_monitor."),
-            on_cell(leader, 'psql -c "grant pg_monitor to app"', "--user postgres"),
-        )
+        observed = tr("app is not a member of pg_monitor")
+        hint = tr("Later chapters read statistics as app.")
+        remedy = tr("Grant the role pg_monitor.")
+        command = postgres_cell(leader, 'psql -c "grant pg_monitor to app"')
+        return Finding("client-monitor", node, observed, "pg_monitor", hint, remedy, command)
     return None
 
 
 def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
     """Return the finding that explains why the application's connection failed."""
     reason = error.reason
-    set_password = on_cell(
+    set_password = postgres_cell(
         "leader",
         "psql -q -v ON_ERROR_STOP=1 <<'SQL'\n"
         "\\getenv password APP_PASSWORD\n"
         "select not exists (select from pg_roles where rolname = 'app') as missing \\gset\n"
         "\\if :missing\n  create role app in role pg_monitor;\n\\endif\n"
         "alter role app login password :'password';\nSQL",
-        "--user postgres --secret APP_PASSWORD=app",
+        "--secret APP_PASSWORD=app",
     )
     if re.search(r"no pg_hba\.conf entry", reason):
-        return Finding(
-            "hba-missing",
-            node,
-            tr("no pg_hba.conf entry for app from the lab's network"),
-            f"host app app {lab.topology.subnet} scram-sha-256",
-            tr("pg_hba.conf says who may connect, and from where. Patroni writes that file."),
-            tr("Add the entry to postgresql.pg_hba, so that all nodes get it, and the next leader too."),
-            on_cell(
-                "leader",
-                f'patronictl show-config | sed "/pg_hba:/a\\  - host app app {lab.topology.subnet} scram-sha-256" |\n'
-                "  patronictl edit-config --replace - --force",
-                "--user postgres",
-            ),
+        observed = tr("no pg_hba.conf entry for app from the lab's network")
+        expected = f"host app app {lab.topology.subnet} scram-sha-256"
+        hint = tr("pg_hba.conf says who may connect, and from where. Patroni writes that file.")
+        remedy = tr("Add the entry to postgresql.pg_hba, so that all nodes get it, and the next leader too.")
+        command = postgres_cell(
+            "leader",
+            f'patronictl show-config | sed "/pg_hba:/a\\  - host app app {lab.topology.subnet} scram-sha-256" |\n'
+            "  patronictl edit-config --replace - --force",
         )
+        return Finding("hba-missing", node, observed, expected, hint, remedy, command)
     if "password authentication failed" in reason:
-        return Finding(
-            "client-password",
-            node,
-            tr("app's password is refused, or there is no role app"),
-            tr("role app with the lab's secret as password"),
-            tr("PostgreSQL does not say which of the two. What does \\du say?"),
-            tr("Create the role, or give it the lab's secret."),
-            set_password,
-        )
+        observed = tr("app's password is refused, or there is no role app")
+        expected = tr("role app with the lab's secret as password")
+        hint = tr("PostgreSQL does not say which of the two. What does \\du say?")
+        remedy = tr("Create the role, or give it the lab's secret.")
+        return Finding("client-password", node, observed, expected, hint, remedy, set_password)
     if re.search(r'database "app" does not exist', reason):
-        return Finding(
-            "client-database",
-            node,
-            tr("there is no database app"),
-            "create database app owner app",
-            tr("What does \\l say?"),
-            tr("Create it, owned by app."),
-            on_cell("leader", 'psql -c "create database app owner app"', "--user postgres"),
-        )
+        expected = "create database app owner app"
+        hint = tr("What does \\l say?")
+        remedy = tr("Create it, owned by app.")
+        command = postgres_cell("leader", 'psql -c "create database app owner app"')
+        return Finding("client-database", node, tr("there is no database app"), expected, hint, remedy, command)
     return no_answer(error)
 
 
 @check("04.profile", title=LazyText("patronictl finds its configuration"))
-def profile(lab: Lab) -> Iterator[Finding]:
+def profile(lab: Lab) -> Findings:
     """Check that a login shell of postgres sets ``PATRONICTL_CONFIG_FILE`` on every PostgreSQL node."""
     path = lab.topology.patroni_config
     # Discard anything that the login scripts print.
     variable = "su - postgres -c 'printenv PATRONICTL_CONFIG_FILE >&3' 3>&1 >/dev/null"
-    facts, unreachable = run_probes(lab, lab.topology.postgres, {"variable": variable})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.postgres, variable=variable)
     for node, fact in facts.items():
         if fact["variable"] != path:
-            yield Finding(
-                "profile",
-                node,
-                f"PATRONICTL_CONFIG_FILE={fact['variable'] or '—'}",
-                path,
-                tr("Log in there as postgres: which file does patronictl read?"),
-                tr("Export the variable in the .profile of postgres."),
+            observed = f"PATRONICTL_CONFIG_FILE={fact['variable'] or '—'}"
+            hint = tr("Log in there as postgres: which file does patronictl read?")
+            remedy = tr("Export the variable in the .profile of postgres.")
+            command = (
                 f"%%file /var/lib/postgresql/.profile {node} --owner postgres:postgres --append\nexport "
-                f"PATRONICTL_CONFIG_FILE={path}",
+                f"PATRONICTL_CONFIG_FILE={path}"
             )
+            yield Finding("profile", node, observed, path, hint, remedy, command)

@@ -8,25 +8,20 @@ The check of the routing reads HAProxy's statistics page, so it does not depend 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch09_backups import read_ini
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, run_probes
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.check_helpers import run_probes as run_probes
 from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.lab.clients.postgres import SqlError
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 HAPROXY = "/etc/haproxy/haproxy.cfg"
 PGBOUNCER = "/etc/pgbouncer/pgbouncer.ini"
@@ -43,105 +38,76 @@ _LOADED = f"test $(($(date +%s) - $(ps -o etimes= -C haproxy | sort -n | head -n
 
 
 @check("17.haproxy", title=LazyText("HAProxy leads to the leader, and to no other node"))
-def haproxy(lab: Lab) -> Iterator[Finding]:
+def haproxy(lab: Lab) -> Findings:
     """Check that each proxy of HAProxy routes to the leader and to no other PostgreSQL node."""
     leader = leader_or_first(lab)
-    facts, unreachable = run_probes(lab, lab.topology.backup, {"status": STATUS})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.backup, status=STATUS)
     for node, fact in facts.items():
         rows = [line.split(",") for line in fact["status"].splitlines()]
         servers = [row for row in rows if len(row) == 3 and row[1] in lab.topology.postgres]
         if not servers:
-            yield Finding(
-                "haproxy-silent",
-                node,
-                tr("HAProxy lists no PostgreSQL node"),
-                tr("its statistics page answers on port 7000"),
-                tr("Does the service run, and is its file as in the chapter?"),
-                tr("Let HAProxy check its file, then start it."),
-                on_cell(node, f"haproxy -c -f {HAPROXY}\nsystemctl restart haproxy\nsystemctl status haproxy"),
-            )
+            observed = tr("HAProxy lists no PostgreSQL node")
+            expected = tr("its statistics page answers on port 7000")
+            hint = tr("Does the service run, and is its file as in the chapter?")
+            remedy = tr("Let HAProxy check its file, then start it.")
+            command = on_cell(node, f"haproxy -c -f {HAPROXY}\nsystemctl restart haproxy\nsystemctl status haproxy")
+            yield Finding("haproxy-silent", node, observed, expected, hint, remedy, command)
             continue
         for proxy in dict.fromkeys(proxy for proxy, _, _ in servers):
             up = [server for name, server, state in servers if name == proxy and state.startswith(TAKES_CONNECTIONS)]
             if up != [leader]:
-                yield Finding(
-                    "wrong-servers",
-                    node,
-                    tr("{proxy} passes connections on to: {up}", proxy=proxy, up=", ".join(up) or tr("nobody")),
-                    leader,
-                    tr("What does HAProxy ask each Patroni, and who answers 200?"),
-                    tr("Only the leader answers 200 to /primary. After a change of leader, wait a few seconds."),
-                    on_cell(node, f"grep httpchk {HAPROXY}\n{STATUS}"),
-                )
+                observed = tr("{proxy} passes connections on to: {up}", proxy=proxy, up=", ".join(up) or tr("nobody"))
+                hint = tr("What does HAProxy ask each Patroni, and who answers 200?")
+                remedy = tr("Only the leader answers 200 to /primary. After a change of leader, wait a few seconds.")
+                command = on_cell(node, f"grep httpchk {HAPROXY}\n{STATUS}")
+                yield Finding("wrong-servers", node, observed, leader, hint, remedy, command)
 
 
 @check("17.pooler", title=LazyText("PgBouncer goes through HAProxy"))
-def pooler(lab: Lab) -> Iterator[Finding]:
+def pooler(lab: Lab) -> Findings:
     """Check that PgBouncer runs and does not connect directly to a PostgreSQL node."""
-    facts, unreachable = run_probes(
-        lab, lab.topology.backup, {"file": f"cat {PGBOUNCER}", "runs": "systemctl is-active pgbouncer"}
-    )
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.backup, file=f"cat {PGBOUNCER}", runs="systemctl is-active pgbouncer")
     for node, fact in facts.items():
         if not fact.ok("runs"):
-            yield Finding(
-                "pooler-stopped",
-                node,
-                tr("PgBouncer does not run"),
-                tr("PgBouncer runs"),
-                tr("What does its log say?"),
-                tr("Correct its file, then start it."),
-                on_cell(node, "tail /var/log/postgresql/pgbouncer.log\nsystemctl restart pgbouncer"),
-            )
+            observed = tr("PgBouncer does not run")
+            hint = tr("What does its log say?")
+            remedy = tr("Correct its file, then start it.")
+            command = on_cell(node, "tail /var/log/postgresql/pgbouncer.log\nsystemctl restart pgbouncer")
+            yield Finding("pooler-stopped", node, observed, tr("PgBouncer runs"), hint, remedy, command)
             continue
         target = read_ini(fact["file"]).get("databases", {}).get("app", "")
         if any(re.search(rf"host=\S*{name}\b", target) for name in lab.topology.postgres):
-            yield Finding(
-                "pooler-bypasses",
-                node,
-                f"app = {target}",
-                "app = host=127.0.0.1 port=5001",
-                tr("Where does PgBouncer send the application when the leader changes?"),
-                tr("It knows only one address, and that should be HAProxy's."),
-                on_cell(
-                    node,
-                    f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\nsystemctl restart pgbouncer",
-                ),
+            expected = "app = host=127.0.0.1 port=5001"
+            hint = tr("Where does PgBouncer send the application when the leader changes?")
+            remedy = tr("It knows only one address, and that should be HAProxy's.")
+            command = on_cell(
+                node, f"sed -i 's/^app *=.*/app = host=127.0.0.1 port=5001/' {PGBOUNCER}\nsystemctl restart pgbouncer"
             )
+            yield Finding("pooler-bypasses", node, f"app = {target}", expected, hint, remedy, command)
 
 
 @check("17.quick", title=LazyText("HAProxy notices a new leader within two seconds"))
-def quick(lab: Lab) -> Iterator[Finding]:
+def quick(lab: Lab) -> Findings:
     """Check that HAProxy's loaded configuration marks a new leader as up within two seconds."""
-    facts, unreachable = run_probes(lab, lab.topology.backup, {"file": f"cat {HAPROXY}", "loaded": _LOADED})
-    yield from unreachable
+    facts = yield from probe(lab, lab.topology.backup, file=f"cat {HAPROXY}", loaded=_LOADED)
     for node, fact in facts.items():
         delay_seconds = seconds_until_up(fact["file"])
         if delay_seconds > QUICK_SECONDS:
-            yield Finding(
-                "slow-checks",
+            observed = tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}")
+            hint = tr("How often does HAProxy ask, and how many good answers does it want?")
+            remedy = tr("Lower inter or rise: their product counts.")
+            command = on_cell(
                 node,
-                tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}"),
-                tr("after two seconds at most"),
-                tr("How often does HAProxy ask, and how many good answers does it want?"),
-                tr("Lower inter or rise: their product counts."),
-                on_cell(
-                    node,
-                    f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
-                    "systemctl reload haproxy",
-                ),
+                f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
+                "systemctl reload haproxy",
             )
+            yield Finding("slow-checks", node, observed, tr("after two seconds at most"), hint, remedy, command)
         elif not fact.ok("loaded"):
-            yield Finding(
-                "not-reloaded",
-                node,
-                tr("HAProxy has not read its file since it was changed"),
-                tr("the file is in use"),
-                tr("Who has to read the file again?"),
-                tr("Reload HAProxy. It keeps the open connections."),
-                on_cell(node, "systemctl reload haproxy"),
-            )
+            observed = tr("HAProxy has not read its file since it was changed")
+            hint = tr("Who has to read the file again?")
+            remedy = tr("Reload HAProxy. It keeps the open connections.")
+            command = on_cell(node, "systemctl reload haproxy")
+            yield Finding("not-reloaded", node, observed, tr("the file is in use"), hint, remedy, command)
 
 
 def seconds_until_up(config: str) -> float:
@@ -166,7 +132,7 @@ def _seconds(number: str, unit: str) -> float:
 
 
 @check("17.orders", title=LazyText("An order that is sent twice is stored once"))
-def orders(lab: Lab) -> Iterator[Finding]:
+def orders(lab: Lab) -> Findings:
     """Check that the table ``orders`` has exactly one row, and a unique index on ``key``."""
     leader = leader_or_first(lab)
     try:
@@ -179,29 +145,28 @@ def orders(lab: Lab) -> Iterator[Finding]:
     except SqlError as error:
         if error.sqlstate not in ("42P01", "42703"):
             raise
-        yield Finding(
-            "orders-missing",
-            leader,
-            error.args[0],
-            tr("the chapter's table orders"),
-            tr("Which cell creates it?"),
-            tr("Run the cell that orders a lamp twice."),
-        )
+        hint = tr("Which cell creates it?")
+        remedy = tr("Run the cell that orders a lamp twice.")
+        yield Finding("orders-missing", leader, error.args[0], tr("the chapter's table orders"), hint, remedy)
         return
     if rows != 1 or keys != 1 or not unique:
+        observed = tr("{rows} rows, {keys} different keys", rows=rows, keys=keys)
+        expected = tr("one row, and a table that refuses another with the same key")
+        hint = tr("What could PostgreSQL compare to see that the second attempt is the same order?")
+        remedy = tr("Empty the table, give it a primary key, and insert with on conflict do nothing.")
+        command = postgres_cell(
+            "leader",
+            "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
+            "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"",
+        )
         yield Finding(
             "ordered-twice" if unique or rows != keys else "key-not-unique",
             leader,
-            tr("{rows} rows, {keys} different keys", rows=rows, keys=keys),
-            tr("one row, and a table that refuses another with the same key"),
-            tr("What could PostgreSQL compare to see that the second attempt is the same order?"),
-            tr("Empty the table, give it a primary key, and insert with on conflict do nothing."),
-            on_cell(
-                "leader",
-                "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
-                "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"",
-                "--user postgres",
-            ),
+            observed,
+            expected,
+            hint,
+            remedy,
+            command,
         )
 
 

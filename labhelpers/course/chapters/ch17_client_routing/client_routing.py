@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from importlib import resources
-from typing import TYPE_CHECKING, Literal, TypeAlias
+from typing import Literal, TypeAlias
 
 import pandas as pd
 import psycopg
@@ -24,17 +24,15 @@ from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import LazyText, seconds, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch17_client_routing import haproxy
+from labhelpers.lab.lab import Lab
 from labhelpers.recording import experiment
 from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
 from labhelpers.recording.outage import find_fault
 from labhelpers.recording.outage_summary import SWITCHOVER, title_of_fault
 from labhelpers.recording.record_types import Attempt
+from labhelpers.recording.session import Session
 from labhelpers.recording.workload import Writer
 from labhelpers.recording.workload_process import Client, ClientSpec
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-    from labhelpers.recording.session import Session
 
 RATE = 10.0
 """Commits per second of each client behind a proxy."""

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import (
     A_REPLICA,
     Challenge,
@@ -18,52 +16,35 @@ from labhelpers.course.toolkit.challenge_spec import (
     change_file,
     edit_config,
 )
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, query_rows
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
+from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
 
 
 @check("23.candidates", title=LazyText("Every member may become leader"))
-def candidates(lab: Lab) -> Iterator[Finding]:
+def candidates(lab: Lab) -> Findings:
     """Check that no member has a tag that excludes it from failover."""
     for member in lab.patroni.cluster().members:
         if not member.may_lead:
-            yield Finding(
-                "never-leads",
-                member.node,
-                tr("a tag keeps it from taking over"),
-                "nofailover: false",
-                tr("Read every column of the list."),
-                tr("Remove the tag from the node's own file, and reload Patroni."),
-                on_cell(member.node, f"grep -A3 ^tags: {lab.topology.patroni_config}"),
-            )
+            observed = tr("a tag keeps it from taking over")
+            hint = tr("Read every column of the list.")
+            remedy = tr("Remove the tag from the node's own file, and reload Patroni.")
+            command = on_cell(member.node, f"grep -A3 ^tags: {lab.topology.patroni_config}")
+            yield Finding("never-leads", member.node, observed, "nofailover: false", hint, remedy, command)
 
 
 @check("23.replay", title=LazyText("No replica delays its replay"))
-def replay(lab: Lab) -> Iterator[Finding]:
+def replay(lab: Lab) -> Findings:
     """Check that ``recovery_min_apply_delay`` is 0 on every PostgreSQL node."""
     for node, delay in query_rows(lab, lab.topology.postgres, _DELAY):
-        yield Finding(
-            "replay-delayed",
-            node,
-            f"recovery_min_apply_delay: {delay}",
-            "0",
-            tr("Compare what the replica has received with what it has replayed."),
-            tr("Remove the delay from the dynamic configuration."),
-            on_cell(
-                node,
-                "patronictl edit-config --force -s postgresql.recovery_conf.recovery_min_apply_delay=null",
-                "--user postgres",
-            ),
+        hint = tr("Compare what the replica has received with what it has replayed.")
+        remedy = tr("Remove the delay from the dynamic configuration.")
+        command = postgres_cell(
+            node, "patronictl edit-config --force -s postgresql.recovery_conf.recovery_min_apply_delay=null"
         )
+        yield Finding("replay-delayed", node, f"recovery_min_apply_delay: {delay}", "0", hint, remedy, command)
 
 
 NEVER_LEADS = RepairableFault(

@@ -11,18 +11,15 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
 from labhelpers.common import i18n
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
+from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import await_commit, cost_of
 from labhelpers.recording.comparison import NOTHING, Comparison, nothing_to_compare
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 QUIET_TIMEOUT_SECONDS = 30.0
 

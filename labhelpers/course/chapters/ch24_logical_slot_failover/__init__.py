@@ -2,24 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config, run_sql
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, query_rows
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
+from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
 from labhelpers.course.toolkit.task_checks import on, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
+from labhelpers.lab.lab import Lab
 
 _LOGICAL = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary"
 _OFF = (
@@ -28,35 +21,24 @@ _OFF = (
 
 
 @check("24.slots", title=LazyText("Each logical slot is copied to the replicas"))
-def slots(lab: Lab) -> Iterator[Finding]:
+def slots(lab: Lab) -> Findings:
     """Check that each logical slot is a permanent or a failover slot, and that the replicas copy failover slots."""
     leader, permanent = leader_or_first(lab), lab.patroni.config().get("slots") or {}
     for _, slot in query_rows(lab, [leader], f"{_LOGICAL} and not failover"):
         if slot not in permanent:
-            yield Finding(
-                "slot-stays",
-                leader,
-                tr("the slot {slot} is on this node only", slot=slot),
-                "failover = true",
-                tr("Compare pg_replication_slots on the three nodes."),
-                tr("Make it a failover slot."),
-                on_cell(
-                    leader,
-                    f"psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'",
-                    "--user postgres",
-                ),
+            observed = tr("the slot {slot} is on this node only", slot=slot)
+            hint = tr("Compare pg_replication_slots on the three nodes.")
+            remedy = tr("Make it a failover slot.")
+            command = postgres_cell(
+                leader, f"psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"
             )
+            yield Finding("slot-stays", leader, observed, "failover = true", hint, remedy, command)
     if any(query_rows(lab, [leader], f"{_LOGICAL} and failover")):
         for node, name in query_rows(lab, lab.topology.replicas(leader), _OFF):
-            yield Finding(
-                "slots-not-copied",
-                node,
-                f"{name}: off",
-                f"{name}: on",
-                tr("Compare pg_replication_slots on the three nodes."),
-                tr("Switch it on for all members."),
-                on_cell(node, f"patronictl edit-config --force -p {name}=on", "--user postgres"),
-            )
+            hint = tr("Compare pg_replication_slots on the three nodes.")
+            remedy = tr("Switch it on for all members.")
+            command = postgres_cell(node, f"patronictl edit-config --force -p {name}=on")
+            yield Finding("slots-not-copied", node, f"{name}: off", f"{name}: on", hint, remedy, command)
 
 
 def _logical_slot(failover: str, sync_value: str) -> tuple[Script, ...]:

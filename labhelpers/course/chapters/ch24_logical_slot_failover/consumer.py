@@ -6,15 +6,12 @@ import re
 from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording import experiment
 from labhelpers.recording.client_impact import await_commit
-
-if TYPE_CHECKING:
-    from labhelpers.recording.session import Session
+from labhelpers.recording.session import Session
 
 FILE = "/var/log/warehouse"
 """The consumer's output on the backup server. Format: https://www.postgresql.org/docs/17/test-decoding.html"""
