@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from labhelpers.course.checks import CheckResult, Finding, find_check
+from labhelpers.course.checks import find_check
+from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.finding import Finding
 from tests.wrong_states.case import wrong
 from tests.wrong_states.runner import caught_by
 

@@ -24,9 +24,11 @@ from labhelpers.course.challenges.state import (
     unmark,
     write_challenge,
 )
-from labhelpers.course.checks import CheckResult, Finding, run_check
+from labhelpers.course.checks import run_check
 from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
+from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import exam_mode, progress_log
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress

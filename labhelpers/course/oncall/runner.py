@@ -18,12 +18,13 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.challenges.catalogue import CHALLENGES
 from labhelpers.course.challenges.engine import next_hint
-from labhelpers.course.checks import Finding, run_check
+from labhelpers.course.checks import run_check
 from labhelpers.course.oncall import report, shell_history, state
 from labhelpers.course.oncall.outage_attribution import Count, divide
 from labhelpers.course.oncall.scenarios import CASES, FALSE_ALERT, OnCallScenario, draw
 from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.course.toolkit.challenge_spec import run_scripts
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.incidents.engine import LONGEST_MINUTES
 from labhelpers.lab import exam_mode, progress_log
 from labhelpers.lab.lab import Lab

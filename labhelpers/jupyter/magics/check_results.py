@@ -7,7 +7,8 @@ import re
 from collections.abc import Sequence
 
 from labhelpers.common.i18n import tr
-from labhelpers.course.checks import CheckResult, Finding
+from labhelpers.course.toolkit.check_spec import CheckResult
+from labhelpers.course.toolkit.finding import Finding
 from labhelpers.jupyter.widgets.output_display import BAD, GOOD, MONO, MUTED, WARN, bar, card, escape, plain_bar
 
 _NODE_IN_COMMAND = re.compile(r"(?<=^%%)(on|file \S+) (\S+)")
