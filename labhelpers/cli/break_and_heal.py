@@ -93,7 +93,7 @@ def _list_incidents() -> None:
     from labhelpers.incidents.catalogue import CATALOGUE
     from labhelpers.incidents.target_selection import TARGETS
 
-    targets = {key: str(target.words) for key, target in TARGETS.items()} | {"groups": tr("two groups")}
+    targets = {key: str(target.description) for key, target in TARGETS.items()} | {"groups": tr("two groups")}
     rows = [(name, str(kind.title), targets[kind.target]) for name, kind in CATALOGUE.items()]
     print_table((tr("Incident"), tr("What it does"), tr("Where")), rows)
     click.echo(tr("\nInject one: {one}", one=command_hint(f"break {next(iter(CATALOGUE))}")))

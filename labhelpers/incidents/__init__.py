@@ -19,7 +19,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import BusyError
 from labhelpers.common.i18n import tr
@@ -33,16 +32,13 @@ from labhelpers.incidents.errors import (
     IncidentNotPossibleError,
     JournalUnwritableError,
 )
-from labhelpers.incidents.heal import HealReport, Leftover, find_leftovers
+from labhelpers.incidents.heal import HealReport, Leftover, survey
 from labhelpers.incidents.heal import heal as _heal_everything
 from labhelpers.incidents.journal import Group, Incident, Journal
 from labhelpers.incidents.lab_driver import driver_of
 from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import is_held
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 
 _engines: dict[str, tuple[Lab, Engine]] = {}
 
@@ -63,13 +59,7 @@ def engine(lab: Lab) -> Engine:
     return cached[1]
 
 
-def inject(
-    lab: Lab,
-    kind: str,
-    *nodes: str | Group,
-    minutes: float = DEFAULT_MINUTES,
-    owned: bool = True,
-) -> Incident:
+def inject(lab: Lab, kind: str, *nodes: str | Group, minutes: float = DEFAULT_MINUTES, owned: bool = True) -> Incident:
     """Inject an incident, which is undone automatically after a time.
 
     Args:
@@ -100,12 +90,11 @@ def inject(
 def _refuse_while_busy(lab: Lab) -> None:
     """Raise ``BusyError`` while the lab's nodes are being replaced."""
     if is_held(lab.name):
-        raise BusyError(
-            tr(
-                "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again.",
-                lab=lab.name,
-            )
+        message = tr(
+            "The lab {lab!r} is being built, restored or destroyed right now. Wait for its end, then try again.",
+            lab=lab.name,
         )
+        raise BusyError(message)
 
 
 @contextmanager
@@ -183,11 +172,8 @@ def heal(
     refuse_in_exam(lab.paths)
     if incident is None:
         return _heal_everything(engine(lab), wait=wait, progress=progress)
-    report = HealReport()
     entry = engine(lab).undo(_id_of(incident))
-    if entry is not None:
-        report.undone.append(label_of(entry))
-    return report
+    return HealReport(undone=[label_of(entry)] if entry else [])
 
 
 def active(lab: Lab) -> list[Incident]:
@@ -211,7 +197,10 @@ def leftovers(lab: Lab) -> list[Leftover]:
     Returns:
         The leftovers, including running incidents; empty if there is nothing to repair.
     """
-    return find_leftovers(engine(lab).driver, [incident.id for incident in active(lab)])
+    return [
+        *(Leftover("journal", None, incident.id) for incident in active(lab)),
+        *survey(engine(lab).driver).leftovers,
+    ]
 
 
 __all__ = [

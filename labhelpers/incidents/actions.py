@@ -41,18 +41,18 @@ SLOW_KILOBITS_PER_SECOND = 256
 """Slow enough that a replica falls behind during a pgbench run, fast enough for SSH and Patroni's messages."""
 
 
-def run_on(nodes: Nodes, node: str, script: str) -> None:
+def run_on(driver: LabDriver, node: str, script: str) -> None:
     """Run a short script on a node.
 
     Args:
-        nodes: The connections to the lab's nodes.
+        driver: The driver of the node's lab.
         node: The name of the node.
         script: Shell code that needs less than ``SCRIPT_SECONDS``.
 
     Raises:
         CommandFailedError: The script failed or timed out.
     """
-    nodes.run([node], script, timeout=SCRIPT_SECONDS)
+    driver.nodes.run([node], script, timeout=SCRIPT_SECONDS)
 
 
 def start_or_thaw(driver: LabDriver, nodes: Sequence[str]) -> None:
@@ -89,14 +89,11 @@ def wait_until_reachable(nodes: Nodes, *names: str) -> None:
         failures[:] = [result for result in nodes.try_run(names, "true", timeout=3) if not result.ok]
         return not failures
 
-    node_list = " ".join(names)
-    wait_until(
-        all_answer,
-        goal=tr("{listed} to answer", listed=node_list),
-        timeout=REACH_SECONDS,
-        every=0.3,
-        last_state=lambda: "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures),
-    )
+    def reasons() -> str:
+        return "; ".join(f"{failure.node}: {failure.error or failure.stderr}" for failure in failures)
+
+    description = tr("{listed} to answer", listed=" ".join(names))
+    wait_until(all_answer, goal=description, timeout=REACH_SECONDS, every=0.3, last_state=reasons)
 
 
 class _Action(msgspec.Struct, frozen=True, tag_field="do"):
@@ -154,6 +151,18 @@ class _NodeAction(_Action, frozen=True):
         """The equivalent fault in the simulation."""
         return Fault(cast(FaultKind, self.__struct_config__.tag), self.nodes)
 
+    def _runs(self, driver: LabDriver) -> bool:
+        return driver.containers.states().get(self.node) == "running"
+
+    def _start(self, driver: LabDriver) -> None:
+        start_or_thaw(driver, self.nodes)
+        wait_until_reachable(driver.nodes, self.node)
+
+    def _ensure_running(self, driver: LabDriver) -> None:
+        """Bring the node back first, because it may be frozen or stopped by now."""
+        if not self._runs(driver):
+            self._start(driver)
+
 
 class Freeze(_Action, frozen=True, tag="freeze"):
     """An action that freezes nodes.
@@ -204,12 +213,11 @@ class PowerCut(_NodeAction, frozen=True, tag="power-cut"):
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Start the node, and wait until it accepts commands."""
-        start_or_thaw(driver, self.nodes)
-        wait_until_reachable(driver.nodes, self.node)
+        self._start(driver)
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
         """Return whether the node runs and its link is not down."""
-        return driver.containers.states().get(self.node) == "running" and driver.network.is_up(self.node) is not False
+        return self._runs(driver) and driver.network.is_up(self.node) is not False
 
 
 class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
@@ -223,39 +231,23 @@ class Shutdown(_NodeAction, frozen=True, tag="shutdown"):
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Let the shutdown finish, start the node, and wait until it accepts commands."""
-        if driver.containers.states().get(self.node) == "running" and self._going_down(driver):
-            wait_until(
-                lambda: driver.containers.states().get(self.node) != "running",
-                goal=tr("{node} to power off", node=self.node),
-                timeout=POWEROFF_SECONDS,
-            )
-        start_or_thaw(driver, self.nodes)
-        wait_until_reachable(driver.nodes, self.node)
+        if self._runs(driver) and self._going_down(driver):
+            description = tr("{node} to power off", node=self.node)
+            wait_until(lambda: not self._runs(driver), goal=description, timeout=POWEROFF_SECONDS)
+        self._start(driver)
 
     def _going_down(self, driver: LabDriver) -> bool:
         [answer] = driver.nodes.try_run([self.node], "systemctl is-system-running", timeout=3)
         return answer.exited is None or answer.stdout.strip() == "stopping"
 
 
-class _ServiceAction(_NodeAction, frozen=True):
-    def _ensure_running(self, driver: LabDriver) -> None:
-        """Bring the node back first, because it may be frozen or stopped by now."""
-        if driver.containers.states().get(self.node) != "running":
-            start_or_thaw(driver, self.nodes)
-            wait_until_reachable(driver.nodes, self.node)
-
-
-class CrashPostgres(_ServiceAction, frozen=True, tag="crash-postgres"):
+class CrashPostgres(_NodeAction, frozen=True, tag="crash-postgres"):
     """An action that kills the postmaster with SIGKILL. Patroni restarts it, so there is nothing to undo."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Kill the postmaster."""
-        run_on(
-            driver.nodes,
-            self.node,
-            f'pid=$(head -n 1 "{driver.topology.data_directory}/postmaster.pid") || exit 3\n'
-            '[ "$(cat /proc/$pid/comm)" = postgres ] || exit 4\nkill -KILL "$pid"\n',
-        )
+        script = f'pid=$(head -n 1 "{driver.topology.data_directory}/postmaster.pid") || exit 3\n'
+        run_on(driver, self.node, script + '[ "$(cat /proc/$pid/comm)" = postgres ] || exit 4\nkill -KILL "$pid"\n')
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Only make sure that the node runs."""
@@ -275,19 +267,19 @@ pkill -{signal} -P "$pid" || true
 """
 
 
-class HangPostgres(_ServiceAction, frozen=True, tag="hang-postgres"):
+class HangPostgres(_NodeAction, frozen=True, tag="hang-postgres"):
     """An action that suspends the postmaster and its children with SIGSTOP, like a disk that no longer answers."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Send SIGSTOP to the postmaster and its children."""
         script = _SIGNAL_POSTGRES.format(data=driver.topology.data_directory, signal="STOP", without=3)
-        run_on(driver.nodes, self.node, script)
+        run_on(driver, self.node, script)
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Send SIGCONT to the postmaster and its children, if they still exist."""
         self._ensure_running(driver)
         script = _SIGNAL_POSTGRES.format(data=driver.topology.data_directory, signal="CONT", without=0)
-        run_on(driver.nodes, self.node, script)
+        run_on(driver, self.node, script)
 
 
 RESTART_SECONDS = 1.0
@@ -296,7 +288,7 @@ RESTARTED_AFTER_SIGKILL = frozenset({"always", "on-failure", "on-abnormal", "on-
 """The values of ``Restart=`` with which systemd starts a killed service again (systemd.service(5))."""
 
 
-class CrashPatroni(_ServiceAction, frozen=True, tag="crash-patroni"):
+class CrashPatroni(_NodeAction, frozen=True, tag="crash-patroni"):
     """An action that kills only Patroni with SIGKILL.
 
     Debian's unit has ``Restart=no`` and ``KillMode=process``, so PostgreSQL continues.
@@ -311,36 +303,35 @@ class CrashPatroni(_ServiceAction, frozen=True, tag="crash-patroni"):
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Kill Patroni's main process."""
-        run_on(driver.nodes, self.node, f"systemctl kill --kill-whom=main --signal=KILL {driver.topology.patroni_unit}")
+        run_on(driver, self.node, f"systemctl kill --kill-whom=main --signal=KILL {driver.topology.patroni_unit}")
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Restart Patroni unless it is active."""
         self._ensure_running(driver)
         unit = driver.topology.patroni_unit
-        run_on(driver.nodes, self.node, f"systemctl is-active -q {unit} || systemctl restart --no-block {unit}")
+        run_on(driver, self.node, f"systemctl is-active -q {unit} || systemctl restart --no-block {unit}")
 
 
-class StopPatroni(_ServiceAction, frozen=True, tag="stop-patroni"):
+class StopPatroni(_NodeAction, frozen=True, tag="stop-patroni"):
     """An action that suspends only Patroni with SIGSTOP: it loses its lease without noticing."""
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Send SIGSTOP to Patroni's main process."""
-        run_on(driver.nodes, self.node, f"systemctl kill --kill-whom=main --signal=STOP {driver.topology.patroni_unit}")
+        run_on(driver, self.node, f"systemctl kill --kill-whom=main --signal=STOP {driver.topology.patroni_unit}")
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Send SIGCONT to Patroni, or restart it if it is no longer active."""
         self._ensure_running(driver)
         unit = driver.topology.patroni_unit
-        run_on(
-            driver.nodes,
-            self.node,
-            f"if systemctl is-active -q {unit}; then systemctl kill --kill-whom=main --signal=CONT {unit}\n"
-            f"else systemctl restart --no-block {unit}; fi",
+        resume, restart = (
+            f"systemctl kill --kill-whom=main --signal=CONT {unit}",
+            f"systemctl restart --no-block {unit}",
         )
+        run_on(driver, self.node, f"if systemctl is-active -q {unit}; then {resume}\nelse {restart}; fi")
 
 
 def _with_port(driver: LabDriver, node: str, script: str) -> None:
-    run_on(driver.nodes, node, f"port={driver.topology.port}\n{script}")
+    run_on(driver, node, f"port={driver.topology.port}\n{script}")
 
 
 _PAUSE_REPLAY = """\
@@ -376,7 +367,7 @@ sql 'select pg_wal_replay_resume()' >/dev/null
 """Resumes the replay. If the node is leader by now, or its PostgreSQL is down, nothing is paused."""
 
 
-class PauseReplay(_ServiceAction, frozen=True, tag="pause-replay"):
+class PauseReplay(_NodeAction, frozen=True, tag="pause-replay"):
     """An action that makes a replica receive WAL without replaying it.
 
     A pause alone does not last: Patroni 4 resumes it in its next HA loop cycle (``handle_parameter_change``, PostgreSQL
@@ -460,7 +451,7 @@ def _small_disk_script(driver: LabDriver, steps: str, **values: object) -> str:
     )
 
 
-class SmallDisk(_ServiceAction, frozen=True, tag="small-disk"):
+class SmallDisk(_NodeAction, frozen=True, tag="small-disk"):
     """An action that moves PostgreSQL's WAL to a small disk of its own: a tmpfs on ``pg_wal``.
 
     PostgreSQL is stopped cleanly for it, and Patroni starts it again. A node that loses its power loses this WAL too.
@@ -496,7 +487,7 @@ systemd-run -q --collect --unit={WAL_WRITER} --uid=postgres -E PGPORT=$port bash
 _STOP_WAL_WRITER = f"! systemctl is-active -q {WAL_WRITER} || systemctl stop {WAL_WRITER}"
 
 
-class WriteWal(_ServiceAction, frozen=True, tag="write-wal"):
+class WriteWal(_NodeAction, frozen=True, tag="write-wal"):
     """An action that writes WAL continuously: one file and one checkpoint a second, and no row.
 
     It ends by itself when PostgreSQL stops. On a full disk a checkpoint fails before PostgreSQL does, so a failed
@@ -510,7 +501,7 @@ class WriteWal(_ServiceAction, frozen=True, tag="write-wal"):
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Stop the writer if it is active."""
         self._ensure_running(driver)
-        run_on(driver.nodes, self.node, _STOP_WAL_WRITER)
+        run_on(driver, self.node, _STOP_WAL_WRITER)
 
     def gone(self, driver: LabDriver, since: datetime) -> bool:
         """Return whether the writer has ended."""
@@ -557,11 +548,11 @@ class Partition(_Action, frozen=True, tag="partition"):
 
     def inject(self, driver: LabDriver, tag: str) -> None:
         """Add the nftables rules, with ``tag`` as their comment."""
-        driver.network.cut(tag, sorted(self.fault.blocked_pairs))
+        driver.network.block(tag, sorted(self.fault.blocked_pairs))
 
     def undo(self, driver: LabDriver, tag: str) -> None:
         """Remove the nftables rules that have ``tag`` as their comment."""
-        driver.network.join(tag)
+        driver.network.unblock(tag)
 
 
 Action: TypeAlias = (

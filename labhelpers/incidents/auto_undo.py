@@ -19,11 +19,10 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
-from typing import IO, TYPE_CHECKING
+from typing import IO
 
 from labhelpers.common.child_environment import as_child, for_python, python_argv
 from labhelpers.common.errors import BusyError, LabError, WaitTimeoutError
@@ -36,12 +35,11 @@ from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, HealIncompleteError
 from labhelpers.incidents.heal import heal
 from labhelpers.incidents.journal import Incident, Journal
+from labhelpers.incidents.lab_driver import driver_of
 from labhelpers.lab.clients.endpoint_discovery import ANYBODY
+from labhelpers.lab.lab import Lab, open_lab
 from labhelpers.lab.lock import is_held
 from labhelpers.lab.nodes.host import as_root
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 LOOK_EVERY_SECONDS = 1.0
 RETRY_SECONDS = 5.0
@@ -131,23 +129,16 @@ class AutoUndo:
                 self.engine.adopt(node, notebook)
 
     def _undo_or_close(self, entry: Incident) -> None:
-        reason = self._due(entry)
-        if reason is not None:
-            self._try(f"undo {entry.id}", lambda: self._undo(entry, reason))
+        if entry.orphaned and entry.age_seconds > ORPHAN_GRACE_SECONDS:
+            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its notebook is gone")))
+        elif entry.remaining_seconds <= 0:
+            self._try(f"undo {entry.id}", lambda: self._undo(entry, tr("its time is over")))
         elif entry.age_seconds > SETTLED_SECONDS:
             self._try(f"close {entry.id}", lambda: self.engine.close_if_gone(entry))
 
     def _undo(self, entry: Incident, reason: str) -> None:
         self.engine.undo(entry.id, reason)
         self._needs_heal = True
-
-    @staticmethod
-    def _due(entry: Incident) -> str | None:
-        if entry.orphaned and entry.age_seconds > ORPHAN_GRACE_SECONDS:
-            return tr("its notebook is gone")
-        if entry.remaining_seconds <= 0:
-            return tr("its time is over")
-        return None
 
 
 def ensure(lab: Lab, kernel_pid: int | None = None) -> None:
@@ -191,17 +182,11 @@ def start(lab: str, log: Path) -> None:
     """
     log.mkdir(parents=True, exist_ok=True)
     with (log / LOG).open("ab") as output:
+        argv, options = python_argv("labhelpers.incidents", "auto_undo", "--lab", lab), as_child(for_python())
         process = subprocess.Popen(
-            python_argv("labhelpers.incidents", "auto_undo", "--lab", lab),
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            start_new_session=True,
-            close_fds=True,
-            **as_child(for_python()),
+            argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True, **options
         )
-    _children.append(process)
-    _children[:] = [child for child in _children if child.poll() is None]
+    _children[:] = [child for child in (*_children, process) if child.poll() is None]
 
 
 _children: list[subprocess.Popen[bytes]] = []
@@ -229,11 +214,7 @@ def pid(lab: Lab) -> int | None:
     Returns:
         The id; None if there is no such process, or it can't be identified for certain.
     """
-    return _pid(Journal(lab.paths.journal).auto_undo_lock)
-
-
-def _pid(lock: Path) -> int | None:
-    holder = holder_of(lock)
+    holder = holder_of(Journal(lab.paths.journal).auto_undo_lock)
     return holder.process.pid if holder is not None and holder.process.alive else None
 
 
@@ -249,8 +230,7 @@ def stop(lab: Lab, timeout: float = 10) -> None:
     Raises:
         WaitTimeoutError: The process still holds its lock after ``timeout``.
     """
-    lock = Journal(lab.paths.journal).auto_undo_lock
-    process_id = _pid(lock)
+    process_id = pid(lab)
     if process_id is None:
         return
     try:
@@ -260,7 +240,7 @@ def stop(lab: Lab, timeout: float = 10) -> None:
     except PermissionError:  # another user's process
         as_root(["kill", "-TERM", str(process_id)], check=False)
     description = tr("the end of the automatic undo")
-    wait_until(lambda: not is_locked(lock), goal=description, timeout=timeout)
+    wait_until(lambda: not is_running(lab), goal=description, timeout=timeout)
 
 
 def watch(auto_undo: AutoUndo, journal: Journal) -> None:
@@ -273,11 +253,10 @@ def watch(auto_undo: AutoUndo, journal: Journal) -> None:
         auto_undo: The work to do at each poll.
         journal: The lab's journal, whose directory has both locks.
     """
-    with ExitStack() as stack:
-        lock = _take_lock(journal.auto_undo_lock)
-        if lock is None:
-            return  # there is another one
-        stack.enter_context(lock)
+    lock = _take_lock(journal.auto_undo_lock)
+    if lock is None:
+        return  # there is another one
+    with lock:
         while True:
             started_at = time.monotonic()
             if not auto_undo.look():
@@ -285,7 +264,7 @@ def watch(auto_undo: AutoUndo, journal: Journal) -> None:
                     return
                 with suppress_and_log(BusyError, OSError), journal.locked("auto_undo"):  # otherwise it continues
                     if not journal.entries() and not journal.notebooks():
-                        stack.close()
+                        lock.close()
                         return
             time.sleep(max(0.05, LOOK_EVERY_SECONDS - (time.monotonic() - started_at)))
 
@@ -323,16 +302,9 @@ def run(name: str) -> None:
         name: The name of the lab.
     """
     _import_all()
-    from labhelpers.incidents.lab_driver import driver_of
-    from labhelpers.lab.lab import open_lab
-
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     lab = open_lab(name)
-    auto_undo = AutoUndo(
-        Engine(driver_of(lab), ensure_auto_undo=lambda: None),
-        lab_exists=lambda: lab.paths.exists,
-        lab_is_busy=lambda: is_held(lab.name),
-    )
-    watch(auto_undo, Journal(lab.paths.journal))
+    engine = Engine(driver_of(lab), ensure_auto_undo=lambda: None)
+    watch(AutoUndo(engine, lab_exists=lambda: lab.paths.exists, lab_is_busy=lambda: is_held(lab.name)), engine.journal)

@@ -264,14 +264,12 @@ def kind_of(name: str) -> IncidentSpec:
     Raises:
         UsageError: There is no such incident. The message lists the existing ones.
     """
-    try:
-        return CATALOGUE[name]
-    except KeyError:
-        ids = ", ".join(CATALOGUE)
-        raise UsageError(
-            tr("There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=ids)
-            + did_you_mean(name, CATALOGUE)
-        ) from None
+    if name not in CATALOGUE:
+        message = tr(
+            "There is no incident {name!r}. The incidents are: {listed}.", name=name, listed=", ".join(CATALOGUE)
+        )
+        raise UsageError(message + did_you_mean(name, CATALOGUE))
+    return CATALOGUE[name]
 
 
 def freezing(target: TargetKind) -> IncidentSpec:
@@ -295,9 +293,7 @@ def title_of(kind: str) -> str:
     Returns:
         The title.
     """
-    if kind in CATALOGUE:
-        return str(CATALOGUE[kind].title)
-    return tr("frozen by hand")
+    return str(CATALOGUE[kind].title) if kind in CATALOGUE else tr("frozen by hand")
 
 
 def label_of(incident: Incident) -> str:

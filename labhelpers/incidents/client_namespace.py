@@ -1,4 +1,4 @@
-"""A network namespace with its own address for the client, so that the client can be cut off from one node.
+"""A network namespace with its own address for the client, so that the client can be partitioned from one node.
 
 Packets from this machine to a node do not pass the bridge's forward hook, but packets from a namespace through a veth
 pair do (ip-netns(8)). Creating and removing it may be repeated.

@@ -9,7 +9,6 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
@@ -17,12 +16,10 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.endpoint_discovery import yaml_document
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, diagnose, rejoin, why_etcd_fails
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.patroni_settings import Settings
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
 
 SETTINGS_EVERY_SECONDS = 2.0
 """The time for which settings are cached: a panel asks every second, and a member applies changes once per cycle."""
@@ -56,10 +53,8 @@ class LiveCluster:
         """
         states = self._lab.containers.states()
         etcd_members = self._lab.topology.etcd
-        if 2 * len(_running(etcd_members, states)) <= len(etcd_members):
-            return None
         running = _running(self._lab.topology.postgres, states)
-        if not running:
+        if not running or 2 * len(_running(etcd_members, states)) <= len(etcd_members):
             return None
         try:
             cluster = self._lab.patroni.cluster(*running)
@@ -100,13 +95,12 @@ class LiveCluster:
 
     def etcd_leader(self) -> str | None:
         """Return the node that leads etcd, or None if no running member claims to."""
-        states = self._lab.containers.states()
-        for node in _last_first(self._lab.topology.etcd, self._last_etcd_leader):
-            if states.get(node) == "running":
-                with suppress_and_log(LabError):
-                    if self._lab.etcd.status(node).is_leader:
-                        self._last_etcd_leader = node
-                        return node
+        running = _running(self._lab.topology.etcd, self._lab.containers.states())
+        for node in sorted(running, key=lambda node: node != self._last_etcd_leader):
+            with suppress_and_log(LabError):
+                if self._lab.etcd.status(node).is_leader:
+                    self._last_etcd_leader = node
+                    return node
         return None
 
     def settings(self) -> Settings:
@@ -153,9 +147,8 @@ class LiveCluster:
         """
         others = [other for other in self._lab.topology.etcd if other != node and self._holds_patroni(other)]
         if not others:
-            raise EtcdUnreachableError(
-                node, tr("no other etcd member holds Patroni's keys: its data stays as it is"), self._lab.name
-            )
+            reason = tr("no other etcd member holds Patroni's keys: its data stays as it is")
+            raise EtcdUnreachableError(node, reason, self._lab.name)
         script = rejoin(node, self._lab.etcd.members(via=others[0]), others, self._lab.topology)
         self._nodes.run([node], script, timeout=REJOIN_SECONDS)
 
@@ -202,7 +195,3 @@ class LiveCluster:
 
 def _running(nodes: Sequence[str], states: Mapping[str, str]) -> list[str]:
     return [node for node in nodes if states.get(node) == "running"]
-
-
-def _last_first(nodes: Sequence[str], last: str | None) -> list[str]:
-    return sorted(nodes, key=lambda node: node != last)

@@ -12,17 +12,12 @@ from dataclasses import dataclass, replace
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError, UsageError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.process_identity import Owner
+from labhelpers.incidents import errors
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.catalogue import BY_HAND, IncidentSpec, kind_of, label_of, title_of
 from labhelpers.incidents.deferred_signals import signals_blocked
-from labhelpers.incidents.errors import (
-    AutoUndoNotRunningError,
-    HealIncompleteError,
-    IncidentNotPossibleError,
-    JournalUnwritableError,
-)
 from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
@@ -74,7 +69,7 @@ class Engine:
         """
         try:
             self.targets(kind_of(kind), nodes, lab_state or self.lab_state())
-        except IncidentNotPossibleError as error:
+        except errors.IncidentNotPossibleError as error:
             return error.reason
         return None
 
@@ -146,36 +141,24 @@ class Engine:
                     entry = self._run_action(entry)
             except BaseException as error:  # also after an interrupt: a half-done incident is undone
                 is_undone = self._try_undo(entry)
-                is_self_explanatory = is_undone and isinstance(error, JournalUnwritableError | AutoUndoNotRunningError)
-                if isinstance(error, Exception) and not is_self_explanatory:
-                    heal = command_hint("heal", self.driver.topology.lab)
-                    remedy = (
-                        tr("The part that took effect has been undone.")
-                        if is_undone
-                        else tr("Undo the part that took effect: {heal}", heal=heal)
-                    )
-                    raise LabError(
-                        tr(
-                            "The incident {kind} could not be injected: {reason}. {rest}",
-                            kind=name,
-                            reason=str(error),
-                            rest=remedy,
-                        )
-                    ) from error
-                raise
+                was_refused = isinstance(error, errors.JournalUnwritableError | errors.AutoUndoNotRunningError)
+                if not isinstance(error, Exception) or (is_undone and was_refused):
+                    raise
+                raise LabError(self._failure_message(name, str(error), is_undone)) from error
         self.say(tr("{title}: {where}", title=kind.title, where=entry.where))
         return entry
+
+    def _failure_message(self, kind: str, reason: str, is_undone: bool) -> str:
+        undo = tr("Undo the part that took effect: {heal}", heal=command_hint("heal", self.driver.topology.lab))
+        rest = tr("The part that took effect has been undone.") if is_undone else undo
+        return tr("The incident {kind} could not be injected: {reason}. {rest}", kind=kind, reason=reason, rest=rest)
 
     def _run_action(self, entry: Incident) -> Incident:
         """Run the action, and add the times of its beginning and of the fault to the entry in the journal."""
         started = time.monotonic()
         fault_at = entry.act.inject(self.driver, entry.id) or time.monotonic()
-        timed_entry = replace(
-            entry,
-            since_monotonic=started,
-            acted_monotonic=fault_at,
-            until_monotonic=entry.until_monotonic + started - entry.since_monotonic,  # its time begins with the action
-        )
+        until = entry.until_monotonic + started - entry.since_monotonic  # its time begins with the action
+        timed_entry = replace(entry, since_monotonic=started, acted_monotonic=fault_at, until_monotonic=until)
         self.journal.write(timed_entry)
         return timed_entry
 
@@ -218,9 +201,8 @@ class Engine:
         """
         with self.journal.locked(tr("undoing {incident_id}", incident_id=incident_id)):
             entry = self.journal.find(incident_id)
-            if entry is None:
-                return None
-            self.undo_locked(entry, why)
+            if entry is not None:
+                self.undo_locked(entry, why)
         return entry
 
     def undo_locked(self, entry: Incident, why: str = "") -> None:
@@ -240,7 +222,7 @@ class Engine:
                 self.journal.remove(entry.id)
         except Exception as error:
             self.say(tr("{title} ({nodes}): not undone: {problem}", title=title, nodes=nodes, problem=error))
-            raise HealIncompleteError(label_of(entry), str(error), self.driver.topology.lab) from error
+            raise errors.HealIncompleteError(label_of(entry), str(error), self.driver.topology.lab) from error
         reason_suffix = f" ({why})" if why else ""
         self.say(tr("{title}, {nodes}: undone{because}", title=title, nodes=nodes, because=reason_suffix))
 
@@ -250,7 +232,7 @@ class Engine:
             return True
         try:
             self.undo_locked(entry)
-        except HealIncompleteError:  # reported in the log; it stays in the journal
+        except errors.HealIncompleteError:  # reported in the log; it stays in the journal
             return False
         return True
 
@@ -271,8 +253,7 @@ class Engine:
             if current is None or not current.act.gone(driver, current.since):
                 return False
             self.journal.remove(entry.id)
-        title, nodes = title_of(entry.kind), entry.where
-        self.say(tr("{title}, {nodes}: over", title=title, nodes=nodes))
+        self.say(tr("{title}, {nodes}: over", title=title_of(entry.kind), nodes=entry.where))
         return True
 
     def forget(self, *, keep_data: bool) -> None:
@@ -319,11 +300,6 @@ def checked_minutes(minutes: float) -> float:
         UsageError: It is not positive, or exceeds ``LONGEST_MINUTES``.
     """
     if not 0 < minutes <= LONGEST_MINUTES:
-        raise UsageError(
-            tr(
-                "An incident lasts more than 0 and at most {longest_minutes:g} minutes, not {minutes:g}.",
-                longest_minutes=LONGEST_MINUTES,
-                minutes=minutes,
-            )
-        )
+        message = LazyText("An incident lasts more than 0 and at most {longest_minutes:g} minutes, not {minutes:g}.")
+        raise UsageError(message.translate(longest_minutes=LONGEST_MINUTES, minutes=minutes))
     return minutes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import LabError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 
 
 class IncidentNotPossibleError(LabError):
@@ -18,8 +18,7 @@ class IncidentNotPossibleError(LabError):
 
     def __init__(self, kind: str, why: str, remedy: str) -> None:
         self.kind, self.why, self.reason = kind, why, f"{why}. {remedy}"
-        reason = self.reason
-        super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=reason))
+        super().__init__(tr("Not now ({kind}): {reason}", kind=kind, reason=self.reason))
 
 
 class JournalUnwritableError(LabError):
@@ -32,14 +31,10 @@ class JournalUnwritableError(LabError):
 
     def __init__(self, path: object, reason: str) -> None:
         self.path, self.reason = path, reason
-        super().__init__(
-            tr(
-                "The journal {path} can't be written ({reason}), so nothing was injected. Free some room, then "
-                "try again.",
-                path=path,
-                reason=reason,
-            )
+        message = LazyText(
+            "The journal {path} can't be written ({reason}), so nothing was injected. Free some room, then try again."
         )
+        super().__init__(message.translate(path=path, reason=reason))
 
 
 class AutoUndoNotRunningError(LabError):
@@ -52,14 +47,11 @@ class AutoUndoNotRunningError(LabError):
 
     def __init__(self, seconds: float, log: object) -> None:
         self.seconds, self.log = seconds, log
-        super().__init__(
-            tr(
-                "Nothing was injected: the process that would undo it did not start within {seconds:g} s. See {log}, "
-                "then try again.",
-                seconds=seconds,
-                log=log,
-            )
+        message = LazyText(
+            "Nothing was injected: the process that would undo it did not start within {seconds:g} s. See {log}, "
+            "then try again."
         )
+        super().__init__(message.translate(seconds=seconds, log=log))
 
 
 class HealIncompleteError(LabError):
@@ -72,12 +64,5 @@ class HealIncompleteError(LabError):
 
     def __init__(self, what: str, reason: str, lab: str | None = None) -> None:
         self.what, self.reason = what, reason
-        heal = command_hint("heal", lab)
-        super().__init__(
-            tr(
-                "{what} could not be undone ({reason}). It stays in the journal; try again: {heal}",
-                what=what,
-                reason=reason,
-                heal=heal,
-            )
-        )
+        message = LazyText("{what} could not be undone ({reason}). It stays in the journal; try again: {heal}")
+        super().__init__(message.translate(what=what, reason=reason, heal=command_hint("heal", lab)))

@@ -1,8 +1,8 @@
 """Heals the lab: undoes the incidents in the journal, repairs leftovers, and waits for a healthy cluster.
 
 A leftover is a difference from a healed lab, such as a frozen node; ``KINDS`` lists those that are detected. Healing
-and the check for a clean lab (``find_leftovers``) use the same inspection, ``survey``. Not every leftover has a repair:
-``service-starting`` is only awaited, and reported if it remains.
+and the check for a clean lab (``incidents.leftovers``) use the same inspection, ``survey``. Not every leftover has a
+repair: ``service-starting`` is only awaited, and reported if it remains.
 
 While it waits for the cluster, healing also rebuilds diverged members from the leader, which deletes their data
 (``wait_healthy``).
@@ -11,32 +11,21 @@ While it waits for the cluster, healing also rebuilds diverged members from the 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Container, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass, field
-from functools import partial
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass, field
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import LazyText, in_seconds, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import timeout_factor, wait_until
-from labhelpers.incidents.actions import (
-    SMALL_DISK,
-    WAL_WRITER,
-    Action,
-    PauseReplay,
-    SlowLink,
-    SmallDisk,
-    WriteWal,
-    run_on,
-    start_or_thaw,
-    wait_until_reachable,
-)
+from labhelpers.incidents import actions
 from labhelpers.incidents.catalogue import label_of
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import HealIncompleteError
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.wait_healthy import wait_for_health
+from labhelpers.incidents.wait_healthy import Recovery, wait_for_health
 from labhelpers.lab.clients.endpoint_discovery import yaml_document
 from labhelpers.lab.diagnosis import listed
 
@@ -76,7 +65,7 @@ class Leftover:
         return self.node
 
     def __str__(self) -> str:
-        description = str(KINDS[self.kind].words)
+        description = str(KINDS[self.kind].description)
         return " ".join(part for part in (self.node, description, f"({self.detail})" if self.detail else "") if part)
 
 
@@ -85,24 +74,22 @@ class LeftoverKind:
     """One kind of leftover, with its detection and its repair.
 
     Attributes:
-        words: The description shown to the user.
-        cure: The repair. None: the leftover disappears when its node is brought back, or by itself.
-        look: A shell test that succeeds on an affected node, if such a test is enough to detect it.
+        description: The description shown to the user.
+        repair: The repair. None: the leftover disappears when its node is brought back, or by itself.
+        shell_test: A shell test that succeeds on an affected node, if such a test is enough to detect it.
     """
 
-    words: LazyText
-    cure: Callable[[LabDriver, Leftover], None] | None = None
-    look: str = ""
+    description: LazyText
+    repair: Callable[[LabDriver, Leftover], None] | None = None
+    shell_test: str = ""
 
 
-def _undoing(make_action: Callable[[str], Action]) -> Callable[[LabDriver, Leftover], None]:
+def _undoing(make_action: Callable[[str], actions.Action]) -> Callable[[LabDriver, Leftover], None]:
     return lambda driver, leftover: make_action(leftover.place).undo(driver, "")
 
 
 def _running(script: str) -> Callable[[LabDriver, Leftover], None]:
-    return lambda driver, leftover: run_on(
-        driver.nodes, leftover.place, script.format(pid=leftover.pid, unit=leftover.detail)
-    )
+    return lambda driver, leftover: actions.run_on(driver, leftover.place, script.format_map(asdict(leftover)))
 
 
 _IS_PAUSED = (
@@ -118,18 +105,22 @@ KINDS: Mapping[str, LeftoverKind] = {
     "frozen": LeftoverKind(LazyText("frozen")),
     "stopped": LeftoverKind(LazyText("stopped")),
     "link-down": LeftoverKind(LazyText("network link down")),
-    "slow-link": LeftoverKind(LazyText("network link slowed"), _undoing(SlowLink)),
+    "slow-link": LeftoverKind(LazyText("network link slowed"), _undoing(actions.SlowLink)),
     "unreachable": LeftoverKind(LazyText("does not answer")),
     "suspended": LeftoverKind(LazyText("process suspended"), _running("kill -CONT {pid}")),
-    "service-down": LeftoverKind(LazyText("service stopped"), _running("systemctl restart --no-block {unit}")),
+    "service-down": LeftoverKind(LazyText("service stopped"), _running("systemctl restart --no-block {detail}")),
     "service-starting": LeftoverKind(LazyText("service that does not come up")),
     "small-disk": LeftoverKind(
-        LazyText("small disk for the WAL"), _undoing(SmallDisk), f'grep -q "^{SMALL_DISK} " /proc/mounts'
+        LazyText("small disk for the WAL"),
+        _undoing(actions.SmallDisk),
+        f'grep -q "^{actions.SMALL_DISK} " /proc/mounts',
     ),
     "wal-writer": LeftoverKind(
-        LazyText("job that writes WAL continuously"), _undoing(WriteWal), f"systemctl is-active -q {WAL_WRITER}"
+        LazyText("job that writes WAL continuously"),
+        _undoing(actions.WriteWal),
+        f"systemctl is-active -q {actions.WAL_WRITER}",
     ),
-    "replay-paused": LeftoverKind(LazyText("replay paused"), _undoing(PauseReplay), _IS_PAUSED),
+    "replay-paused": LeftoverKind(LazyText("replay paused"), _undoing(actions.PauseReplay), _IS_PAUSED),
     "etcd-removed": LeftoverKind(
         LazyText("etcd outside the cluster of the others"),
         lambda driver, leftover: driver.cluster.rejoin_etcd(leftover.place),
@@ -179,10 +170,8 @@ class HealReport:
             lines.append(tr("Nothing to undo."))
         if self.healthy is not None:
             state = tr("healthy") if self.healthy else tr("NOT healthy")
-            duration = in_seconds(self.seconds)
-            lines.append(
-                tr("Cluster {state} after {took}: {cluster}", state=state, took=duration, cluster=self.cluster)
-            )
+            took = in_seconds(self.seconds)
+            lines.append(tr("Cluster {state} after {took}: {cluster}", state=state, took=took, cluster=self.cluster))
         return lines
 
     def __repr__(self) -> str:
@@ -207,7 +196,7 @@ done
 ps -eo pid=,stat=,comm= | while read -r pid stat comm; do
   case $stat in T*) case $comm in patroni*|postgres|etcd|systemd) echo "suspended $pid $comm" ;; esac ;; esac
 done
-{looks}
+{tests}
 exit 0
 """
 _CONFIG = "config: "
@@ -230,64 +219,35 @@ class Survey:
     members: tuple[str, ...]
 
 
-def survey(driver: LabDriver, entries: Sequence[str] = ()) -> Survey:
+def survey(driver: LabDriver) -> Survey:
     """Find everything that incidents, or manual changes, have left behind.
 
     Args:
         driver: The driver of the lab to inspect.
-        entries: The ids of the incidents in the journal; each counts as a leftover.
 
     Returns:
         The leftovers, and the members of the cluster.
     """
-    leftovers = [Leftover("journal", None, entry) for entry in entries]
+    leftovers = []
     if driver.network.table_exists():
         leftovers.append(Leftover("rules", None, driver.network.table))
     if driver.client_network.is_left_behind():
         leftovers.append(Leftover("namespace", None))
     states = driver.containers.states()
-    for node, state in states.items():
-        if state in ("frozen", "stopped"):
-            leftovers.append(Leftover("frozen" if state == "frozen" else "stopped", node))
+    leftovers += [Leftover(state, node) for node, state in states.items() if state in ("frozen", "stopped")]
     leftovers += [Leftover("link-down", node) for node in states if driver.network.is_up(node) is False]
     leftovers += [Leftover("slow-link", node) for node in driver.network.slow_nodes()]
     on_nodes = _probe_nodes(driver, [node for node, state in states.items() if state == "running"])
     if not on_nodes.members:
         return Survey((*leftovers, *on_nodes.leftovers), ())
-    of_etcd = _etcd_leftovers(driver)
-    removed = {leftover.node for leftover in of_etcd}
-    rest = [
-        leftover
-        for leftover in on_nodes.leftovers
-        if leftover.node not in removed or leftover.kind not in _NEEDS_CLUSTER
+    etcd_problems = driver.cluster.etcd_problems()  # only these two kinds can be repaired without data loss
+    removed = {problem.node: problem.line for problem in etcd_problems if problem.kind == "etcd-removed"}
+    leftovers += [
+        inner for inner in on_nodes.leftovers if inner.node not in removed or inner.kind not in _NEEDS_CLUSTER
     ]
-    return Survey((*leftovers, *rest, *of_etcd), on_nodes.members)
-
-
-def _etcd_leftovers(driver: LabDriver) -> list[Leftover]:
-    """Return the problems of etcd that can be repaired without data loss."""
-    etcd_problems = driver.cluster.etcd_problems()
-    return [
-        *(
-            Leftover("etcd-removed", etcd_problem.node, etcd_problem.line)
-            for etcd_problem in etcd_problems
-            if etcd_problem.kind == "etcd-removed"
-        ),
-        *(Leftover("etcd-full", None) for etcd_problem in etcd_problems if etcd_problem.kind == "etcd-full"),
-    ]
-
-
-def find_leftovers(driver: LabDriver, entries: Sequence[str] = ()) -> list[Leftover]:
-    """Return everything that differs from a healed lab.
-
-    Args:
-        driver: The driver of the lab to inspect.
-        entries: The ids of the incidents in the journal; each counts as a leftover.
-
-    Returns:
-        The leftovers; empty for a healed lab.
-    """
-    return list(survey(driver, entries).leftovers)
+    leftovers += [Leftover("etcd-removed", node, line) for node, line in removed.items()]
+    leftovers += [Leftover("etcd-full", None) for problem in etcd_problems if problem.kind == "etcd-full"]
+    return Survey(tuple(leftovers), on_nodes.members)
 
 
 def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
@@ -295,8 +255,8 @@ def _probe_nodes(driver: LabDriver, running: Sequence[str]) -> Survey:
     leftovers: list[Leftover] = []
     members: list[str] = []
     patroni = driver.topology.patroni_unit
-    tests = "\n".join(f"{kind.look} && echo {name}" for name, kind in KINDS.items() if kind.look)
-    probe = _PROBE.format(own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, looks=tests)
+    tests = "\n".join(f"{kind.shell_test} && echo {name}" for name, kind in KINDS.items() if kind.shell_test)
+    probe = _PROBE.format(own=patroni, config=driver.topology.patroni_config, mark=_CONFIG, tests=tests)
     for answer in driver.nodes.try_run(running, probe, timeout=PROBE_SECONDS):
         words = [line.split() for line in answer.stdout.splitlines() if line.strip()]
         if ["answers"] not in words:
@@ -346,30 +306,26 @@ def heal(
         BusyError: Another process holds the journal's lock for too long.
     """
     started = time.monotonic()
-    report = HealReport()
+    report, deadline = HealReport(), started + REPAIRING_SECONDS * timeout_factor()
     for _ in range(UNDO_ATTEMPTS):
         stuck = _undo_all(engine, report, progress)
-        members, remaining = _repair_all(
-            engine, report, progress, stuck, started + REPAIRING_SECONDS * timeout_factor()
-        )
+        members, remaining = _repair_all(engine, report, progress, stuck, deadline)
         if not stuck:
             break  # otherwise the obstacle may be repaired by now
     report.unresolved = [*stuck.values(), *remaining]
+
+    def new_incidents() -> list[str]:
+        return [label_of(entry) for entry in engine.active() if entry.id not in stuck]
+
     if wait and members:
-        _wait_until_healthy(engine, report, members, set(stuck), timeout, progress)
+        _add_recovery(report, wait_for_health(engine.driver, members, lambda: bool(new_incidents()), timeout, progress))
     heal_hint = command_hint("heal", engine.driver.topology.lab)
     report.notes += [
-        tr(
-            "{what} began during the healing, and was left alone. To undo it: {again}",
-            what=label_of(entry),
-            again=heal_hint,
-        )
-        for entry in engine.active()
-        if entry.id not in stuck
+        tr("{what} began during the healing, and was left alone. To undo it: {again}", what=label, again=heal_hint)
+        for label in new_incidents()
     ]
     report.seconds = time.monotonic() - started
-    for sentence in report.sentences[-1:]:
-        engine.say(sentence)
+    engine.say(report.sentences[-1])
     return report
 
 
@@ -411,8 +367,7 @@ def _repair_all(
             latest = survey(driver)  # another healing may have repaired it meanwhile
             for leftover in latest.leftovers:
                 progress(tr("repairing: {residue}", residue=leftover))
-            for leftover in _repair_once(driver, latest.leftovers, unrepaired):
-                repaired[leftover] = None
+            repaired |= dict.fromkeys(_repair_once(driver, latest.leftovers, unrepaired))
         latest = _survey_when_settled(driver)
     report.repaired += [str(leftover) for leftover in repaired if leftover not in latest.leftovers]
     return latest.members, [unrepaired.get(leftover, str(leftover)) for leftover in latest.leftovers]
@@ -424,24 +379,24 @@ def _repair_once(
     """Repair the leftovers once, and yield the repaired ones. Nodes are awaited in parallel."""
     offline = [leftover for leftover in leftovers if leftover.kind in _OFFLINE]
     unresponsive = [leftover for leftover in leftovers if _is_unresponsive(leftover)]
-    for group, bring_back in ((offline, start_or_thaw), (unresponsive, _start)):
+    for group, start in ((offline, actions.start_or_thaw), (unresponsive, _start)):
         if group:
-            _try_repair(unrepaired, group[0], partial(_bring_back, driver, _nodes_of(group), bring_back))
+            nodes = tuple(dict.fromkeys(leftover.place for leftover in group))
+            with _noting_failure(unrepaired, group[0]):
+                start(driver, nodes)
+                actions.wait_until_reachable(driver.nodes, *nodes)
     for leftover in leftovers:
-        cure = KINDS[leftover.kind].cure
-        if leftover in (*offline, *unresponsive) or (
-            cure and _try_repair(unrepaired, leftover, partial(cure, driver, leftover))
-        ):
+        if leftover in (*offline, *unresponsive):
             yield leftover
+        elif repair := KINDS[leftover.kind].repair:
+            with _noting_failure(unrepaired, leftover):
+                repair(driver, leftover)
+                yield leftover
 
 
 def _is_unresponsive(leftover: Leftover) -> bool:
     """Return whether the node runs but accepts no commands, because an interrupted goto has suspended its init."""
     return leftover.kind == "unreachable" or (leftover.kind == "suspended" and leftover.pid == INIT)
-
-
-def _nodes_of(leftovers: Sequence[Leftover]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(leftover.node for leftover in leftovers if leftover.node))
 
 
 def _survey_when_settled(driver: LabDriver) -> Survey:
@@ -458,61 +413,33 @@ def _survey_when_settled(driver: LabDriver) -> Survey:
     return latest
 
 
-def _try_repair(unrepaired: dict[Leftover, str], leftover: Leftover, repair: Callable[[], None]) -> bool:
-    """Try a repair; if it fails, ``unrepaired`` gets the reason."""
+@contextmanager
+def _noting_failure(unrepaired: dict[Leftover, str], leftover: Leftover) -> Iterator[None]:
+    """Note in ``unrepaired`` why the repair in the ``with`` block fails, so that the other repairs still happen."""
     try:
-        repair()
+        yield
     except Exception as error:
         unrepaired[leftover] = f"{leftover}: {error}"
-        return False
-    return True
 
 
 def _start(driver: LabDriver, nodes: Sequence[str]) -> None:
     driver.containers.start(*nodes)
 
 
-def _bring_back(driver: LabDriver, nodes: Sequence[str], start: Callable[[LabDriver, Sequence[str]], None]) -> None:
-    start(driver, nodes)
-    wait_until_reachable(driver.nodes, *nodes)
-
-
-def _wait_until_healthy(
-    engine: Engine,
-    report: HealReport,
-    expected: Sequence[str],
-    stuck: Set[str],
-    timeout: float,
-    progress: Callable[[str], None],
-) -> None:
-    """Wait for one leader, with the others streaming on its timeline; otherwise report what prevents it.
-
-    ``stuck`` has the ids of the incidents that this healing could not undo.
-    """
-
-    def broken_again() -> bool:
-        return any(entry.id not in stuck for entry in engine.active())
-
-    outcome = wait_for_health(engine.driver, expected, broken_again, timeout, progress)
+def _add_recovery(report: HealReport, outcome: Recovery) -> None:
+    """Add the result of the wait for a healthy cluster to the report."""
     report.healthy = outcome.healthy
     for member, diagnosis in sorted(outcome.rebuilt.items()):
         proof = f" ({diagnosis.line or diagnosis.text})"
         if report.healthy:
-            report.repaired.append(
-                tr("{member} had diverged: rebuilt from the leader{proof}", member=member, proof=proof)
-            )
+            text = tr("{member} had diverged: rebuilt from the leader{proof}", member=member, proof=proof)
         else:
-            report.unresolved.append(
-                tr("{member} has diverged: it is being rebuilt from the leader{proof}", member=member, proof=proof)
-            )
+            text = tr("{member} has diverged: it is being rebuilt from the leader{proof}", member=member, proof=proof)
+        (report.repaired if report.healthy else report.unresolved).append(text)
     descriptions = listed(
         diagnosis
         for diagnosis in outcome.problems
         if diagnosis.node not in outcome.rebuilt and not (report.unresolved and diagnosis.kind in KINDS)
     )
-    if report.healthy is False:
-        report.unresolved += descriptions
-    else:
-        report.notes += descriptions
-    no_answer = tr("Patroni does not answer")
-    report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or no_answer
+    (report.unresolved if report.healthy is False else report.notes).extend(descriptions)
+    report.cluster = str(outcome.cluster) if outcome.cluster else outcome.refused or tr("Patroni does not answer")

@@ -23,7 +23,7 @@ import msgspec
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import BusyError, LabError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText
 from labhelpers.common.locks import LockHeldError, held
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.process_identity import Owner, boot_id
@@ -220,14 +220,8 @@ class Journal:
         with self.locked("extend"):
             entry = self.find(incident_id)
             if entry is None:
-                status = command_hint("status")
-                raise LabError(
-                    tr(
-                        "The incident {incident_id} is over. See what runs: {status}",
-                        incident_id=incident_id,
-                        status=status,
-                    )
-                )
+                message = LazyText("The incident {incident_id} is over. See what runs: {status}")
+                raise LabError(message.translate(incident_id=incident_id, status=command_hint("status")))
             start = max(entry.until_monotonic, time.monotonic())
             extended = replace(entry, until_monotonic=start + 60 * minutes)
             self.write(extended)
@@ -257,14 +251,10 @@ class Journal:
             try:
                 held_locks.enter_context(held(self.directory / "inject.lock", holder))
             except LockHeldError as error:
-                holder_suffix, status = f" ({error.holder})" if error.holder else "", command_hint("status")
-                raise BusyError(
-                    tr(
-                        "Another incident is being injected at this very moment{who}. See what runs: {status}",
-                        who=holder_suffix,
-                        status=status,
-                    )
-                ) from None
+                message = LazyText(
+                    "Another incident is being injected at this very moment{who}. See what runs: {status}"
+                )
+                raise BusyError(message.translate(who=_holder_suffix(error), status=command_hint("status"))) from None
             except OSError as error:
                 raise JournalUnwritableError(self.directory, error.strerror or str(error)) from error
             held_locks.enter_context(self.locked(holder))
@@ -285,16 +275,11 @@ class Journal:
             try:
                 held_lock.enter_context(held(self.directory / "journal.lock", holder, timeout=timeout))
             except LockHeldError as error:
-                holder_suffix = f" ({error.holder})" if error.holder else ""
+                message = LazyText(
+                    "Another process{who} has held the incident journal for {seconds:g} s. Try again: {heal}"
+                )
                 heal = command_hint("heal")
-                raise BusyError(
-                    tr(
-                        "Another process{who} has held the incident journal for {seconds:g} s. Try again: {heal}",
-                        who=holder_suffix,
-                        seconds=timeout,
-                        heal=heal,
-                    )
-                ) from None
+                raise BusyError(message.translate(who=_holder_suffix(error), seconds=timeout, heal=heal)) from None
             yield
 
     # Notebooks that have the lab open. While there is one, the automatic undo stays and adopts nodes frozen by hand.
@@ -332,3 +317,7 @@ class Journal:
             write(path, value)
         except OSError as error:
             raise JournalUnwritableError(path, error.strerror or str(error)) from error
+
+
+def _holder_suffix(error: LockHeldError) -> str:
+    return f" ({error.holder})" if error.holder else ""

@@ -105,14 +105,9 @@ class LabState:
         earlier = [entry.before for entry in self.active if entry.before and entry.before.leader]
         # Without the DCS nobody can tell the roles, and the leader key stays where it was.
         cluster = self.cluster or (earlier[-1] if earlier else Cluster(self.topology.scope))
-        return PredictionInput(
-            cluster,
-            replace(self.settings, paused=self.settings.paused or cluster.paused),
-            self.topology.etcd,
-            self.etcd_leader,
-            tuple(self._present_faults(cluster)),
-            earlier[0] if earlier else None,
-        )
+        settings = replace(self.settings, paused=self.settings.paused or cluster.paused)
+        faults, original = tuple(self._present_faults(cluster)), earlier[0] if earlier else None
+        return PredictionInput(cluster, settings, self.topology.etcd, self.etcd_leader, faults, original)
 
     def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:
         """Yield the faults of nodes that were frozen or stopped by hand, then those of the incidents."""

@@ -17,7 +17,6 @@ import json
 import os
 from collections.abc import Iterable, Sequence
 from functools import cache, cached_property
-from pathlib import Path
 from typing import Any, TypeAlias
 
 from labhelpers.lab.nodes.host import NETWORK_DEVICES, as_root
@@ -26,7 +25,7 @@ from labhelpers.lab.nodes.topology import Topology
 CHAIN = "cuts"
 CLIENT = "client"
 """The name that stands for the client, in its own network namespace, wherever a node name is expected."""
-Way: TypeAlias = tuple[str, str]
+Direction: TypeAlias = tuple[str, str]
 """One direction of traffic: the sender and the receiver."""
 FAMILY = "WORKSHOP_NFT_FAMILY"
 """The environment variable with which tests force the rules' family, ``bridge`` or ``ip``."""
@@ -77,16 +76,16 @@ class HostNetwork:
     def _is_of_bridge(self) -> bool:
         return self.table.startswith("bridge ")
 
-    def cut(self, tag: str, ways: Iterable[Way]) -> None:
+    def block(self, tag: str, directions: Iterable[Direction]) -> None:
         """Block traffic between nodes, in one transaction. Repeating this changes nothing.
 
         If the opposite direction stays open, ARP still passes, because otherwise that direction would fail too.
 
         Args:
             tag: The incident's id, which becomes the rules' comment.
-            ways: The directions to block, each as (sender, receiver).
+            directions: The directions to block, each as (sender, receiver).
         """
-        blocked = set(ways)
+        blocked = set(directions)
         if not self._is_of_bridge:
             as_root(["sh", "-c", SHOW_BRIDGED_TO_IP])
         lines = [
@@ -94,25 +93,23 @@ class HostNetwork:
             f"add chain {self.table} {CHAIN} {{ type filter hook forward priority 0; policy accept; }}",
         ]
         lines += [self._delete(handle) for handle, comment in self._rules() if comment == tag]
-        lines += [
-            f'add rule {self.table} {CHAIN} {self._match(way, both=way[::-1] in blocked)} counter drop comment "{tag}"'
-            for way in sorted(blocked)
-        ]
+        matches = (self._match(direction, both=direction[::-1] in blocked) for direction in sorted(blocked))
+        lines += [f'add rule {self.table} {CHAIN} {match} counter drop comment "{tag}"' for match in matches]
         self._load(lines)
 
-    def _match(self, way: Way, *, both: bool) -> str:
+    def _match(self, direction: Direction, *, both: bool) -> str:
         """Return the match expression for one direction; ``both``: the opposite direction is blocked too."""
-        sender, receiver = way
+        sender, receiver = direction
         if not self._is_of_bridge:  # the family ip never sees ARP
             return f"ip saddr {self._addresses[sender]} ip daddr {self._addresses[receiver]}"
         links = f'iifname "{self._links[sender]}" oifname "{self._links[receiver]}"'
         return links if both else f"{links} ether type != arp"
 
-    def join(self, tag: str) -> None:
+    def unblock(self, tag: str) -> None:
         """Remove the rules of one partition, and the table after its last rule.
 
         Args:
-            tag: The incident's id, as given to ``cut``.
+            tag: The incident's id, as given to ``block``.
         """
         rules = self._rules()
         handles = [handle for handle, comment in rules if comment == tag]
@@ -137,18 +134,13 @@ class HostNetwork:
 
     def _rules(self) -> list[tuple[int, str]]:
         """Return the handle and the comment of each rule in our table."""
-        listing = self._listing()
-        if listing is None:
-            return []
+        listing = self._listing() or {"nftables": []}
         rules = [item["rule"] for item in listing["nftables"] if "rule" in item]
         return [(int(rule["handle"]), str(rule.get("comment", ""))) for rule in rules]
 
     def _listing(self) -> dict[str, Any] | None:
         result = as_root(["nft", "-j", "list", "table", *self.table.split()], check=False)
-        if result.returncode != 0:
-            return None
-        listing: dict[str, Any] = json.loads(result.stdout)
-        return listing
+        return dict(json.loads(result.stdout)) if result.returncode == 0 else None
 
     # Links. An interface that is not there (its node is stopped) has no state to change.
 
@@ -162,7 +154,7 @@ class HostNetwork:
             None if the link does not exist, as for a stopped node.
         """
         try:
-            flags = int((self._device(node) / "flags").read_text(), 16)
+            flags = int((NETWORK_DEVICES / self._links[node] / "flags").read_text(), 16)
         except OSError:
             return None
         return bool(flags & _UP)
@@ -184,23 +176,8 @@ class HostNetwork:
             node: The receiving node.
             kilobits_per_second: The remaining bandwidth.
         """
-        as_root(
-            [
-                "tc",
-                "qdisc",
-                "replace",
-                "dev",
-                self._links[node],
-                "root",
-                "tbf",
-                "rate",
-                f"{kilobits_per_second}kbit",
-                "burst",
-                "16kb",
-                "latency",
-                "400ms",
-            ]
-        )
+        token_bucket = f"tbf rate {kilobits_per_second}kbit burst 16kb latency 400ms"
+        as_root(["tc", "qdisc", "replace", "dev", self._links[node], "root", *token_bucket.split()])
 
     def unslow(self, node: str) -> None:
         """Remove the bandwidth limit of a node, if it has one.
@@ -218,6 +195,3 @@ class HostNetwork:
             line.split(" dev ")[1].split()[0] for line in listing.splitlines() if line.startswith("qdisc tbf")
         }
         return [node for node, link in self._links.items() if link in slow_links]
-
-    def _device(self, node: str) -> Path:
-        return NETWORK_DEVICES / self._links[node]

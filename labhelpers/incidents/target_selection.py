@@ -62,14 +62,8 @@ def choose(
         groups = tuple(requested) or _leaders_side(kind, lab_state)
         _refuse_wrong_groups(kind, groups)
     else:
-        groups = (
-            _chosen(
-                kind,
-                TARGETS[target_kind],
-                lab_state,
-                lab_state.topology.expand(node for group in requested for node in group),
-            ),
-        )
+        nodes = lab_state.topology.expand(node for group in requested for node in group)
+        groups = (_chosen(kind, TARGETS[target_kind], lab_state, nodes),)
     for group in groups:
         for node in group:
             _refuse_unavailable(kind, node, lab_state)
@@ -78,16 +72,10 @@ def choose(
 
 def _chosen(kind: str, target: Target, lab_state: LabState, requested: Sequence[str]) -> Group:
     allowed = lab_state.topology.expand([target.role])
-    if requested and (not set(requested) <= set(allowed) or len(requested) != target.count(len(allowed))):
-        raise UsageError(
-            tr(
-                "{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.",
-                kind=kind,
-                count=target.count(len(allowed)),
-                among=", ".join(allowed),
-                nodes=" ".join(requested),
-            )
-        )
+    count = target.count(len(allowed))
+    if requested and (not set(requested) <= set(allowed) or len(requested) != count):
+        message = LazyText("{kind} takes {count} of {among}, not {nodes}. Without a node it picks a suitable one.")
+        raise UsageError(message.translate(kind=kind, count=count, among=", ".join(allowed), nodes=" ".join(requested)))
     if target.needs_whole_etcd:
         _refuse_incomplete_etcd(kind, lab_state)
     return target.pick(kind, lab_state, tuple(requested))
@@ -104,14 +92,10 @@ def _refuse_wrong_groups(kind: str, groups: Sequence[Group]) -> None:
     nodes = [node for group in groups for node in group]
     if len(groups) < 2 or len(set(nodes)) != len(nodes):
         requested, example = " ".join(",".join(group) for group in groups), f"{kind} pg-1,e1 pg-2,pg-3,e2,e3"
-        raise UsageError(
-            tr(
-                "{kind} takes two groups or more, and a node in one of them only, not {asked}. For example: {example}",
-                kind=kind,
-                asked=requested,
-                example=example,
-            )
+        message = LazyText(
+            "{kind} takes two groups or more, and a node in one of them only, not {asked}. For example: {example}"
         )
+        raise UsageError(message.translate(kind=kind, asked=requested, example=example))
 
 
 def _refuse_dead_lab(kind: str, lab_state: LabState) -> None:
@@ -125,13 +109,9 @@ def _refuse_incomplete_etcd(kind: str, lab_state: LabState) -> None:
     """Refuse an incident on etcd if a member is already lost: its description assumes three."""
     if not lab_state.has_quorum:
         raise _quorum_lost(kind, lab_state)
-    lost = _lost_etcd_members(lab_state)
-    if lost:
-        raise IncidentNotPossibleError(
-            kind,
-            tr("etcd already lacks {lost}, so this would do more than it says", lost=lost),
-            _heal_remedy(lab_state),
-        )
+    if lost := _lost_etcd_members(lab_state):
+        cause = tr("etcd already lacks {lost}, so this would do more than it says", lost=lost)
+        raise IncidentNotPossibleError(kind, cause, _heal_remedy(lab_state))
 
 
 def _refuse_unavailable(kind: str, node: str, lab_state: LabState) -> None:
@@ -140,11 +120,8 @@ def _refuse_unavailable(kind: str, node: str, lab_state: LabState) -> None:
     entry = next(others, None)
     if entry is not None:
         since, heal = entry.since.astimezone().strftime("%H:%M:%S"), command_hint("heal", lab_state.topology.lab)
-        raise IncidentNotPossibleError(
-            kind,
-            tr("{node} is in “{incident}” since {since}", node=node, incident=title_of(entry.kind), since=since),
-            tr("Undo that first: {heal}", heal=heal),
-        )
+        cause = tr("{node} is in “{incident}” since {since}", node=node, incident=title_of(entry.kind), since=since)
+        raise IncidentNotPossibleError(kind, cause, tr("Undo that first: {heal}", heal=heal))
     state = lab_state.states.get(node, "absent")
     if state != "running":
         cause = tr("{node} is {state}", node=node, state=state_text(state))
@@ -161,9 +138,8 @@ def _the_leader(kind: str, lab_state: LabState, requested: Group) -> Group:
 
 def _a_replica(kind: str, lab_state: LabState, requested: Group) -> Group:
     if lab_state.leader in requested:
-        raise IncidentNotPossibleError(
-            kind, tr("{node} is the leader", node=requested[0]), tr("Name a replica, or none.")
-        )
+        cause = tr("{node} is the leader", node=requested[0])
+        raise IncidentNotPossibleError(kind, cause, tr("Name a replica, or none."))
     return requested or (_replica(kind, lab_state),)
 
 
@@ -193,14 +169,14 @@ class Target:
     """The rule that selects the nodes for one kind of target.
 
     Attributes:
-        words: The description shown to the user.
+        description: The description shown to the user.
         role: The role of the eligible nodes.
         pick: Accepts the requested nodes, or chooses some. It takes the incident's id, the lab's state and the request.
         count: Gives the number of target nodes from the number of nodes with that role.
         needs_whole_etcd: Whether all etcd members must be running.
     """
 
-    words: LazyText
+    description: LazyText
     role: Role
     pick: Callable[[str, LabState, Group], Group]
     count: Callable[[int], int] = lambda _: 1
@@ -230,26 +206,22 @@ def _leader(kind: str, lab_state: LabState) -> str:
     if leader is not None:
         return leader
     if lab_state.running(lab_state.topology.etcd) and lab_state.has_quorum:
-        raise IncidentNotPossibleError(
-            kind, tr("there is no leader (no cluster yet, or an election is under way)"), _status_remedy(lab_state)
-        )
+        cause = tr("there is no leader (no cluster yet, or an election is under way)")
+        raise IncidentNotPossibleError(kind, cause, _status_remedy(lab_state))
     raise _quorum_lost(kind, lab_state)
 
 
 def _quorum_lost(kind: str, lab_state: LabState) -> IncidentNotPossibleError:
-    lost = _lost_etcd_members(lab_state)
-    cause = tr("etcd has lost its quorum: {lost}", lost=lost)
+    cause = tr("etcd has lost its quorum: {lost}", lost=_lost_etcd_members(lab_state))
     return IncidentNotPossibleError(kind, cause, _heal_remedy(lab_state))
 
 
 def _heal_remedy(lab_state: LabState) -> str:
-    heal = command_hint("heal", lab_state.topology.lab)
-    return tr("Bring the nodes back: {heal}", heal=heal)
+    return tr("Bring the nodes back: {heal}", heal=command_hint("heal", lab_state.topology.lab))
 
 
 def _status_remedy(lab_state: LabState) -> str:
-    status = command_hint("status", lab_state.topology.lab)
-    return tr("See: {status}", status=status)
+    return tr("See: {status}", status=command_hint("status", lab_state.topology.lab))
 
 
 def _lost_etcd_members(lab_state: LabState) -> str:

@@ -12,7 +12,7 @@ from labhelpers.common.output_buffer import CommandResult
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.journal import Journal
 from labhelpers.incidents.lab_driver import LabDriver
-from labhelpers.incidents.network_faults import Way
+from labhelpers.incidents.network_faults import Direction
 from labhelpers.incidents.prediction import Settings
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.lab.cluster_state import Cluster, Member, health
@@ -99,14 +99,14 @@ class ScriptedNetwork:
     table = "workshop_test_unit"
 
     def __init__(self) -> None:
-        self.cuts: dict[str, set[Way]] = {}
+        self.cuts: dict[str, set[Direction]] = {}
         self.down: set[str] = set()
         self.slowed: set[str] = set()
 
-    def cut(self, tag: str, ways: Iterable[Way]) -> None:
-        self.cuts[tag] = set(ways)
+    def block(self, tag: str, directions: Iterable[Direction]) -> None:
+        self.cuts[tag] = set(directions)
 
-    def join(self, tag: str) -> None:
+    def unblock(self, tag: str) -> None:
         self.cuts.pop(tag, None)
 
     def drop_table(self) -> None:
@@ -116,7 +116,7 @@ class ScriptedNetwork:
         return bool(self.cuts)
 
     def passes(self, sender: str, receiver: str) -> bool:
-        return all((sender, receiver) not in ways for ways in self.cuts.values())
+        return all((sender, receiver) not in directions for directions in self.cuts.values())
 
     def is_up(self, node: str) -> bool | None:
         return node not in self.down
@@ -161,7 +161,7 @@ class ScriptedCluster:
         """The start time of each node's PostgreSQL. It is not running on nodes that are missing here."""
         self.diverged: set[str] = set()
         """Nodes that count as diverged until they stream."""
-        self.strayed: set[str] = set()
+        self.with_foreign_wal: set[str] = set()
         """Nodes that have diverged but still stream, until they are reinitialized."""
         self.ails: list[Problem] = []
         """Other problems that the nodes' logs show."""
@@ -197,7 +197,7 @@ class ScriptedCluster:
     def problems(self) -> list[Problem]:
         cluster = self.look()
         working_nodes = {member.node for member in cluster.members if member.works} if cluster else set()
-        diverged_nodes = sorted((self.diverged - working_nodes) | self.strayed)
+        diverged_nodes = sorted((self.diverged - working_nodes) | self.with_foreign_wal)
         divergences = [Problem("diverged", node, "it has diverged", diverged=True) for node in diverged_nodes]
         return [*self.ails, *divergences]
 
@@ -209,7 +209,7 @@ class ScriptedCluster:
         if self.refusals:
             self.refusals -= 1
             raise PatroniUnreachableError(node, "503 no leader")
-        self.strayed.discard(node)
+        self.with_foreign_wal.discard(node)
 
     def rejoin_etcd(self, node: str) -> None:
         self._cure("etcd-removed", node)

@@ -89,7 +89,7 @@ def test_a_setting_that_keeps_it_from_starting_is_named_and_is_no_divergence() -
         report(words, "2026-12-01 11:59:58,650 ERROR: postmaster is not running"),
         member=replace(REPLICA, state="start failed"),
     )
-    assert (problem.kind, problem.diverged, problem.lasts) == ("start-failed", False, True)
+    assert (problem.kind, problem.diverged, problem.is_permanent) == ("start-failed", False, True)
     assert "Cannot allocate memory" in problem.line and "Cannot allocate memory" in str(problem)
     assert "patronictl edit-config 17-main" in problem.remedy
 
@@ -107,7 +107,7 @@ def test_full_disk_is_no_divergence_and_has_its_remedy(state: str) -> None:
 @pytest.mark.parametrize("state", ["starting", "restarting", "creating replica"])
 def test_member_that_takes_long_is_given_time(state: str) -> None:
     problem = why(report(), member=replace(REPLICA, state=state))
-    assert (problem.kind, problem.diverged, problem.lasts) == ("busy", False, False)
+    assert (problem.kind, problem.diverged, problem.is_permanent) == ("busy", False, False)
 
 
 @pytest.mark.parametrize(
@@ -239,7 +239,7 @@ def replicas(*names: str, **changed: Any) -> dict[str, Member]:
 def test_nofailover_on_all_is_named_with_its_members() -> None:
     problems = nobody(replicas("pg-2", "pg-3", tags={"nofailover": True}), states={"pg-1": "stopped"})
     tag = problems["no-leader-nofailover"]
-    assert "nofailover" in tag.text and "pg-2 and pg-3" in tag.text and tag.lasts
+    assert "nofailover" in tag.text and "pg-2 and pg-3" in tag.text and tag.is_permanent
     assert "pg-1" in problems["no-leader-node"].text
     assert "no-leader-nofailover" in nobody(replicas(*NAMES, tags={"failover_priority": 0}))
 
@@ -247,7 +247,7 @@ def test_nofailover_on_all_is_named_with_its_members() -> None:
 def test_a_member_that_may_lead_is_accused_of_nothing() -> None:
     assert nobody(replicas(*NAMES)) == {}
     mixed_problems = nobody({**replicas("pg-1", tags={"nofailover": True}), **replicas("pg-2", "pg-3")})
-    assert not mixed_problems["no-leader-nofailover"].lasts, "an election may be going on"
+    assert not mixed_problems["no-leader-nofailover"].is_permanent, "an election may be going on"
 
 
 def test_all_too_far_behind_is_said_with_the_bound() -> None:

@@ -93,7 +93,7 @@ def test_three_that_agree_and_take_writes_have_no_problem() -> None:
 def test_removed_member_is_told_with_etcds_own_words() -> None:
     problem = why(RecordedEtcd(members=("e1", "e2"), silent=("e3",)), e3=REMOVED)["etcd-removed"]
     assert problem.node == "e3" and "permanently removed" in problem.line and "heal" in problem.remedy
-    assert problem.endangers and problem.lasts
+    assert problem.endangers_failover and problem.is_permanent
 
 
 def test_member_that_is_down_for_another_reason_is_not_called_removed() -> None:
@@ -124,9 +124,9 @@ def test_cluster_of_its_own_is_told() -> None:
 
 def test_alarm_and_authentication_are_told_though_all_three_answer() -> None:
     full = why(RecordedEtcd(errors=[NO_SPACE]))["etcd-full"]
-    assert "NOSPACE" in full.text and full.endangers
+    assert "NOSPACE" in full.text and full.endangers_failover
     problem = why(RecordedEtcd(refuses={"kv/range": NO_USER}))["etcd-auth"]
-    assert "auth disable" in problem.remedy and problem.endangers
+    assert "auth disable" in problem.remedy and problem.endangers_failover
 
 
 def test_election_that_begins_between_two_questions_is_no_problem() -> None:

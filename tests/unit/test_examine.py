@@ -122,13 +122,13 @@ def why(cluster: Cluster | None, printed: str, etcd: Etcd | None = None) -> list
 def test_members_that_nobody_leads_say_why_in_their_logs() -> None:
     headless = Cluster("17-main", tuple(Member(name, "replica", "running") for name in TOPOLOGY.postgres))
     problems = why(headless, REFUSED)
-    assert [(problem.kind, problem.node, problem.bars) for problem in problems] == [
+    assert [(problem.kind, problem.node, problem.prevents_leader) for problem in problems] == [
         ("own-login", name, True) for name in TOPOLOGY.postgres
     ]
 
 
 def test_patroni_that_answers_nowhere_says_why_in_its_log() -> None:
-    assert {(problem.kind, problem.lasts) for problem in why(None, BROKEN)} == {("not-yaml", True)}
+    assert {(problem.kind, problem.is_permanent) for problem in why(None, BROKEN)} == {("not-yaml", True)}
 
 
 def test_etcd_that_refuses_everybody_is_the_cause_of_all_else() -> None:

@@ -27,7 +27,7 @@ from labhelpers.incidents.catalogue import BY_HAND
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.errors import AutoUndoNotRunningError, JournalUnwritableError
 from labhelpers.incidents.eventlog import tail
-from labhelpers.incidents.heal import HealReport, find_leftovers, heal, survey
+from labhelpers.incidents.heal import HealReport, heal, survey
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.lab.diagnosis import Problem
@@ -46,16 +46,16 @@ def driver(tmp_path: Path) -> ScriptedDriver:
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     """The wait for a whole cluster takes no time."""
     clock = Clock()
-    clock.rule(monkeypatch, "common.waiting", "incidents.wait_healthy")
+    clock.rule(monkeypatch, "common.waiting", "incidents.wait_healthy", "incidents.member_rebuild")
     return clock
 
 
 def kinds(driver: ScriptedDriver) -> list[str]:
-    return [residue.kind for residue in find_leftovers(driver)]
+    return [residue.kind for residue in survey(driver).leftovers]
 
 
 def test_clean_lab_has_no_residue_and_healing_it_does_nothing(engine: Engine, driver: ScriptedDriver) -> None:
-    assert find_leftovers(driver) == []
+    assert survey(driver).leftovers == ()
     report = heal(engine)
     assert report.ok and report.healthy and not report.undone and not report.repaired
 
@@ -66,7 +66,7 @@ def test_healing_undoes_all_and_twice_is_once(engine: Engine, driver: ScriptedDr
     first, second = heal(engine), heal(engine)
     assert len(first.undone) == 3 and first.ok
     assert not second.undone and not second.repaired and second.ok
-    assert find_leftovers(driver) == []
+    assert survey(driver).leftovers == ()
 
 
 def test_undoing_that_fails_once_is_tried_again_and_leaves_nothing(engine: Engine, driver: ScriptedDriver) -> None:
@@ -199,7 +199,7 @@ def test_residue_left_on_purpose_is_found(driver: ScriptedDriver) -> None:
     driver.nodes.answers["pg-2"] += "suspended 412 patroni\n"
     driver.nodes.answers["pg-3"] += "replay-paused\nsmall-disk\nwal-writer\n"
     driver.network.slow("e1", 256)
-    driver.network.cut("forgotten", [("pg-1", "e1")])
+    driver.network.block("forgotten", [("pg-1", "e1")])
     driver.client_network.left = True
     assert sorted(kinds(driver)) == [
         "namespace",
@@ -233,7 +233,7 @@ def test_each_residue_inside_a_node_has_its_cure(engine: Engine, driver: Scripte
 
 
 def etcd_ails(kind: str, node: str | None = None) -> Problem:
-    return Problem(kind, node, "what etcd says", lasts=True, endangers=True)
+    return Problem(kind, node, "what etcd says", is_permanent=True, endangers_failover=True)
 
 
 @pytest.mark.parametrize(("kind", "node"), [("etcd-removed", "e3"), ("etcd-full", None)])
@@ -324,7 +324,7 @@ def test_node_of_another_cluster_is_known_by_its_scope(driver: ScriptedDriver, c
 
 def test_service_that_a_chapter_has_not_set_up_yet_is_no_residue(driver: ScriptedDriver) -> None:
     driver.nodes.answers = {"e1": "has etcd\ndown etcd\n"}
-    assert find_leftovers(driver) == []
+    assert survey(driver).leftovers == ()
 
 
 def test_without_a_cluster_nobody_waits_for_its_health(engine: Engine, driver: ScriptedDriver) -> None:
@@ -353,10 +353,10 @@ def test_member_that_diverged_is_made_again(engine: Engine, driver: ScriptedDriv
     assert report.repaired == [] and ["pg-1" in line for line in report.unresolved] == [True]
 
 
-def test_replica_that_strayed_is_made_again_although_it_streams(
+def test_replica_with_foreign_wal_is_made_again_although_it_streams(
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
-    driver.cluster.strayed = {"pg-3"}
+    driver.cluster.with_foreign_wal = {"pg-3"}
     report = heal(engine)
     assert driver.cluster.reinitialised == ["pg-3"]
     assert report.ok and ["pg-3" in line for line in report.repaired] == [True]
@@ -436,7 +436,7 @@ def test_setting_or_tag_that_keeps_a_member_from_streaming_is_named_and_its_data
     driver.cluster.seen = Cluster("17-main", (Member("pg-1", "replica", "start failed"), *led_by_pg_2()))
     line = "FATAL:  could not map anonymous shared memory: Cannot allocate memory"
     driver.cluster.ails = [
-        Problem("start-failed", "pg-1", "its PostgreSQL does not start", "the log", line, lasts=True)
+        Problem("start-failed", "pg-1", "its PostgreSQL does not start", "the log", line, is_permanent=True)
     ]
     began = clock.now
     report = heal(engine, timeout=90)
@@ -456,7 +456,7 @@ def test_where_no_patroni_answers_for_a_lasting_reason_healing_ends_within_secon
     engine: Engine, driver: ScriptedDriver, clock: Clock
 ) -> None:
     driver.cluster.seen = None
-    driver.cluster.ails = [Problem("not-yaml", name, "no YAML", lasts=True) for name in driver.topology.postgres]
+    driver.cluster.ails = [Problem("not-yaml", name, "no YAML", is_permanent=True) for name in driver.topology.postgres]
     began = clock.now
     report = heal(engine)
     assert not report.ok and any("no YAML" in message for message in report.unresolved)
@@ -475,7 +475,7 @@ def test_etcd_that_keeps_patroni_from_repairs_ends_the_wait_for_them(
 
 def test_pause_of_a_healthy_cluster_is_a_note(engine: Engine, driver: ScriptedDriver) -> None:
     driver.cluster.ails = [
-        Problem("paused", None, "the cluster is paused", remedy="patronictl resume 17-main", lasts=True)
+        Problem("paused", None, "the cluster is paused", remedy="patronictl resume 17-main", is_permanent=True)
     ]
     report = heal(engine)
     assert report.ok and "patronictl resume 17-main" in str(report)

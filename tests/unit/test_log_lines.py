@@ -44,7 +44,7 @@ def why(*lines: str, active: str = "failed", age: float = 3, started: float = 60
 )
 def test_reason_for_which_patroni_ended_is_quoted_with_the_way_out(kind: str, line: str) -> None:
     problem = why(line, "yaml.parser.ParserError: while parsing a flow node")
-    assert problem is not None and problem.kind == kind and problem.lasts
+    assert problem is not None and problem.kind == kind and problem.is_permanent
     assert problem.line and problem.line in line and "17-main" in problem.remedy + problem.log
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.lab.diagnosis.node_reports import NodeReport
-from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, strayed
+from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, with_foreign_wal
 from labhelpers.lab.nodes.topology import load_topology
 
 TOPOLOGY = load_topology("test-unit")
@@ -44,22 +44,22 @@ class Leader:
         return [CommandResult(name, command, 0, output, "", 0.1) for name in names]
 
 
-def has_strayed(leader: Leader, replayed: int = 0x545ED18) -> bool:
+def has_foreign_wal(leader: Leader, replayed: int = 0x545ED18) -> bool:
     control = {
         "Latest checkpoint location": "0/543DB20",
         "Latest checkpoint's REDO location": "0/543DB20",
         "Bytes per WAL segment": str(SEGMENT),
     }
     own = {"pg-3": {"xlog": {"replayed_location": replayed}}}
-    return strayed(leader, "pg-1", 3, {"pg-3": NodeReport("pg-3", control=control)}, own, TOPOLOGY) == {"pg-3"}
+    return with_foreign_wal(leader, "pg-1", 3, {"pg-3": NodeReport("pg-3", control=control)}, own, TOPOLOGY) == {"pg-3"}
 
 
 def test_checkpoint_that_the_leader_never_made_is_a_proof() -> None:
-    assert has_strayed(Leader(NEXT_OID, INSERT.format(lsn="0/0545ED18")))
+    assert has_foreign_wal(Leader(NEXT_OID, INSERT.format(lsn="0/0545ED18")))
 
 
 def test_replay_that_ended_within_one_of_the_leaders_records_is_a_proof() -> None:
-    assert has_strayed(Leader(SHUTDOWN, INSERT.format(lsn="0/0545F660")))
+    assert has_foreign_wal(Leader(SHUTDOWN, INSERT.format(lsn="0/0545F660")))
 
 
 @pytest.mark.parametrize(
@@ -73,18 +73,18 @@ def test_replay_that_ended_within_one_of_the_leaders_records_is_a_proof() -> Non
     ],
     ids=["lags", "has all", "WAL removed", "no answer", "a broken record was replaced"],
 )
-def test_replica_that_only_lags_has_not_strayed(records: tuple[str, ...]) -> None:
-    assert not has_strayed(Leader(*records))
+def test_replica_that_only_lags_has_no_foreign_wal(records: tuple[str, ...]) -> None:
+    assert not has_foreign_wal(Leader(*records))
 
 
 @pytest.mark.parametrize(("next_record", "is_astray"), [("0/05460018", False), ("0/05460400", True)])
 def test_the_header_of_a_page_is_no_record(next_record: str, is_astray: bool) -> None:
-    assert has_strayed(Leader(SHUTDOWN, INSERT.format(lsn=next_record)), replayed=0x5460000) is is_astray
+    assert has_foreign_wal(Leader(SHUTDOWN, INSERT.format(lsn=next_record)), replayed=0x5460000) is is_astray
 
 
 def test_the_leaders_own_history_is_read_and_no_later_timeline() -> None:
     leader = Leader()
-    has_strayed(leader)
+    has_foreign_wal(leader)
     assert "????????0000000000000005" in leader.scripts[0] and '$0 < "00000004"' in leader.scripts[0]
 
 

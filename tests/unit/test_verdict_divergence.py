@@ -18,7 +18,7 @@ from labhelpers.lab.cluster_state import Member
 from labhelpers.lab.diagnosis.member_problems import why_not_following, why_not_listed
 from labhelpers.lab.diagnosis.node_reports import LogLine, NodeReport
 from labhelpers.lab.diagnosis.problem import Problem
-from labhelpers.lab.diagnosis.wal_divergence import ReplayedPosition, present_end, strayed
+from labhelpers.lab.diagnosis.wal_divergence import ReplayedPosition, present_end, with_foreign_wal
 from labhelpers.lab.nodes.topology import load_topology
 
 pytestmark = pytest.mark.usefixtures("english")
@@ -94,13 +94,13 @@ def test_position_of_a_stopped_member_comes_from_its_control_file() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "position", "has_strayed"),
+    ("line", "position", "has_foreign_wal"),
     [(FORKED, 0x4000000, False), ("", 0x6000000, False), (END_OF_WAL, 0x4000000, True)],
     ids=["log line", "position", "the leader's WAL"],
 )
-def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, has_strayed: bool) -> None:
-    problem = diagnose(report_with(line), status=replayed(2, position), has_strayed=has_strayed)
-    difference = ", where the leader's WAL differs" if has_strayed else ""
+def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, has_foreign_wal: bool) -> None:
+    problem = diagnose(report_with(line), status=replayed(2, position), has_foreign_wal=has_foreign_wal)
+    difference = ", where the leader's WAL differs" if has_foreign_wal else ""
     text = (
         f"it has diverged from the leader: timeline 2 at 0/{position:X}{difference}; "
         "pg-2 leads on timeline 3, which left 2 at 0/5000000"
@@ -115,7 +115,7 @@ def test_each_proof_of_divergence_leads_to_a_reinit(line: str, position: int, ha
 def assert_problem(problem: Problem | None, kind: str, line: str, lasts: bool, text: str, remedy: str) -> None:
     """``text`` and ``remedy`` are patterns, in which ``*`` stands for any wording."""
     assert problem is not None
-    assert (problem.kind, problem.node, problem.diverged, problem.lasts) == (kind, "pg-1", False, lasts)
+    assert (problem.kind, problem.node, problem.diverged, problem.is_permanent) == (kind, "pg-1", False, lasts)
     assert (problem.log, problem.line) == (LOG_FILE if line else "", line)
     for actual, pattern in ((problem.text, text), (problem.remedy, remedy)):
         assert fnmatchcase(actual, pattern)
@@ -154,7 +154,7 @@ def test_failed_connection_names_the_settings_to_compare(reason: str, remedy: st
 
 
 def test_silent_node_has_not_diverged_whatever_else_suggests_it() -> None:
-    problem = diagnose(None, status=replayed(2, 0x6000000), has_strayed=True)
+    problem = diagnose(None, status=replayed(2, 0x6000000), has_foreign_wal=True)
     assert_problem(problem, "node-silent", "", False, "running, and the node does not answer", "")
 
 
@@ -191,7 +191,7 @@ def test_stopped_patroni_is_started_before_anything_is_deleted(enabled: str, tex
 @pytest.mark.parametrize(("line", "enabled"), [("", "enabled"), (OTHER_SYSTEM, "masked")])
 def test_data_of_another_instance_is_never_overwritten(line: str, enabled: str) -> None:
     report = report_with(line, system_id="8", enabled=enabled)
-    for problem in (diagnose(report, has_strayed=True), diagnose_unlisted(report)):
+    for problem in (diagnose(report, has_foreign_wal=True), diagnose_unlisted(report)):
         assert_problem(problem, "other-system", line, True, "its data belongs to another PostgreSQL *", "move its *")
 
 
@@ -274,20 +274,20 @@ def wal_report(segment_bytes: str = str(SEGMENT_BYTES), checkpoint: str = "", re
 )
 def test_replica_without_a_known_position_is_not_examined(report: NodeReport, statuses: dict[str, Any]) -> None:
     nodes = ScriptedNodes(wal_record("0/09000000"))
-    assert strayed(nodes, "pg-2", 3, {"pg-3": report}, statuses, TOPOLOGY) == set()
+    assert with_foreign_wal(nodes, "pg-2", 3, {"pg-3": report}, statuses, TOPOLOGY) == set()
     assert nodes.scripts == {}
 
 
 def test_only_the_replica_whose_wal_differs_has_diverged() -> None:
     nodes = ScriptedNodes(wal_record("0/05000100"), wal_record("0/05000240"))
     statuses = {"pg-1": replayed(3, 0x5000100), "pg-3": replayed(3, 0x5000200)}
-    assert strayed(nodes, "pg-2", 3, dict.fromkeys(statuses, wal_report()), statuses, TOPOLOGY) == {"pg-3"}
+    assert with_foreign_wal(nodes, "pg-2", 3, dict.fromkeys(statuses, wal_report()), statuses, TOPOLOGY) == {"pg-3"}
 
 
 def test_wal_is_read_on_the_leader_from_the_segment_that_holds_the_position() -> None:
     """With 16 MB segments, 3/2A000100 is in the file TIMELINE 00000003 0000002A."""
     nodes = ScriptedNodes()
-    strayed(nodes, "pg-2", 3, {"pg-3": wal_report(checkpoint="3/2A000100", redo="3/2A000028")}, {}, TOPOLOGY)
+    with_foreign_wal(nodes, "pg-2", 3, {"pg-3": wal_report(checkpoint="3/2A000100", redo="3/2A000028")}, {}, TOPOLOGY)
     [(node, script)] = nodes.scripts.items()
     assert node == "pg-2"
     assert "????????000000030000002A" in script and "pg_waldump -s 3/2A000100 " in script

@@ -44,7 +44,7 @@ def _etcd_unreachable(lab: Lab, node: str, error: EtcdUnreachableError, problem:
     command = on_cell(node, "ps -C etcd -o pid,stat,cmd\nsystemctl restart --no-block etcd")
     if problem and problem.kind == "etcd-removed":
         remedy, command = rejoin_instructions(lab, node)
-    observed = problem.said if problem else tr("etcd does not answer ({reason})", reason=error.reason)
+    observed = problem.text_with_proof if problem else tr("etcd does not answer ({reason})", reason=error.reason)
     hint = tr("Does its service run, and what does its process do? After a thaw it needs a few seconds.")
     return Finding("etcd-silent", node, observed, tr("etcd answers"), hint, remedy, command)
 

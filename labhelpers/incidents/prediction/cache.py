@@ -139,9 +139,8 @@ class BackgroundPredictor:
 
     def _work(self, queries: dict[str, SimQuery]) -> None:
         uncached = [query for key, query in queries.items() if key not in _answers()]
-        jobs = [(query, 1) for query in uncached if query.key not in self._estimates] + [
-            (query, RUNS) for query in uncached
-        ]
+        jobs = [(query, 1) for query in uncached if query.key not in self._estimates]
+        jobs += [(query, RUNS) for query in uncached]
         with closing(simulated(jobs, is_urgent=False)) as answers:
             for (query, runs), answer in zip(jobs, answers, strict=True):
                 (_answers() if runs == RUNS else self._estimates)[query.key] = answer

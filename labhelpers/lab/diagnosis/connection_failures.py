@@ -81,12 +81,12 @@ def _problem(node: str, process: str) -> Problem:
                 pid=pid,
             ),
             remedy=f"kill -CONT {pid}",
-            endangers=True,
+            endangers_failover=True,
         )
     return Problem(
         "postgres-hangs",
         node,
         tr("its PostgreSQL does not answer new connections, though Patroni's old one may still work"),
         remedy="systemctl status 'patroni@*'; uptime; df -h",
-        endangers=True,
+        endangers_failover=True,
     )

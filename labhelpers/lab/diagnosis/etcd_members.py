@@ -113,7 +113,7 @@ def why_etcd_fails(etcd: Etcd, nodes: Runs, states: Mapping[str, str], topology:
                     who=node_list,
                 ),
                 remedy=tr("if this lasts, see whether this machine's firewall separates them: {doctor}", doctor=doctor),
-                endangers=True,
+                endangers_failover=True,
             )
         )
     return problems
@@ -131,7 +131,7 @@ def _no_majority(answering: Sequence[str], topology: Topology) -> Problem:
             total=total,
         ),
         remedy=command_hint("heal", topology.lab),
-        endangers=True,
+        endangers_failover=True,
     )
 
 
@@ -168,8 +168,8 @@ def _refusal_problem(node: str | None, reason: str, topology: Topology) -> Probl
             file=topology.patroni_config,
             etcd_file=FILE,
         ),
-        endangers=True,
-        lasts=True,
+        endangers_failover=True,
+        is_permanent=True,
     )
 
 
@@ -235,8 +235,8 @@ def _cluster_problems(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topol
                     "other member can take its place"
                 ),
                 remedy=command_hint("heal", topology.lab),
-                endangers=True,
-                lasts=True,
+                endangers_failover=True,
+                is_permanent=True,
             )
         )
     if "CORRUPT" in alarms:
@@ -246,8 +246,8 @@ def _cluster_problems(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topol
                 None,
                 tr("etcd's members hold different data (alarm CORRUPT), and it accepts no writes"),
                 remedy="etcdctl alarm list; etcdctl endpoint hashkv --cluster -w table",
-                endangers=True,
-                lasts=True,
+                endangers_failover=True,
+                is_permanent=True,
             )
         )
     if _requires_password(etcd, leading[0].node):
@@ -263,8 +263,8 @@ def _cluster_problems(etcd: Etcd, leading: Sequence[EtcdStatus], topology: Topol
                     "on {node}, with the password of etcd's root: etcdctl --user root auth disable",
                     node=leading[0].node,
                 ),
-                endangers=True,
-                lasts=True,
+                endangers_failover=True,
+                is_permanent=True,
             )
         )
     return problems
@@ -290,8 +290,8 @@ def _unreachable_problem(
             log,
             report.line,
             command_hint("heal", topology.lab),
-            endangers=True,
-            lasts=True,
+            endangers_failover=True,
+            is_permanent=True,
         )
     if report.active in ("active", "reloading"):
         text = tr("etcd runs but does not answer")
@@ -299,7 +299,7 @@ def _unreachable_problem(
         text = tr("etcd starts again and again, or waits for the other members")
     else:
         text = tr("etcd does not run ({active})", active=report.active or "?")
-    return Problem("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers=True)
+    return Problem("etcd-down", node, text, log, report.line, remedy="systemctl restart etcd", endangers_failover=True)
 
 
 def _separate_cluster_problem(node: str, topology: Topology) -> Problem:
@@ -308,8 +308,8 @@ def _separate_cluster_problem(node: str, topology: Topology) -> Problem:
         node,
         tr("etcd is a cluster of its own, apart from the others"),
         remedy=command_hint("heal", topology.lab),
-        endangers=True,
-        lasts=True,
+        endangers_failover=True,
+        is_permanent=True,
     )
 
 

@@ -161,7 +161,7 @@ def why_it_fails(report: NodeReport, topology: Topology) -> Problem | None:
                 line.log,
                 _message_of(line),
                 pattern.remedy.translate(**names),
-                lasts=True,
+                is_permanent=True,
             )
     line = report.find(ERROR, max_age_seconds)
     if line is None:

@@ -39,7 +39,7 @@ NOT_STARTED = re.compile(
     r"(FATAL|PANIC): (?! *(the database system is|terminating |sorry, too many|no pg_hba|password|could not connect|"
     r"could not receive|could not send|could not start WAL))"
 )
-TOLD_TO_STOP = re.compile(r"received \w+ shutdown request")
+SHUTDOWN_REQUEST = re.compile(r"received \w+ shutdown request")
 NOT_READ = re.compile(
     r"invalid magic number|invalid record length(?!.*got 0)|invalid resource manager|incorrect prev-link"
     r"|unexpected pageaddr|incorrect resource manager data checksum|contrecord"
@@ -68,7 +68,7 @@ def why_not_following(
     scope: str,
     system: str = "",
     *,
-    has_strayed: bool = False,
+    has_foreign_wal: bool = False,
 ) -> Problem:
     """Return the first provable reason why a member does not stream from the leader.
 
@@ -81,12 +81,12 @@ def why_not_following(
         history: The leader's timelines, including the present one with its end so far.
         scope: The cluster's name.
         system: The system identifier of the leader's data; empty if unknown.
-        has_strayed: Whether the member has replayed WAL that the leader does not have.
+        has_foreign_wal: Whether the member has replayed WAL that the leader does not have.
 
     Returns:
         The problem. Its kind is ``not-following`` if no more specific reason can be proved.
     """
-    timelines = _timelines(member, leader, report, status, history, has_strayed)
+    timelines = _timelines(member, leader, report, status, history, has_foreign_wal)
     file = f"/etc/patroni/{scope}.yml"
     if report is None:
         return Problem("node-silent", node, tr("{state}, and the node does not answer", state=member.state))
@@ -102,7 +102,7 @@ def why_not_following(
             return make_problem(member, node, line, timelines, scope)
     if _beyond_end(report, status, history):
         return _diverged(member, node, None, timelines, scope)
-    if has_strayed:
+    if has_foreign_wal:
         return _diverged(member, node, report.find(END_OF_WAL, MAX_LINE_AGE_SECONDS), timelines, scope)
     if status.get("role") in WRITABLE_ROLES and status.get("state") == "running":
         return Problem(
@@ -121,7 +121,7 @@ def why_not_following(
             line.log,
             line.text,
             tr("free some room (df -h); it then goes on by itself"),
-            lasts=True,
+            is_permanent=True,
         )
     if not member.may_stream:
         return Problem(
@@ -134,7 +134,7 @@ def why_not_following(
                 file=file,
                 scope=scope,
             ),
-            lasts=True,
+            is_permanent=True,
         )
     if member.state in NOT_UP and (line := _failed_start(report)):
         return Problem(
@@ -144,7 +144,7 @@ def why_not_following(
             line.log,
             line.text,
             _start_remedy(scope),
-            lasts=True,
+            is_permanent=True,
         )
     if member.state in BUSY:
         return Problem("busy", node, str(BUSY[member.state]))
@@ -174,7 +174,7 @@ def why_not_following(
 
 def _failed_start(report: NodeReport) -> LogLine | None:
     """Return the line that says why PostgreSQL did not start, ignoring lines before the last shutdown request."""
-    shutdown_line = report.find(TOLD_TO_STOP, MAX_START_AGE_SECONDS)
+    shutdown_line = report.find(SHUTDOWN_REQUEST, MAX_START_AGE_SECONDS)
     return report.find(NOT_STARTED, shutdown_line.age_seconds if shutdown_line else MAX_START_AGE_SECONDS)
 
 
@@ -219,14 +219,14 @@ def patroni_stopped(node: str, report: NodeReport, scope: str) -> Problem:
             node,
             tr("Patroni does not run and can't be started: systemd has it masked"),
             remedy=f"systemctl unmask {unit}; systemctl enable --now {unit}",
-            lasts=True,
+            is_permanent=True,
         )
     return Problem(
         "patroni-stopped",
         node,
         tr("Patroni does not run ({active})", active=report.active),
         remedy=f"systemctl start {unit}",
-        lasts=True,
+        is_permanent=True,
     )
 
 
@@ -285,7 +285,7 @@ def _wal_removed(member: Member, node: str, line: LogLine, timelines: str, scope
         line.log,
         line.text,
         f"patronictl reinit {scope} {member.name}",
-        lasts=True,
+        is_permanent=True,
     )
 
 
@@ -304,7 +304,7 @@ def _other_system(node: str, line: LogLine | None) -> Problem:
         line.log if line else "",
         line.text if line else "",
         tr("move its data directory away, then start its Patroni: it copies the leader"),
-        lasts=True,
+        is_permanent=True,
     )
 
 
@@ -331,7 +331,7 @@ def _timelines(
     report: NodeReport | None,
     status: Mapping[str, Any],
     history: Sequence[HistoryLine],
-    has_strayed: bool,
+    has_foreign_wal: bool,
 ) -> str:
     """Return a comparison of the member's timeline with the leader's, in words.
 
@@ -340,7 +340,7 @@ def _timelines(
     timeline, position = _position(report, status)
     timeline = timeline if timeline is not None else member.timeline
     position_text = tr(" at {position}", position=lsn_text(position)) if position else ""
-    if has_strayed:
+    if has_foreign_wal:
         position_text += tr(", where the leader's WAL differs")
     own_part = f"timeline {timeline or '?'}{position_text}"
     leader_part = tr("{leader} leads on timeline {timeline}", leader=leader.name, timeline=leader.timeline or "?")

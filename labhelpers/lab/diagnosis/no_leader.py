@@ -78,7 +78,7 @@ def paused(cluster: Cluster) -> Problem:
         None,
         tr("the cluster is paused: Patroni promotes nobody and repairs nothing"),
         remedy=f"patronictl resume {cluster.scope}",
-        lasts=True,
+        is_permanent=True,
     )
 
 
@@ -136,7 +136,7 @@ def _problem_for(
     proof: tuple[str, LogLine] | None,
     settings: Settings,
     candidates: Sequence[str],
-    all_barred: bool,
+    none_is_eligible: bool,
     topology: Topology,
 ) -> Problem:
     node_list, candidate_list, limit = joined(nodes), " / ".join(candidates), bytes_text(settings.maximum_lag_bytes)
@@ -172,6 +172,6 @@ def _problem_for(
         log,
         line,
         remedy,
-        lasts=all_barred,
-        bars=True,
+        is_permanent=none_is_eligible,
+        prevents_leader=True,
     )

@@ -21,9 +21,9 @@ class Problem:
         remedy: The command to type, or other advice; may be empty.
         diverged: PostgreSQL, Patroni or the WAL positions show that the member has diverged, so that only a copy of the
             leader repairs it.
-        lasts: Waiting does not repair the problem.
-        endangers: The members may look healthy, but the next failover may fail.
-        bars: The problem is the reason why there is no leader.
+        is_permanent: Waiting does not repair the problem.
+        endangers_failover: The members may look healthy, but the next failover may fail.
+        prevents_leader: The problem is the reason why there is no leader.
     """
 
     kind: str
@@ -33,17 +33,17 @@ class Problem:
     line: str = ""
     remedy: str = ""
     diverged: bool = False
-    lasts: bool = False
-    endangers: bool = False
-    bars: bool = False
+    is_permanent: bool = False
+    endangers_failover: bool = False
+    prevents_leader: bool = False
 
     @property
     def halts_patroni(self) -> bool:
         """Whether etcd as a whole fails, so that Patroni can change nothing."""
-        return self.endangers and self.node is None
+        return self.endangers_failover and self.node is None
 
     @property
-    def said(self) -> str:
+    def text_with_proof(self) -> str:
         """The description with its log line, for displays that show the node and the remedy separately."""
         return f"{self.text} ({self.log}: {self.line})" if self.line else self.text
 

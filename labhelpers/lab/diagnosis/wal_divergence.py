@@ -92,7 +92,7 @@ class ReplayedPosition:
         return record_start - self.position > (0 if self.position % PAGE else LONGEST_PAGE_HEADER)
 
 
-def strayed(
+def with_foreign_wal(
     nodes: Runs,
     leader: str,
     timeline: int,

@@ -23,7 +23,7 @@ from labhelpers.lab.diagnosis.member_problems import why_not_following, why_not_
 from labhelpers.lab.diagnosis.no_leader import paused, why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import Runs, reports
 from labhelpers.lab.diagnosis.problem import Problem
-from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, present_end, strayed
+from labhelpers.lab.diagnosis.wal_divergence import is_in_doubt, present_end, with_foreign_wal
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation.patroni_settings import TIMES, Settings, unreadable_times
 
@@ -65,7 +65,7 @@ def diagnose(
             failing = [
                 problem for problem in (why_it_fails(report, topology) for report in node_reports.values()) if problem
             ]
-            repairable = [replace(problem, bars=True) for problem in failing if problem.remedy]
+            repairable = [replace(problem, prevents_leader=True) for problem in failing if problem.remedy]
             problems += repairable
             if len(repairable) < len(running):
                 problems += (
@@ -106,10 +106,10 @@ def _why_not_all_follow(
         history = patroni.history(*running)
     leader_status = _status(patroni, leader, topology)  # after the reports, which have positions too
     system = str(leader_status.get("database_system_identifier", ""))
-    present, strays = present_end(leader_status), set[str]()
+    present, foreign_wal_nodes = present_end(leader_status), set[str]()
     if present:
         leader = replace(leader, timeline=present[0].timeline)  # the DCS may be one HA loop cycle behind
-        strays = strayed(nodes, leader.node, present[0].timeline, node_reports, statuses, topology)
+        foreign_wal_nodes = with_foreign_wal(nodes, leader.node, present[0].timeline, node_reports, statuses, topology)
     reasons = (
         why_not_following(
             member,
@@ -120,7 +120,7 @@ def _why_not_all_follow(
             [*history, *present],
             cluster.scope,
             system,
-            has_strayed=node in strays,
+            has_foreign_wal=node in foreign_wal_nodes,
         )
         for node, member in suspects.items()
     )
@@ -169,7 +169,7 @@ def _misnamed_members(cluster: Cluster, topology: Topology) -> list[Problem]:
                 node=member.node,
                 instance=topology.instance,
             ),
-            lasts=True,
+            is_permanent=True,
         )
         for member in cluster.members
         if member.name != member.node
@@ -190,7 +190,7 @@ def _rest_refusals(patroni: Patroni, running: list[str]) -> list[Problem]:
             node,
             tr("the REST API refuses what the other nodes send ({why})", why=reason),
             remedy=rest_api_access_hint(),
-            lasts=True,
+            is_permanent=True,
         )
         for node, reason in refusals
         if reason
@@ -215,7 +215,7 @@ def _unreadable_config(patroni: Patroni, running: list[str], scope: str) -> list
                     setting=", ".join(f"{name}: {value}" for name, value in bad_settings.items()),
                 ),
                 remedy=f"patronictl edit-config {scope} {defaults}",
-                lasts=True,
+                is_permanent=True,
             )
         ]
         if bad_settings

@@ -104,8 +104,8 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
             yield Finding("member-missing", node, observed, tr("a member of the cluster"), hint, advice, command)
     if leader is None:
         node = lab.topology.postgres[0]
-        blockers = [problem for problem in problems if problem.bars]
-        observed = "; ".join(problem.said for problem in blockers) or tr("there is no leader")
+        blockers = [problem for problem in problems if problem.prevents_leader]
+        observed = "; ".join(problem.text_with_proof for problem in blockers) or tr("there is no leader")
         hint = tr("What are they waiting for? Their logs say so.")
         advice = next((problem.remedy for problem in blockers if problem.remedy), "") or tr(
             "A leader that can't read its own timeline waits forever: does the replication role exist?"
@@ -121,11 +121,11 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
         if problem is not None and problem.diverged:
             yield _diverged(problem, leader_node)
         elif member.state != expected_state or (problem is not None and problem.kind == "wal-removed"):
-            explanation = f" — {problem.said}" if problem else ""
+            explanation = f" — {problem.text_with_proof}" if problem else ""
             remedy = problem.remedy if problem else ""
             yield _not_streaming(lab, node, f"{member.role} {member.state}{explanation}", expected_state, remedy)
         elif member.timeline != leader.timeline:
-            observed = f"timeline {member.timeline}" + (f" — {problem.said}" if problem else "")
+            observed = f"timeline {member.timeline}" + (f" — {problem.text_with_proof}" if problem else "")
             expected = f"timeline {leader.timeline} ({leader_node})"
             hint = tr("It is in the same list, but its history differs: what does its PostgreSQL log say?")
             advice = divergence_remedy()
@@ -145,7 +145,9 @@ def _diverged(problem: Problem, leader_node: str) -> Finding:
     hint = tr("Where did the leader's timeline fork from its own?")
     remedy = tr("It has diverged from the leader; rebuild it from the leader.")
     command = postgres_cell(leader_node, f"{problem.remedy} --force")
-    return Finding("diverged", problem.node or "", problem.said, tr("the leader's history"), hint, remedy, command)
+    return Finding(
+        "diverged", problem.node or "", problem.text_with_proof, tr("the leader's history"), hint, remedy, command
+    )
 
 
 def _other_system(fact: Facts, leader: Facts | None) -> bool:

@@ -1,0 +1,100 @@
+"""Rebuilds diverged members from the leader while the lab is being healed.
+
+**Invariant.** Data is deleted for only one reason: PostgreSQL, Patroni or the WAL positions show that the member has
+diverged (``Problem.diverged``), and they still do after the time in which Patroni could have repaired it. Any other
+problem is reported with its log line, and the member is left as it is.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+
+from labhelpers.common.errors import LabError
+from labhelpers.common.i18n import tr
+from labhelpers.common.logs import suppress_and_log
+from labhelpers.common.waiting import timeout_factor
+from labhelpers.incidents.lab_driver import LabDriver
+from labhelpers.lab.cluster_state import Cluster
+from labhelpers.lab.diagnosis import Problem
+
+DIVERGED_AFTER_SECONDS = 12.0
+"""The time that a running, diverged member may take for its rewind."""
+STOPPED_AFTER_SECONDS = 35.0
+"""The time for a diverged member whose PostgreSQL is down: it may be rewinding, or waiting for the HA loop."""
+STARTS_OF_A_REPAIR = 2
+"""PostgreSQL starts, Patroni finds that it has diverged and stops it for the rewind, and it starts again."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Clock:
+    """The time since which a member has been unhealthy with its PostgreSQL running, or not running.
+
+    It is reset at each start and stop, because each step of Patroni's repair needs its time. After the starts of one
+    repair it is no longer reset: a member that keeps starting and stopping is not being repaired.
+    """
+
+    runs: bool
+    since: float
+    starts: int = 0
+
+    def continued(self, runs: bool, now: float) -> _Clock:
+        """Return the clock after an observation of whether PostgreSQL ``runs`` at the monotonic time ``now``."""
+        if runs == self.runs:
+            return self
+        if self.starts == STARTS_OF_A_REPAIR:
+            return replace(self, runs=runs)
+        return _Clock(runs, now, self.starts + runs)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether Patroni has had enough time for its own repair."""
+        limit_seconds = DIVERGED_AFTER_SECONDS if self.runs else STOPPED_AFTER_SECONDS
+        return time.monotonic() - self.since > limit_seconds * timeout_factor()
+
+
+class Rebuilder:
+    """Rebuilds each diverged member once, after Patroni has had time to rewind it.
+
+    Args:
+        driver: The driver of the lab.
+        expected: The nodes that should be members.
+        progress: Called with a line of text when a member is rebuilt.
+
+    Attributes:
+        rebuilt: The members that were reinitialized, each with the problem that showed its divergence.
+    """
+
+    def __init__(self, driver: LabDriver, expected: Sequence[str], progress: Callable[[str], None]) -> None:
+        self.rebuilt: dict[str, Problem] = {}
+        self._driver, self._expected, self._progress = driver, expected, progress
+        self._clocks: dict[str, _Clock] = {}
+
+    def observe(self, cluster: Cluster | None, problems: Sequence[Problem]) -> None:
+        """Time the replicas that do not stream although there is a leader, or have diverged even if they stream.
+
+        Args:
+            cluster: The cluster's present state; None to forget all times.
+            problems: The problems of the latest diagnosis.
+        """
+        now, diverged = time.monotonic(), {problem.node for problem in problems if problem.diverged}
+        self._clocks = {
+            member.node: self._clocks.get(member.node, _Clock(member.runs, now)).continued(member.runs, now)
+            for member in (cluster.replicas if cluster and cluster.leader and not cluster.paused else ())
+            if member.node in self._expected and (not member.works or member.node in diverged)
+        }
+
+    def rebuild_overdue(self, problems: Sequence[Problem]) -> None:
+        """Begin to rebuild the diverged members that Patroni has not repaired in time.
+
+        Args:
+            problems: The problems of a diagnosis that has just been made.
+        """
+        for problem in problems:
+            node = problem.node or ""
+            if problem.diverged and node not in self.rebuilt and node in self._clocks and self._clocks[node].is_overdue:
+                with suppress_and_log(LabError):  # it is tried again after the next diagnosis
+                    self._driver.cluster.reinitialize(node)
+                    self.rebuilt[node] = problem
+                    self._progress(tr("{member} has diverged: it is being rebuilt from the leader", member=node))
