@@ -86,12 +86,10 @@ def chapter_files(directory: Path | None = None) -> list[ChapterFile]:
         NotebooksMissingError: No directory is given, and the package has no clone.
     """
     directory = directory or notebooks_directory()
-    files = []
-    for path in sorted((directory / "src").glob("*.md")):
-        match = FILE_NAME.fullmatch(path.name)
-        if match:
-            files.append(ChapterFile(match["number"], path.stem, path))
-    return files
+    paths = sorted((directory / "src").glob("*.md"))
+    return [
+        ChapterFile(match["number"], path.stem, path) for path in paths if (match := FILE_NAME.fullmatch(path.name))
+    ]
 
 
 def chapter_numbers() -> list[str]:
@@ -160,9 +158,8 @@ def _order_errors(chapters: Sequence[Chapter]) -> Iterable[SourceError]:
             yield SourceError(chapter.path, 1, f"the number {chapter.number} is another chapter's already")
         for prerequisite in chapter.builds_on or ():
             if prerequisite not in earlier_numbers:
-                yield SourceError(
-                    chapter.path, 1, f"builds_on names {prerequisite}, which is no chapter before this one"
-                )
+                reason = f"builds_on names {prerequisite}, which is no chapter before this one"
+                yield SourceError(chapter.path, 1, reason)
         earlier_numbers.append(chapter.number)
 
 

@@ -168,14 +168,7 @@ def parse_chapter(path: Path, text: str) -> Chapter:
     if errors:
         raise InvalidSourcesError(sorted(errors, key=lambda error: error.line))
     return Chapter(
-        path=path,
-        number=name_match["number"],
-        slug=name_match["slug"],
-        title=title,
-        minutes=minutes,
-        builds_on=builds_on,
-        cells=tuple(cells),
-        slides=tuple(slides),
+        path, name_match["number"], name_match["slug"], title, minutes, builds_on, tuple(cells), tuple(slides)
     )
 
 
@@ -312,17 +305,13 @@ def _language_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]
         following = cells[index + 1] if index + 1 < len(cells) else None
         if cell.lang is None:
             if cell.kind != "code":
-                yield SourceError(
-                    path, cell.line, 'prose without a language: put a line +++ {"lang": "en"} or "fr" before it'
-                )
+                reason = 'prose without a language: put a line +++ {"lang": "en"} or "fr" before it'
+                yield SourceError(path, cell.line, reason)
         elif cell.lang not in LANGUAGES:
             yield SourceError(path, cell.line, f'the language {cell.lang!r} is neither "en" nor "fr"')
         elif cell.kind == "code" and not cell.text.startswith(TEXT_MAGICS):
-            yield SourceError(
-                path,
-                cell.line,
-                f"code is the same in both languages; only a cell of {', '.join(TEXT_MAGICS)} may have one",
-            )
+            reason = f"code is the same in both languages; only a cell of {', '.join(TEXT_MAGICS)} may have one"
+            yield SourceError(path, cell.line, reason)
         elif cell.lang == "en" and not (following and following.lang == "fr" and following.kind == cell.kind):
             yield SourceError(path, cell.line, "this English cell is not followed by its French neighbour")
         elif cell.lang == "fr" and not (previous and previous.lang == "en" and previous.kind == cell.kind):
@@ -338,12 +327,11 @@ def _prose_errors(path: Path, text: str, cells: Sequence[Cell]) -> Iterator[Sour
             index = cell.line - 1 + offset
             directive = DIRECTIVE.match(lines[index]) if index < len(lines) else None
             if directive:
-                yield SourceError(
-                    path,
-                    index + 1,
+                reason = (
                     f"the directive {{{directive['name']}}} shows raw in JupyterLab: use plain Markdown or"
-                    " <details> (and a code-cell begins at the margin)",
+                    " <details> (and a code-cell begins at the margin)"
                 )
+                yield SourceError(path, index + 1, reason)
 
 
 def _anchor_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:
@@ -353,11 +341,8 @@ def _anchor_errors(path: Path, cells: Sequence[Cell]) -> Iterator[SourceError]:
         metadata_anchor = cell.metadata.get("anchor")
         if metadata_anchor is not None:
             if not isinstance(metadata_anchor, str) or not ANCHOR_RULE.fullmatch(metadata_anchor):
-                yield SourceError(
-                    path,
-                    cell.line,
-                    f"an anchor is made of lower-case letters, digits, - and _, not {metadata_anchor!r}",
-                )
+                reason = f"an anchor is made of lower-case letters, digits, - and _, not {metadata_anchor!r}"
+                yield SourceError(path, cell.line, reason)
                 continue
             anchors.append(metadata_anchor)
         for anchor in anchors:

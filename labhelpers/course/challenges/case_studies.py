@@ -23,11 +23,10 @@ def find(chapter: str) -> CaseStudy:
         UsageError: The chapter has no case study.
     """
     if (case_study := CASE_STUDIES.get(f"{chapter:0>2}")) is None:
-        raise UsageError(
-            tr(
-                "Chapter {chapter!r} has no case study. These have one: {listed}.",
-                chapter=chapter,
-                listed=", ".join(CASE_STUDIES),
-            )
+        message = tr(
+            "Chapter {chapter!r} has no case study. These have one: {listed}.",
+            chapter=chapter,
+            listed=", ".join(CASE_STUDIES),
         )
+        raise UsageError(message)
     return case_study

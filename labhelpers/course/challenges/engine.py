@@ -79,11 +79,8 @@ def first_failure(lab: Lab, challenge: Challenge) -> CheckResult | None:
     Returns:
         The result of the first failing check, or None if all pass.
     """
-    for name in challenge.checks:
-        result = run_check(lab, name)
-        if not result.passed:
-            return result
-    return None
+    results = (run_check(lab, name) for name in challenge.checks)
+    return next((result for result in results if not result.passed), None)
 
 
 # --- begin ------------------------------------------------------------------------------------------------------------
@@ -115,17 +112,16 @@ def begin(lab: Lab, name: str, *, seed: int | None = None, progress: ProgressCal
     failure = _persistent_failure(lab, challenge)
     if failure is not None:
         finding, run_command = failure.findings[0], command_hint(f"run {challenge.chapter}", lab.name)
-        raise LabError(
-            tr(
-                "This challenge needs a healthy lab after chapter {chapter}, but {check} does not pass: {node}: "
-                "{found}. Do the chapter, or let the workshop execute it: {run}",
-                chapter=challenge.chapter,
-                check=failure.check.name,
-                node=finding.node,
-                found=finding.observed,
-                run=run_command,
-            )
+        message = tr(
+            "This challenge needs a healthy lab after chapter {chapter}, but {check} does not pass: {node}: "
+            "{found}. Do the chapter, or let the workshop execute it: {run}",
+            chapter=challenge.chapter,
+            check=failure.check.name,
+            node=finding.node,
+            found=finding.observed,
+            run=run_command,
         )
+        raise LabError(message)
     seed = secrets.randbelow(10_000) if seed is None else seed
     leader = lab.patroni.known_leader()
     snapshot = operations.keep_to_return(lab, progress=progress)
@@ -172,12 +168,10 @@ def _await_effect(lab: Lab, challenge: Challenge) -> None:
             lambda: first_failure(lab, challenge), goal=challenge.name, timeout=EFFECT_TIMEOUT_SECONDS, every=1.0
         )
     except WaitTimeoutError:
-        raise LabError(
-            tr(
-                "The challenge {name!r} did not take effect; the lab was restored. Try another one.",
-                name=challenge.name,
-            )
-        ) from None
+        message = tr(
+            "The challenge {name!r} did not take effect; the lab was restored. Try another one.", name=challenge.name
+        )
+        raise LabError(message) from None
 
 
 # --- while it lasts ---------------------------------------------------------------------------------------------------
@@ -189,13 +183,12 @@ def _require_challenge(lab: Lab) -> ChallengeRecord:
         raise _no_challenge_error(lab.name)
     if record.began_at is None:
         give_up_command = command_hint("challenge --give-up", lab.name)
-        raise LabError(
-            tr(
-                "The challenge {name!r} was interrupted before it could begin. Restore the lab: {back}",
-                name=record.name,
-                back=give_up_command,
-            )
+        message = tr(
+            "The challenge {name!r} was interrupted before it could begin. Restore the lab: {back}",
+            name=record.name,
+            back=give_up_command,
         )
+        raise LabError(message)
     return record
 
 
@@ -308,13 +301,11 @@ class Solved:
     def __str__(self) -> str:
         goto_command = command_hint(f"goto {self.record.kept_as}", self.lab)
         summary = self.record.summary(self.at)
-        return "\n".join(
-            (
-                tr("Solved in {took}, and the repair holds.", took=summary),
-                *([str(self.record.cost)] if self.record.application else ()),
-                tr("Return the lab to its state before the challenge: {back}", back=goto_command),
-            )
-        )
+        lines = [tr("Solved in {took}, and the repair holds.", took=summary)]
+        if self.record.application:
+            lines.append(str(self.record.cost))
+        lines.append(tr("Return the lab to its state before the challenge: {back}", back=goto_command))
+        return "\n".join(lines)
 
 
 def begin_or_continue(
@@ -335,30 +326,26 @@ def begin_or_continue(
         BusyError: Another challenge is in the lab.
         LabError: No challenge is named and none is in the lab, or ``begin`` fails.
     """
-    if name is None:
-        return _require_challenge(lab)
-    previous = current(lab)
-    if previous is None:
-        return begin(lab, name, seed=seed, progress=progress)
-    if name != previous.name:
-        raise _busy_error(previous.name, lab.name)
+    if name is not None:
+        previous = current(lab)
+        if previous is None:
+            return begin(lab, name, seed=seed, progress=progress)
+        if name != previous.name:
+            raise _busy_error(previous.name, lab.name)
     return _require_challenge(lab)
 
 
 def _introduction(record: ChallengeRecord, lab: str) -> str:
     shell, hints, end = (command_hint(words, lab) for words in ("ssh NODE", "challenge --hint", "challenge --give-up"))
     repeat_command = command_hint(f"challenge --seed {record.seed} {record.name}", lab)
-    return "\n".join(
-        (
-            find(record.name).symptom(record.values),
-            "",
-            tr(
-                "Find the cause and repair it, in another terminal: {shell}. The challenge ends by itself.", shell=shell
-            ),
-            tr("A hint: {hints}. Give up: {end}", hints=hints, end=end),
-            tr("Give somebody else the same challenge: {again}", again=repeat_command),
-        )
+    lines = (
+        find(record.name).symptom(record.values),
+        "",
+        tr("Find the cause and repair it, in another terminal: {shell}. The challenge ends by itself.", shell=shell),
+        tr("A hint: {hints}. Give up: {end}", hints=hints, end=end),
+        tr("Give somebody else the same challenge: {again}", again=repeat_command),
     )
+    return "\n".join(lines)
 
 
 def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None:
@@ -380,13 +367,12 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
     lock = take(lab.paths.root / "challenge.lock", "challenge")
     if lock is None:
         hint = command_hint("challenge --hint", lab.name)
-        raise BusyError(
-            tr(
-                "Another terminal or notebook is already waiting for {name!r} to end. For a hint: {hint}",
-                name=record.name,
-                hint=hint,
-            )
+        message = tr(
+            "Another terminal or notebook is already waiting for {name!r} to end. For a hint: {hint}",
+            name=record.name,
+            hint=hint,
         )
+        raise BusyError(message)
     with lock:
         say(_introduction(record, lab.name))
         with metered(lab, record.application, say) as meter:
@@ -444,14 +430,13 @@ def _test_repair(lab: Lab, challenge: Challenge) -> str | None:
 def _busy_error(name: str, lab: str) -> BusyError:
     continue_command = command_hint("challenge", lab)
     give_up_command = command_hint("challenge --give-up", lab)
-    return BusyError(
-        tr(
-            "The challenge {name!r} is still in this lab. Continue it: {on}. Give it up: {end}",
-            name=name,
-            on=continue_command,
-            end=give_up_command,
-        )
+    message = tr(
+        "The challenge {name!r} is still in this lab. Continue it: {on}. Give it up: {end}",
+        name=name,
+        on=continue_command,
+        end=give_up_command,
     )
+    return BusyError(message)
 
 
 def _no_challenge_error(lab: str) -> LabError:

@@ -172,16 +172,15 @@ def require_no_challenge(lab: Lab) -> None:
         continue_command, hint, give_up_command = (
             command_hint(f"challenge{option}", lab.name) for option in ("", " --hint", " --give-up")
         )
-        raise LabError(
-            tr(
-                "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
-                "{hint}. Give it up: {end}",
-                name=record.name,
-                on=continue_command,
-                hint=hint,
-                end=give_up_command,
-            )
+        message = tr(
+            "The challenge {name!r} is in this lab, and this would solve it for you. Continue it: {on}. A hint: "
+            "{hint}. Give it up: {end}",
+            name=record.name,
+            on=continue_command,
+            hint=hint,
+            end=give_up_command,
         )
+        raise LabError(message)
 
 
 def reminder(lab: Lab) -> str | None:

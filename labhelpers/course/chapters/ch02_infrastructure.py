@@ -34,11 +34,7 @@ def hosts(lab: Lab) -> Findings:
     for node, fact in facts.items():
         table = parse_hosts(fact["hosts"])
         missing = [spec.name for spec in lab.topology.nodes if spec.name not in table]
-        wrong_entries = [
-            f"{spec.name} → {table[spec.name]}"
-            for spec in lab.topology.nodes
-            if spec.name in table and table[spec.name] != spec.address
-        ]
+        wrong_specs = [spec for spec in lab.topology.nodes if table.get(spec.name, spec.address) != spec.address]
         lines = "\n".join(f"{spec.address} {spec.name}" for spec in lab.topology.nodes)
         if missing:
             observed = tr("/etc/hosts lacks {missing}", missing=", ".join(missing))
@@ -47,19 +43,14 @@ def hosts(lab: Lab) -> Findings:
             remedy = tr("Add the missing lines.")
             command = f"%%file /etc/hosts {node} --append\n{lines}"
             yield Finding("hosts-missing", node, observed, expected, hint, remedy, command)
-        if wrong_entries:
+        if wrong_specs:
+            wrong_entries = [f"{spec.name} → {table[spec.name]}" for spec in wrong_specs]
             observed = f"/etc/hosts: {', '.join(wrong_entries)}"
             expected = tr("each name resolves to its node's address")
             hint = tr("If a name is on several lines, the first one wins.")
             remedy = tr("Correct the address, or remove the wrong line.")
-            command = on_cell(
-                node,
-                "\n".join(
-                    f"sed -i -E 's/^[0-9.]+([[:space:]].*\\b{spec.name}\\b)/{spec.address}\\1/' /etc/hosts"
-                    for spec in lab.topology.nodes
-                    if table.get(spec.name, spec.address) != spec.address
-                ),
-            )
+            edit = r"sed -i -E 's/^[0-9.]+([[:space:]].*\b{0.name}\b)/{0.address}\1/' /etc/hosts"
+            command = on_cell(node, "\n".join(map(edit.format, wrong_specs)))
             yield Finding("hosts-wrong", node, observed, expected, hint, remedy, command)
 
 

@@ -18,10 +18,7 @@ from labhelpers.lab.lab import Lab
 SWITCHOVERS = 3
 
 
-@check("05.timelines", title=LazyText("Everybody follows the leader's timeline"))
-def timelines(lab: Lab) -> Findings:
-    """Check that the cluster is healthy, with both replicas on the leader's timeline."""
-    yield from cluster_findings.body(lab)
+timelines = cluster_findings.alias("05.timelines", LazyText("Everybody follows the leader's timeline"))
 
 
 @check("05.history", title=LazyText("Each node has been the leader"))
@@ -41,11 +38,8 @@ def history(lab: Lab) -> Findings:
         yield _history_truncated(lab, unexplained, missing, leader)
     elif changes < SWITCHOVERS or missing:
         node = missing[0] if missing else lab.topology.postgres[0]
-        observed = tr(
-            "{changes} changes of timeline; never the leader: {missing}",
-            changes=changes,
-            missing=", ".join(missing) or "—",
-        )
+        names = ", ".join(missing) or "—"
+        observed = tr("{changes} changes of timeline; never the leader: {missing}", changes=changes, missing=names)
         expected = tr("at least {switchovers}, each node once", switchovers=SWITCHOVERS)
         hint = tr("patronictl history tells who was leader, and when.")
         remedy = tr("Switch over to {node}, then continue.", node=node)

@@ -9,10 +9,15 @@ from labhelpers.common.command_hints import command_hint
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings, divergence_remedy
-from labhelpers.course.chapters.shared_faults import FROZEN_ETCD_MEMBER, PATRONI, PAUSED, REPLICATION_PASSWORD, UNIT
+from labhelpers.course.chapters.shared_faults import (
+    FROZEN_ETCD_MEMBER,
+    PAUSED,
+    REPLICATION_PASSWORD,
+    change_patroni_file,
+)
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.clients.postgres import SqlError
@@ -22,18 +27,15 @@ HOME = "pg-1"
 UNDEFINED_TABLE = "42P01"
 """The SQLSTATE of a missing table: https://www.postgresql.org/docs/17/errcodes-appendix.html"""
 
-_REWIND_USER = """\
-python3 -c "
-import yaml
-rewind = yaml.safe_load(open('/etc/patroni/{instance}.yml'))['postgresql']['authentication'].get('rewind') or {{}}
-print(rewind.get('username') or '')"
-"""
 
-_REWIND_LOGIN = """\
+_READ_CONFIG = """\
 read_config() {{ python3 -c "
 import yaml
 rewind = yaml.safe_load(open('/etc/patroni/{instance}.yml'))['postgresql']['authentication'].get('rewind') or {{}}
 print(rewind.get('$1') or '')"; }}
+"""
+
+_REWIND_LOGIN = """\
 export PGUSER=$(read_config username) PGPASSWORD=$(read_config password) PGCONNECT_TIMEOUT=5
 [ -n "$PGUSER" ] || {{ echo unset; exit 1; }}
 psql -X -h {leader} -d postgres -Atc "select length(pg_read_binary_file('global/pg_control')) > 0, count(*) \
@@ -46,8 +48,7 @@ _GRANTS = (
     "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to "
 )
 
-_ROLE = (
-    """\
+_ROLE = f"""\
 psql -q -v ON_ERROR_STOP=1 <<'SQL'
 \\getenv password REWIND_PASSWORD
 select not exists (select from pg_roles where rolname = 'rewind') as missing \\gset
@@ -55,11 +56,8 @@ select not exists (select from pg_roles where rolname = 'rewind') as missing \\g
   create role rewind;
 \\endif
 alter role rewind login password :'password';
-"""
-    + _GRANTS
-    + """rewind;
+{_GRANTS}rewind;
 SQL"""
-)
 
 
 @check("07.home", title=LazyText("pg-1 is the leader, and nothing is paused"))
@@ -86,9 +84,9 @@ def home(lab: Lab) -> Findings:
 def rewind_findings(lab: Lab) -> Findings:
     """Check that each node's rewind role can log in on the leader and read files. ``start.rewind`` reuses this."""
     leader = lab.patroni.leader() or HOME
-    script = _REWIND_LOGIN.format(instance=lab.topology.instance, leader=lab.topology.node(leader).address)
-    user = _REWIND_USER.format(instance=lab.topology.instance)
-    facts = yield from probe(lab, lab.topology.postgres, login=script, user=user)
+    prelude = _READ_CONFIG.format(instance=lab.topology.instance)
+    script = prelude + _REWIND_LOGIN.format(leader=lab.topology.node(leader).address)
+    facts = yield from probe(lab, lab.topology.postgres, login=script, user=prelude + "read_config username")
     for node, fact in facts.items():
         if not fact.ok("login"):
             yield _rewind_finding(lab, node, fact)
@@ -197,29 +195,23 @@ REWIND_RIGHTS = RepairableFault(
         "function": ("pg_read_binary_file(text)", "pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)")
     },
     injection=(_rewind_role_sql("revoke execute on function $function from $role"),),
-    repair=(
-        _rewind_role_sql(
-            "grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), "
-            "pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) to $role"
-        ),
-    ),
+    repair=(_rewind_role_sql(f"{_GRANTS}$role"),),
 )
 
 
-def _rewind_login(name: str) -> Script:
-    """Return a script that changes the name of the rewind role in the node's Patroni configuration."""
+def _rewind_login(name: str) -> tuple[Script, Script]:
+    """Return the scripts that change the name of the rewind role in the node's Patroni configuration."""
     script = f'name={name}\nsed -i -E "/^    rewind:/,/password:/s/(username: *)[^ ]+/\\1$name/" $f'
-    return change_file("node", PATRONI, script)
+    return change_patroni_file(script)
 
+
+_FIND_REWIND_ROLE = "select rolname from pg_roles where rolname ~ 'rewind'"
 
 REWIND_LOGIN = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "login": ("rewinder", "pg_rewind", "replicator", "postgres")},
-    injection=(_rewind_login("$login"), Script("node", f"systemctl reload {UNIT}")),
-    repair=(
-        _rewind_login("$(runuser -u postgres -- psql -XAtc \"select rolname from pg_roles where rolname ~ 'rewind'\")"),
-        Script("node", f"systemctl reload {UNIT}"),
-    ),
+    injection=_rewind_login("$login"),
+    repair=_rewind_login(f'$(runuser -u postgres -- psql -XAtc "{_FIND_REWIND_ROLE}")'),
 )
 
 CHAPTER = ChapterSpec(

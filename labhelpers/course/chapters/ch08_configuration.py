@@ -102,22 +102,19 @@ def _not_stored(lab: Lab, config: Mapping[str, Any], documents: Mapping[str, Map
 
 
 def _local_overrides(lab: Lab, documents: Mapping[str, Mapping[str, Any] | None]) -> Findings:
+    path, unit = lab.topology.patroni_config, lab.topology.patroni_unit
     for node, document in documents.items():
         value = parameters_of(document).get(PARAMETER)
         if value is not None and str(value) != str(TARGET_VALUE):
-            observed = f"{lab.topology.patroni_config}: {PARAMETER}: {value}"
+            observed = f"{path}: {PARAMETER}: {value}"
             expected = tr("no value of its own on this node")
             hint = tr("This node differs from the two others. What is set only here?")
             remedy = tr(
                 "Remove {parameter} from {file} on this node, then reload Patroni there.",
                 parameter=PARAMETER,
-                file=lab.topology.patroni_config,
+                file=path,
             )
-            command = on_cell(
-                node,
-                f"sed -i '/^    {PARAMETER}:/d' {lab.topology.patroni_config}\n"
-                f"systemctl reload {lab.topology.patroni_unit}",
-            )
+            command = on_cell(node, f"sed -i '/^    {PARAMETER}:/d' {path}\nsystemctl reload {unit}")
             yield Finding("local-override", node, observed, expected, hint, remedy, command)
 
 

@@ -69,11 +69,8 @@ def config(lab: Lab) -> Findings:
             observed = tr("postgres can't read {path}", path=path)
             hint = tr("Which user does pgBackRest run as, and who owns the file?")
             remedy = tr("Make postgres its owner.")
-            command = (
-                on_cell(node, f"chown postgres:postgres {path}\nchmod 640 {path}")
-                if fact["file"]
-                else _config_cell(lab, node, path)
-            )
+            chown = on_cell(node, f"chown postgres:postgres {path}\nchmod 640 {path}")
+            command = chown if fact["file"] else _config_cell(lab, node, path)
             yield Finding("config-unreadable", node, observed, "postgres:postgres 640", hint, remedy, command)
         else:
             yield from _config_findings(lab, node, path, read_ini(fact["file"]))
@@ -163,18 +160,13 @@ def keys(lab: Lab) -> Findings:
 
 def _ssh_refused(node: str, other: str, output: str) -> Finding:
     last_line = (output.splitlines() or ["—"])[-1]
-    is_unknown_host = "host key verification failed" in output.lower()
     observed = f"ssh {other}: {last_line}"
     expected = tr("postgres on {node} reaches {other} without a password", node=node, other=other)
-    hint = (
-        tr("Does {node} know the host {other}?", node=node, other=other)
-        if is_unknown_host
-        else tr("Whose keys are in authorized_keys of postgres on {other}?", other=other)
-    )
+    key, hint = "ssh-refused", tr("Whose keys are in authorized_keys of postgres on {other}?", other=other)
+    if "host key verification failed" in output.lower():
+        key, hint = "ssh-host-unknown", tr("Does {node} know the host {other}?", node=node, other=other)
     remedy = tr("The playbook exchanges them all; run it again.")
-    return Finding(
-        "ssh-host-unknown" if is_unknown_host else "ssh-refused", node, observed, expected, hint, remedy, EXCHANGE_KEYS
-    )
+    return Finding(key, node, observed, expected, hint, remedy, EXCHANGE_KEYS)
 
 
 @check("09.stanza", title=LazyText("The stanza belongs to this cluster"))
@@ -287,28 +279,18 @@ def stores_archiving(config: Mapping[str, Any]) -> bool:
 
 
 def _archiving_findings(lab: Lab, node: str, fact: Facts, is_stored: bool) -> Findings:
-    edit = postgres_cell(
-        "leader",
-        f"patronictl edit-config -p archive_mode=on -p 'archive_command=pgbackrest --stanza={STANZA} archive-push %p'",
-        "--input y",
-    )
+    archive_command = f"archive_command=pgbackrest --stanza={STANZA} archive-push %p"
+    edit = postgres_cell("leader", f"patronictl edit-config -p archive_mode=on -p '{archive_command}'", "--input y")
     if fact["mode"] not in ("on", "always"):
         observed = f"archive_mode: {fact['mode'] or '—'}"
-        expected = "archive_mode: on"
-        hint = (
-            tr("Is it only stored, or already in use? See patronictl list.")
-            if is_stored
-            else tr("Error 087. Where is this parameter set for all nodes at once?")
-        )
-        remedy = (
-            tr("It needs a restart.")
-            if is_stored
-            else tr("In the dynamic configuration, with archive_command; then restart.")
-        )
-        command = postgres_cell("leader", f"patronictl restart {lab.topology.scope} --force") if is_stored else edit
-        yield Finding(
-            "archive-pending" if is_stored else "archive-off", node, observed, expected, hint, remedy, command
-        )
+        if is_stored:
+            hint, remedy = tr("Is it only stored, or already in use? See patronictl list."), tr("It needs a restart.")
+            command = postgres_cell("leader", f"patronictl restart {lab.topology.scope} --force")
+            yield Finding("archive-pending", node, observed, "archive_mode: on", hint, remedy, command)
+        else:
+            hint = tr("Error 087. Where is this parameter set for all nodes at once?")
+            remedy = tr("In the dynamic configuration, with archive_command; then restart.")
+            yield Finding("archive-off", node, observed, "archive_mode: on", hint, remedy, edit)
     elif "pgbackrest" not in fact["command"] or "archive-push" not in fact["command"] or "%p" not in fact["command"]:
         observed = f"archive_command: {fact['command'] or '—'}"
         hint = tr("What does PostgreSQL run for each finished segment?")
@@ -350,7 +332,6 @@ def leader_script(lab: Lab) -> Findings:
         "there": f"test -e {SCRIPT}",
         "executable": f"{AS_POSTGRES} test -x {SCRIPT}",
         "says": f"cd /var/lib/postgresql; {AS_POSTGRES} timeout 8 {SCRIPT}",
-        "home": "getent passwd postgres",
     }
     facts = yield from probe(lab, [backup], **probes)
     for node, fact in facts.items():
@@ -402,12 +383,9 @@ def backup(lab: Lab) -> Findings:
         yield Finding("backup-error", node, f"status: {repository.status}", "status: ok", hint, remedy, take_backup)
 
 
-PGBACKREST = "/etc/pgbackrest.conf"
-
-
 def _set_pg1_path(version: str) -> Script:
     script = f'sed -i "s#^pg1-path=.*#pg1-path=/var/lib/postgresql/{version}/main#" $f'
-    return change_file("leader", PGBACKREST, script)
+    return change_file("leader", CONFIG, script)
 
 
 NO_ARCHIVE = RepairableFault(

@@ -34,10 +34,7 @@ _COUNT = (
 """A command that prints the number of rows, and how many of the thousand original customers exist."""
 
 
-@check("10.cluster", title=LazyText("The cluster is whole, on one timeline"))
-def cluster(lab: Lab) -> Findings:
-    """Check that the cluster has a leader and two streaming replicas on one timeline."""
-    yield from cluster_findings.body(lab)
+cluster = cluster_findings.alias("10.cluster", LazyText("The cluster is whole, on one timeline"))
 
 
 @check("10.rows", title=LazyText("The dropped table is back on every node"))
@@ -149,10 +146,8 @@ def restored_onto(text: str) -> int:
     if not number or not lines:
         return 0
     next_timelines = [int(line[0]) for line in lines[1:]] + [int(number, 16)]
-    return max(
-        (timeline for line, timeline in zip(lines, next_timelines, strict=True) if not line[-1].startswith(NO_TARGET)),
-        default=0,
-    )
+    reasons = zip((line[-1] for line in lines), next_timelines, strict=True)
+    return max((timeline for reason, timeline in reasons if not reason.startswith(NO_TARGET)), default=0)
 
 
 @check("10.method", title=LazyText("A replica can be built from the backup"))
@@ -171,12 +166,8 @@ def method(lab: Lab) -> Findings:
         expected = 'restore_command: pgbackrest --stanza=main archive-get %f "%p"'
         hint = tr("The backup is a few hours old. Where does the WAL written since then come from?")
         remedy = tr("From the leader as long as it has it, then from the archive: give the replicas a restore_command.")
-        command = postgres_cell(
-            "leader",
-            "patronictl edit-config -s 'postgresql.recovery_conf.restore_command="
-            'pgbackrest --stanza=main archive-get %f "%p"\'',
-            "--input y",
-        )
+        setting = 'postgresql.recovery_conf.restore_command=pgbackrest --stanza=main archive-get %f "%p"'
+        command = postgres_cell("leader", f"patronictl edit-config -s '{setting}'", "--input y")
         yield Finding("method-no-archive", node, observed, expected, hint, remedy, command)
 
 
@@ -191,11 +182,8 @@ def _method_finding(lab: Lab, node: str, path: str, parse_result: tuple[dict[str
     if document is None:
         hint = tr("Count the spaces at the start of the line.")
         remedy = tr("Write Debian's own file again, then add the method to it.")
-        command = on_cell(
-            node,
-            f"rm {path}\npg_createconfig_patroni {lab.topology.postgres_version} main\n"
-            f"systemctl reload {lab.topology.patroni_unit}",
-        )
+        version, unit = lab.topology.postgres_version, lab.topology.patroni_unit
+        command = on_cell(node, f"rm {path}\npg_createconfig_patroni {version} main\nsystemctl reload {unit}")
         return Finding("config-yaml", node, tr("not YAML: {why}", why=yaml_error), path, hint, remedy, command)
     key, observed = judge_methods(document.get("postgresql"))
     if key == "method-missing":

@@ -20,6 +20,8 @@ from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
 from labhelpers.lab.lab import Lab
 
+_REMOVE_WATCHDOG = "sed -i '/^watchdog:/,/^[^ ]/{/^watchdog:/d; /^ /d}'"
+
 
 @check("12.restart", title=LazyText("systemd starts a killed Patroni again"))
 def restart(lab: Lab) -> Findings:
@@ -42,12 +44,9 @@ def restart(lab: Lab) -> Findings:
             continue
         hint = tr("What does systemd do when this service dies? Look at the unit: systemctl cat {unit}", unit=unit)
         remedy = tr("A drop-in changes a line and leaves the package's file alone: systemctl edit {unit}", unit=unit)
-        command = on_cell(
-            node,
-            f"mkdir -p /etc/systemd/system/{unit}.service.d\n"
-            f"printf '[Service]\\nRestart=always\\n' > /etc/systemd/system/{unit}.service.d/restart.conf\n"
-            "systemctl daemon-reload",
-        )
+        directory = f"/etc/systemd/system/{unit}.service.d"
+        write = f"printf '[Service]\\nRestart=always\\n' > {directory}/restart.conf"
+        command = on_cell(node, f"mkdir -p {directory}\n{write}\nsystemctl daemon-reload")
         yield Finding("restart-off", node, f"Restart={fact['restart'] or '?'}", "Restart=always", hint, remedy, command)
 
 
@@ -76,11 +75,7 @@ def watchdog(lab: Lab) -> Findings:
         expected = tr("a member that may become leader")
         hint = tr("What does its Patroni say about itself? curl -s http://{node}:8008/patroni | jq", node=node)
         remedy = tr("Its file requires a device that does not exist. Remove the section watchdog, then reload Patroni.")
-        command = on_cell(
-            node,
-            f"sed -i '/^watchdog:/,/^[^ ]/{{/^watchdog:/d; /^ /d}}' {path}\n"
-            f"systemctl reload {lab.topology.patroni_unit}",
-        )
+        command = on_cell(node, f"{_REMOVE_WATCHDOG} {path}\nsystemctl reload {lab.topology.patroni_unit}")
         yield Finding("watchdog-missing", node, "watchdog_failed: true", expected, hint, remedy, command)
 
 
@@ -105,7 +100,7 @@ NO_WATCHDOG = RepairableFault(
                "until curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
     ),
     repair=(
-        change_file("node", PATRONI, "sed -i '/^watchdog:/,/^[^ ]/{/^watchdog:/d; /^ /d}' $f"),
+        change_file("node", PATRONI, f"{_REMOVE_WATCHDOG} $f"),
         Script("node", f"systemctl reload {UNIT}\n"
                "while curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
     ),

@@ -27,15 +27,8 @@ def writer(lab: Lab) -> Findings:
         hint = tr("What does Patroni need before it may promote a PostgreSQL?")
         remedy = tr("It needs the leader key. Is there a majority of etcd members that can grant it?")
         command = command_hint("status", lab.topology.lab)
-        yield Finding(
-            "no-writer" if not writable else "several-writers",
-            (writable or lab.topology.postgres)[0],
-            observed,
-            expected,
-            hint,
-            remedy,
-            command,
-        )
+        key = "several-writers" if writable else "no-writer"
+        yield Finding(key, (writable or lab.topology.postgres)[0], observed, expected, hint, remedy, command)
 
 
 @check("14.settings", title=LazyText("Failsafe mode is off, as before"))

@@ -6,9 +6,9 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
-from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
+from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
@@ -38,14 +38,8 @@ FOURTH_ETCD_MEMBER = RepairableFault(
 NO_COMPACTION = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS},
-    injection=(
-        change_file("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"),
-        Script("node", "systemctl restart etcd"),
-    ),
-    repair=(
-        change_file("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
-        Script("node", "systemctl restart etcd"),
-    ),
+    injection=change_etcd_file("sed -i '/^ETCD_AUTO_COMPACTION/d' $f"),
+    repair=change_etcd_file("echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
 )
 
 CHAPTER = ChapterSpec(

@@ -11,6 +11,32 @@ DATA = "/var/lib/postgresql/17/main"
 BIN = "/usr/lib/postgresql/17/bin"
 ETCD_MEMBERS = ("e1", "e2", "e3")
 
+
+def change_patroni_file(script: str, action: str = "reload") -> tuple[Script, Script]:
+    """Build the scripts that change Patroni's file on the drawn ``node`` and apply the change.
+
+    Args:
+        script: Shell commands that change the file ``$f``.
+        action: The ``systemctl`` command that applies the change.
+
+    Returns:
+        The two scripts, in order.
+    """
+    return change_file("node", PATRONI, script), Script("node", f"systemctl {action} {UNIT}")
+
+
+def change_etcd_file(script: str) -> tuple[Script, Script]:
+    """Build the scripts that change etcd's file on the drawn ``node`` and restart etcd.
+
+    Args:
+        script: Shell commands that change the file ``$f``.
+
+    Returns:
+        The two scripts, in order.
+    """
+    return change_file("node", ETCD, script), Script("node", "systemctl restart etcd")
+
+
 FROZEN_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"arbiter": ETCD_MEMBERS},
@@ -21,31 +47,20 @@ FROZEN_ETCD_MEMBER = RepairableFault(
 REPLICATION_PASSWORD = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "password": ("rep-pas", "rep_pass", "Rep-pass", "rep-pass1")},
-    injection=(
-        change_file("node", PATRONI, 'sed -i "s/rep-pass/$password/" $f'),
-        Script("node", f"systemctl restart {UNIT}"),
-    ),
-    repair=(
-        change_file(
-            "node", PATRONI, "sed -i '/^    replication:/,/password:/s/password:.*/password: \"rep-pass\"/' $f"
-        ),
-        Script("node", f"systemctl restart {UNIT}"),
+    injection=change_patroni_file('sed -i "s/rep-pass/$password/" $f', "restart"),
+    repair=change_patroni_file(
+        "sed -i '/^    replication:/,/password:/s/password:.*/password: \"rep-pass\"/' $f", "restart"
     ),
 )
 
 PROTECTED_API = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "account": ("ops", "admin", "monitoring"), "password": ("s3cret", "changeme", "x")},
-    injection=(
-        change_file("node", PATRONI,
-                'sed -i "s/^restapi:/&\\n  authentication: {username: $account, password: $password}/" $f'),
-        Script("node", f"systemctl reload {UNIT}"),
+    injection=change_patroni_file(
+        'sed -i "s/^restapi:/&\\n  authentication: {username: $account, password: $password}/" $f'
     ),
-    repair=(
-        change_file("node", PATRONI, "sed -i '/^  authentication: {username:/d' $f"),
-        Script("node", f"systemctl reload {UNIT}"),
-    ),
-)  # fmt: skip
+    repair=change_patroni_file("sed -i '/^  authentication: {username:/d' $f"),
+)
 
 PAUSED = RepairableFault(
     cause="configuration",

@@ -35,10 +35,7 @@ def no_etcd(lab: Lab) -> Findings:
     yield from _not_installed(lab, lab.topology.etcd, "etcd")
 
 
-@check("start.etcd", title=LazyText("one etcd cluster with a leader"))
-def etcd(lab: Lab) -> Findings:
-    """Check that the etcd members form one cluster with a leader."""
-    yield from etcd_cluster.body(lab)
+etcd = etcd_cluster.alias("start.etcd", LazyText("one etcd cluster with a leader"))
 
 
 @check("start.no-patroni", title=LazyText("no Patroni yet"))
@@ -57,10 +54,7 @@ def _not_installed(lab: Lab, nodes: tuple[str, ...], program: str) -> Findings:
         )
 
 
-@check("start.healthy", title=LazyText("a leader and two streaming replicas"))
-def healthy(lab: Lab) -> Findings:
-    """Check that the cluster has a leader and two streaming replicas."""
-    yield from cluster_findings.body(lab)
+healthy = cluster_findings.alias("start.healthy", LazyText("a leader and two streaming replicas"))
 
 
 @check("start.default-connections", title=LazyText("max_connections at its default"))
@@ -80,16 +74,10 @@ def no_archiving(lab: Lab) -> Findings:
         yield _already_done(node, tr("the WAL is archived already"))
 
 
-@check("start.backup", title=LazyText("a backup to restore"))
-def backup(lab: Lab) -> Findings:
-    """Check that the repository has a full backup without errors."""
-    yield from full_backup.body(lab)
+backup = full_backup.alias("start.backup", LazyText("a backup to restore"))
 
 
-@check("start.rewind", title=LazyText("pg_rewind ready to use"))
-def rewind(lab: Lab) -> Findings:
-    """Check that Patroni can use pg_rewind on every PostgreSQL node."""
-    yield from rewind_findings.body(lab)
+rewind = rewind_findings.alias("start.rewind", LazyText("pg_rewind ready to use"))
 
 
 CHECKS = (nodes, no_etcd, etcd, no_patroni, healthy, default_connections, no_archiving, backup, rewind)

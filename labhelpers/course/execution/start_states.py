@@ -19,15 +19,10 @@ from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageErr
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
+from labhelpers.course.authoring import start_state_cells
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
-from labhelpers.course.authoring.start_state_cells import (
-    ChapterCode,
-    all_chapter_code,
-    digest,
-    left_out,
-    required_chapters,
-)
+from labhelpers.course.authoring.start_state_cells import ChapterCode, all_chapter_code, digest, required_chapters
 from labhelpers.lab.exam_mode import refuse_in_exam
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
@@ -166,7 +161,8 @@ def other_start(lab: Lab, chapter: str) -> str | None:
     """
     course = all_chapter_code()
     chapter_code = _find_chapter(chapter, course)
-    chain, omitted = required_chapters(chapter_code.number, course), left_out(chapter_code.number, course)
+    chain = required_chapters(chapter_code.number, course)
+    omitted = start_state_cells.left_out(chapter_code.number, course)
     position = read_position(lab.paths)
     if chapter_code.needs_nothing or not chain or not omitted or position is None or position.state != digest(chain):
         return None
@@ -302,14 +298,9 @@ def find_state(lab: Lab, chain: Sequence[ChapterCode]) -> Snapshot | None:
     if not chain:
         return fresh(lab)
     key = (digest(chain), fresh(lab).packages)
-    for snapshot in reversed(read_snapshots(lab.paths)):
-        if (
-            snapshot.kind == "state"
-            and (snapshot.state, snapshot.packages) == key
-            and why_unusable(lab, snapshot) is None
-        ):
-            return snapshot
-    return None
+    states = (snapshot for snapshot in reversed(read_snapshots(lab.paths)) if snapshot.kind == "state")
+    matches = (snapshot for snapshot in states if (snapshot.state, snapshot.packages) == key)
+    return next((snapshot for snapshot in matches if why_unusable(lab, snapshot) is None), None)
 
 
 def _find_chapter(chapter: str, course: Sequence[ChapterCode] | None = None) -> ChapterCode:
@@ -343,11 +334,8 @@ class _ShortLoopWait:
         """Shorten ``loop_wait`` once a cluster with a configuration exists; until then, do nothing."""
         # A new leader holds the leader key a moment before it writes the configuration.
         with suppress_and_log(PatroniUnreachableError):
-            if (
-                not self._original
-                and self._patroni.known_leader()
-                and (wait := self._patroni.config().get("loop_wait"))
-            ):
+            can_begin = not self._original and self._patroni.known_leader()
+            if can_begin and (wait := self._patroni.config().get("loop_wait")):
                 self._original = {"loop_wait": wait}
                 self._patroni.patch_config({"loop_wait": 1})
 
@@ -394,16 +382,15 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
         if record.outcome == "interrupted":
             raise KeyboardInterrupt
         failed_index = sum(cell.outcome == "passed" for cell in record.cells)
-        raise LabError(
-            tr(
-                "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
-                " notebook: {notebook}",
-                chapter=target,
-                of=cells[failed_index][0],
-                reason=record.reason or record.outcome,
-                notebook=path,
-            )
+        message = tr(
+            "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
+            " notebook: {notebook}",
+            chapter=target,
+            of=cells[failed_index][0],
+            reason=record.reason or record.outcome,
+            notebook=path,
         )
+        raise LabError(message)
     short_loop_wait.end()
 
 
@@ -412,12 +399,10 @@ def _unknown_target(
 ) -> UsageError:
     numbers = ", ".join(chapters)
     names = ", ".join(snapshots) or tr("none")
-    return UsageError(
-        tr(
-            "There is no chapter and no snapshot {name!r}. Chapters: {numbers}. Snapshots: {names}.",
-            name=name,
-            numbers=numbers,
-            names=names,
-        )
-        + did_you_mean(name, (*snapshots, *titles))
-    )
+    message = tr(
+        "There is no chapter and no snapshot {name!r}. Chapters: {numbers}. Snapshots: {names}.",
+        name=name,
+        numbers=numbers,
+        names=names,
+    ) + did_you_mean(name, (*snapshots, *titles))
+    return UsageError(message)

@@ -90,14 +90,13 @@ def begin(
     _require_not_interrupted(lab.paths)
     for result in check_in_order(lab, ("04.cluster", "04.client")):
         for finding in result.findings:
-            raise LabError(
-                tr(
-                    "A shift begins on a healthy cluster. {node}: {found}. To get one: {goto}",
-                    node=finding.node,
-                    found=finding.observed,
-                    goto=command_hint("goto 11", lab.name),
-                )
+            message = tr(
+                "A shift begins on a healthy cluster. {node}: {found}. To get one: {goto}",
+                node=finding.node,
+                found=finding.observed,
+                goto=command_hint("goto 11", lab.name),
             )
+            raise LabError(message)
     take_lock(lab.paths.recordings, lab.name).close()
     snapshot = operations.keep_to_return(lab, progress=progress)
     seed = secrets.randbelow(10_000) if seed is None else seed
@@ -130,13 +129,12 @@ def begin(
 def _require_not_interrupted(paths: LabPaths) -> None:
     shift = None if exam_mode.holder(paths) else state.last(paths)
     if shift and not shift.is_over:
-        raise LabError(
-            tr(
-                "The shift was interrupted (see {log}). Put the lab back: {back}",
-                log=paths.log / LOG,
-                back=command_hint("shift --give-up"),
-            )
+        message = tr(
+            "The shift was interrupted (see {log}). Put the lab back: {back}",
+            log=paths.log / LOG,
+            back=command_hint("shift --give-up"),
         )
+        raise LabError(message)
 
 
 def has_news(paths: LabPaths) -> bool:

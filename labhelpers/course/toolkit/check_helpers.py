@@ -167,15 +167,10 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     if state == "running":
         return None
     path = lxc_option(lab)
-    remedy = {
-        "frozen": f"sudo lxc-unfreeze{path} {node}",
-        "stopped": f"sudo lxc-start{path} {node}",
-        "absent": command_hint("up", lab.topology.lab),
-    }[state]
-    observed = {
-        "frozen": tr("the node is frozen"),
-        "stopped": tr("the node is stopped"),
-        "absent": tr("the node does not exist"),
+    observed, remedy = {
+        "frozen": (tr("the node is frozen"), f"sudo lxc-unfreeze{path} {node}"),
+        "stopped": (tr("the node is stopped"), f"sudo lxc-start{path} {node}"),
+        "absent": (tr("the node does not exist"), command_hint("up", lab.topology.lab)),
     }[state]
     hint = tr("Look at the state of the containers: sudo lxc-ls -f")
     advice = tr("Bring the node back, then wait a few seconds.")
@@ -257,10 +252,7 @@ def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
     Yields:
         A finding for each node that does not run.
     """
-    for node in nodes:
-        finding = node_finding(lab, node)
-        if finding:
-            yield finding
+    yield from filter(None, (node_finding(lab, node) for node in nodes))
 
 
 def leader_or_first(lab: Lab) -> str:

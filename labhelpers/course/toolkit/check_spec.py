@@ -54,16 +54,17 @@ class Check:
         """The chapter's number, or None for a check that any chapter may use."""
         return None if self.chapter in (START, TASK) else self.chapter
 
-    def alias(self, name: str) -> Check:
+    def alias(self, name: str, title: LazyText | None = None) -> Check:
         """Copy the check under another name, for a later chapter that repeats it.
 
         Args:
             name: The name of the copy.
+            title: The title of the copy; by default the same.
 
         Returns:
-            A check with the same title and body.
+            A check with the same body.
         """
-        return replace(self, name=name)
+        return replace(self, name=name, title=title or self.title)
 
     def run(self, lab: Lab) -> CheckResult:
         """Run the check once. An unreachable node or service is a finding, never an exception.
@@ -120,8 +121,7 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
         yield why_unreachable(lab, error.node) or no_answer(error)
     except LabError as error:
         node = _node_of(error)
-        node_problem = why_unreachable(lab, node) if node else None
-        if node_problem:
+        if node and (node_problem := why_unreachable(lab, node)):
             yield node_problem
             return
         hint = tr("The check could not reach the lab. Is it up?")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from labhelpers.common.errors import EtcdUnreachableError
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.check_helpers import on_cell, run_probes
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.clients.etcd import EtcdMember
@@ -38,27 +38,20 @@ def rejoin_instructions(lab: Lab, node: str) -> tuple[str, str]:
     holders = _nodes_with_keys(lab)
     others, members = _working_cluster(lab, node, holders)
     if others:
-        return (
-            tr(
-                "The cluster of {others} works and keeps its data. Only {node} joins it again, as a new member.",
-                others=", ".join(others),
-                node=node,
-            ),
-            on_cell(node, rejoin(node, members, others, lab.topology)),
+        text = LazyText(
+            "The cluster of {others} works and keeps its data. Only {node} joins it again, as a new member."
+        )
+        return text.translate(others=", ".join(others), node=node), on_cell(
+            node, rejoin(node, members, others, lab.topology)
         )
     if holders:
-        listed = ", ".join(holders)
-        return (
-            tr(
-                "Delete nothing: {listed} has the keys of Patroni's cluster. Start all three, then read their logs.",
-                listed=listed,
-            ),
-            on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager"),
+        text = LazyText(
+            "Delete nothing: {listed} has the keys of Patroni's cluster. Start all three, then read their logs."
         )
-    return (
-        tr("Only with an empty data directory. Stop all three, wipe their data, then start them together."),
-        on_cell("etcd", WIPE_AND_RESTART),
-    )
+        command = on_cell("etcd", "systemctl start --no-block etcd; journalctl -u etcd -n 20 --no-pager")
+        return text.translate(listed=", ".join(holders)), command
+    remedy = tr("Only with an empty data directory. Stop all three, wipe their data, then start them together.")
+    return remedy, on_cell("etcd", WIPE_AND_RESTART)
 
 
 def _nodes_with_keys(lab: Lab) -> list[str]:

@@ -10,7 +10,8 @@ from labhelpers.common.errors import EtcdUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.course.chapters.ch03_etcd.etcd_config import EtcdFault, faults, parse_environment
-from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
+from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS, change_etcd_file
+from labhelpers.course.chapters.shared_faults import change_patroni_file as change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, change_file
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, probe
@@ -74,12 +75,8 @@ def config(lab: Lab) -> Findings:
     # A member that joins a running cluster rightly has the state `existing`.
     cluster_exists = any(fact["state"] == "active" for fact in facts.values())
     for node, file in files.items():
-        if not cluster_exists and file.get("ETCD_INITIAL_CLUSTER_STATE", "new") != "new":
-            yield _explain(
-                EtcdFault(
-                    "config-state", node, "ETCD_INITIAL_CLUSTER_STATE", file.get("ETCD_INITIAL_CLUSTER_STATE"), "new"
-                )
-            )
+        if not cluster_exists and (state := file.get("ETCD_INITIAL_CLUSTER_STATE", "new")) != "new":
+            yield _explain(EtcdFault("config-state", node, "ETCD_INITIAL_CLUSTER_STATE", state, "new"))
 
 
 def _explain(fault: EtcdFault) -> Finding:
@@ -96,10 +93,8 @@ def _repair_cell(fault: EtcdFault) -> str:
     if fault.key in ("config-missing", "config-plus"):
         return f"%%file {FILE} etcd\n{TEMPLATE}"
     line = f"{fault.variable}='{fault.expected}'"
-    return on_cell(
-        fault.node,
-        f"sed -i '/^{fault.variable}/d' {FILE}\necho \"{line}\" >> {FILE}\nsystemctl restart --no-block etcd",
-    )
+    script = f"sed -i '/^{fault.variable}/d' {FILE}\necho \"{line}\" >> {FILE}\nsystemctl restart --no-block etcd"
+    return on_cell(fault.node, script)
 
 
 _HINTS = {
@@ -274,8 +269,8 @@ def _set_client_port(port: str) -> str:
 ANOTHER_PORT = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS, "port": ("2378", "2397", "23790", "12379")},
-    injection=(change_file("node", ETCD, _set_client_port("$port")), Script("node", "systemctl restart etcd")),
-    repair=(change_file("node", ETCD, _set_client_port("2379")), Script("node", "systemctl restart etcd")),
+    injection=change_etcd_file(_set_client_port("$port")),
+    repair=change_etcd_file(_set_client_port("2379")),
 )
 """An etcd member listens on the wrong port, while clients on other machines connect to port 2379."""
 

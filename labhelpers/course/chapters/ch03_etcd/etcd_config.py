@@ -181,28 +181,20 @@ def _node_faults(
 ) -> Iterator[EtcdFault]:
     """Yield the mistakes in one node's file; ``expected`` is the correct ``ETCD_INITIAL_CLUSTER``."""
     cluster = file.get("ETCD_INITIAL_CLUSTER")
-    if "ETCD_INITIAL_CLUSTER" in file.plus:
-        yield EtcdFault("config-plus", node, "ETCD_INITIAL_CLUSTER", "+=", expected)
-        return
-    if not cluster:
-        yield EtcdFault("config-missing", node, "ETCD_INITIAL_CLUSTER", "", expected)
-        return
-    if has_blank(cluster):
-        yield EtcdFault("config-space", node, "ETCD_INITIAL_CLUSTER", cluster, expected)
-        return
     members = members_of(cluster, addresses)
-    if sorted(members.values()) != sorted(peers.values()):
-        yield EtcdFault("config-cluster", node, "ETCD_INITIAL_CLUSTER", cluster, expected)
-        return
+    for key, is_wrong, value in (
+        ("config-plus", "ETCD_INITIAL_CLUSTER" in file.plus, "+="),
+        ("config-missing", not cluster, ""),
+        ("config-space", has_blank(cluster), cluster),
+        ("config-cluster", sorted(members.values()) != sorted(peers.values()), cluster),
+    ):
+        if is_wrong:
+            yield EtcdFault(key, node, "ETCD_INITIAL_CLUSTER", value, expected)
+            return
     name = file.get("ETCD_NAME", "default")
     if members.get(name) != peers[node]:
-        yield EtcdFault(
-            "config-name",
-            node,
-            "ETCD_NAME",
-            name,
-            next(member for member, url in members.items() if url == peers[node]),
-        )
+        listed_name = next(member for member, url in members.items() if url == peers[node])
+        yield EtcdFault("config-name", node, "ETCD_NAME", name, listed_name)
     advertised_urls = sorted(resolve(url, addresses) for url in urls(file.get("ETCD_INITIAL_ADVERTISE_PEER_URLS")))
     if advertised_urls != [peers[node]]:
         yield EtcdFault("config-peer", node, "ETCD_INITIAL_ADVERTISE_PEER_URLS", ",".join(advertised_urls), peers[node])

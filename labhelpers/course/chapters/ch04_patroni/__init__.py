@@ -8,14 +8,9 @@ from __future__ import annotations
 import shlex
 
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.course.chapters.ch04_patroni import patroni_config
 from labhelpers.course.chapters.ch04_patroni.cluster import client, cluster_findings, profile
-from labhelpers.course.chapters.ch04_patroni.patroni_config import (
-    PatroniFault,
-    config_faults,
-    dcs_faults,
-    read_yaml,
-    replication_login,
-)
+from labhelpers.course.chapters.ch04_patroni.patroni_config import PatroniFault, read_yaml, replication_login
 from labhelpers.course.chapters.shared_faults import REPLICATION_PASSWORD
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
@@ -102,26 +97,20 @@ def dcs(lab: Lab) -> Findings:
         elif document is None:
             faults = [PatroniFault("dcs-yaml", tr("not YAML: {why}", why=yaml_error), "etcd3:")]
         else:
-            faults = list(dcs_faults(document, _addresses(lab), lab.topology.etcd))
+            faults = list(patroni_config.dcs_faults(document, _addresses(lab), lab.topology.etcd))
         for fault in faults:
             yield Finding(fault.key, node, fault.observed, fault.expected, *_dcs_hints(fault.key), repair)
 
 
 def _dcs_hints(key: str) -> tuple[str, str]:
     if key == "dcs-v2":
-        return (
-            tr("Which of etcd's two interfaces does this name mean?"),
-            tr("etcd: is the v2 API, off since etcd 3.4. Write etcd3:."),
-        )
+        hint = tr("Which of etcd's two interfaces does this name mean?")
+        return hint, tr("etcd: is the v2 API, off since etcd 3.4. Write etcd3:.")
     if key == "dcs-hosts":
-        return (
-            tr("Are all three there, with the port for clients?"),
-            tr("Port 2379 is for clients, 2380 for traffic between members."),
-        )
-    return (
-        tr("What does {dcs} contain on this node?", dcs=DCS),
-        tr("Write it again: one section, etcd3, with the three hosts."),
-    )
+        hint = tr("Are all three there, with the port for clients?")
+        return hint, tr("Port 2379 is for clients, 2380 for traffic between members.")
+    hint = tr("What does {dcs} contain on this node?", dcs=DCS)
+    return hint, tr("Write it again: one section, etcd3, with the three hosts.")
 
 
 @check("04.config", title=LazyText("Each node has its Patroni configuration"))
@@ -129,7 +118,7 @@ def config(lab: Lab) -> Findings:
     """Check the scope, name, DCS and addresses in the Patroni configuration of every PostgreSQL node."""
     path = lab.topology.patroni_config
     facts = yield from probe(lab, lab.topology.postgres, config=f"cat {path}")
-    version = lab.topology.postgres_version
+    version, scope = lab.topology.postgres_version, lab.topology.scope
     for node, fact in facts.items():
         move_old = f"mv {path} {path}.old\n" if fact["config"] else ""
         repair = on_cell(node, f"{move_old}pg_createconfig_patroni {version} main")
@@ -139,7 +128,7 @@ def config(lab: Lab) -> Findings:
         elif document is None:
             faults = [PatroniFault("config-yaml", tr("not YAML: {why}", why=yaml_error), path)]
         else:
-            faults = list(config_faults(document, node, lab.topology.scope, _addresses(lab), lab.topology.etcd))
+            faults = list(patroni_config.config_faults(document, node, scope, _addresses(lab), lab.topology.etcd))
         for fault in faults:
             hint = tr("Compare {path} with that of another node.", path=path)
             remedy = tr(
@@ -160,10 +149,8 @@ def replication(lab: Lab) -> Findings:
         expectation = tr("a PostgreSQL that does, to create the role there")
         hint = tr("Does PostgreSQL run on the first node?")
         remedy = tr("Create the role before Patroni takes over, while PostgreSQL still runs on its own.")
-        command = on_cell(
-            lab.topology.postgres[0],
-            f"systemctl status --no-pager postgresql@{lab.topology.instance} {lab.topology.patroni_unit}",
-        )
+        units = f"postgresql@{lab.topology.instance} {lab.topology.patroni_unit}"
+        command = on_cell(lab.topology.postgres[0], f"systemctl status --no-pager {units}")
         yield Finding("no-primary", lab.topology.postgres[0], observed, expectation, hint, remedy, command)
         return
     roles = dict(line.split("|", 1) for line in facts[primary]["roles"].splitlines()[1:] if "|" in line)
@@ -218,11 +205,8 @@ def _logins(lab: Lab, primary: str, primary_login: str, primary_password: str) -
         if not login:
             continue
         conninfo = f"host={host} user={login} dbname=postgres replication=1 connect_timeout=3 sslmode=prefer"
-        result = lab.nodes[node].try_run(
-            f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"',
-            env={"REPLICATION": password},
-            timeout=10,
-        )
+        script = f'PGPASSWORD="$REPLICATION" psql -XAtc IDENTIFY_SYSTEM "{conninfo}"'
+        result = lab.nodes[node].try_run(script, env={"REPLICATION": password}, timeout=10)
         if result.failed and "password authentication failed" in result.stderr:
             observed = tr("{node} logs in as {login}, and its password is refused", node=node, login=login)
             expected = tr("one password, in the role and in the three configurations")

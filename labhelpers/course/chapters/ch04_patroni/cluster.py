@@ -8,18 +8,8 @@ from collections.abc import Sequence
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import PatroniUnreachableError, PostgresUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit import Finding, Findings, check
-from labhelpers.course.toolkit.check_helpers import (
-    Facts,
-    all_running,
-    hanging,
-    no_answer,
-    on_cell,
-    postgres_cell,
-    probe,
-    start_commands,
-    why_unreachable,
-)
+from labhelpers.course.toolkit import Finding, Findings, check, check_helpers
+from labhelpers.course.toolkit.check_helpers import Facts, all_running, on_cell, postgres_cell, probe
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster_state import Cluster
@@ -49,7 +39,7 @@ def cluster_findings(lab: Lab) -> Findings:
     except PatroniUnreachableError as error:
         yield from (_patroni_stopped(lab, node, facts[node]) for node in inactive)
         if not inactive and not stopped:
-            yield no_answer(error)
+            yield check_helpers.no_answer(error)
         return
     problems = diagnose(cluster, lab.patroni, lab.etcd, lab.nodes, lab.containers.states(), lab.topology)
     yield from _cluster_wide_findings(lab, problems)
@@ -75,7 +65,7 @@ def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
             )
             yield Finding("member-name", node, problem.text, f"name: {node}", hint, remedy, command)
         elif problem.kind == "postgres-hangs":
-            yield hanging(problem)
+            yield check_helpers.hanging(problem)
         elif problem.kind == "rest-protected":
             node = problem.node or ""
             expected = tr("Patroni accepts what the other nodes send")
@@ -162,7 +152,7 @@ def _patroni_stopped(lab: Lab, node: str, fact: Facts) -> Finding:
     observed = f"systemctl is-active {unit}: {fact['active'] or '?'}"
     hint = tr("Was it started here? Its log says how it stopped.")
     remedy = tr("Start Patroni on this node.")
-    command = on_cell(node, start_commands(unit, fact["enabled"]))
+    command = on_cell(node, check_helpers.start_commands(unit, fact["enabled"]))
     return Finding("patroni-stopped", node, observed, "active", hint, remedy, command)
 
 
@@ -181,16 +171,11 @@ def _not_wiped(lab: Lab, node: str) -> Finding:
 
 def _not_streaming(lab: Lab, node: str, observed: str, expected: str, remedy: str) -> Finding:
     hint = tr("Which line do its logs repeat?") if remedy else tr("A copy takes a few seconds. Is it still running?")
-    advice = (
-        tr("To repair it: {remedy}", remedy=remedy)
-        if remedy
-        else tr("If this lasts, the node's PostgreSQL log says what is refused.")
-    )
-    command = on_cell(
-        node,
-        f"tail -n 15 /var/log/postgresql/postgresql-{lab.topology.instance}.log; "
-        f"journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager",
-    )
+    advice = tr("If this lasts, the node's PostgreSQL log says what is refused.")
+    if remedy:
+        advice = tr("To repair it: {remedy}", remedy=remedy)
+    log = f"/var/log/postgresql/postgresql-{lab.topology.instance}.log"
+    command = on_cell(node, f"tail -n 15 {log}; journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager")
     return Finding("member-state", node, observed, expected, hint, advice, command)
 
 
@@ -217,7 +202,7 @@ def _client_finding(lab: Lab, node: str) -> Finding | None:
     try:
         _, rows = lab.postgres.query(node, _RIGHTS, timeout=CLIENT_SECONDS)
     except PostgresUnreachableError as error:
-        return why_unreachable(lab, node) or _refused(lab, node, error)
+        return check_helpers.why_unreachable(lab, node) or _refused(lab, node, error)
     except SqlError as error:
         return _refused(lab, node, PostgresUnreachableError(node, str(error)))
     may_create, may_monitor = rows[0]
@@ -272,7 +257,7 @@ def _refused(lab: Lab, node: str, error: PostgresUnreachableError) -> Finding:
         remedy = tr("Create it, owned by app.")
         command = postgres_cell("leader", 'psql -c "create database app owner app"')
         return Finding("client-database", node, tr("there is no database app"), expected, hint, remedy, command)
-    return no_answer(error)
+    return check_helpers.no_answer(error)
 
 
 @check("04.profile", title=LazyText("patronictl finds its configuration"))
@@ -287,8 +272,6 @@ def profile(lab: Lab) -> Findings:
             observed = f"PATRONICTL_CONFIG_FILE={fact['variable'] or '—'}"
             hint = tr("Log in there as postgres: which file does patronictl read?")
             remedy = tr("Export the variable in the .profile of postgres.")
-            command = (
-                f"%%file /var/lib/postgresql/.profile {node} --owner postgres:postgres --append\nexport "
-                f"PATRONICTL_CONFIG_FILE={path}"
-            )
+            magic = f"%%file /var/lib/postgresql/.profile {node} --owner postgres:postgres --append"
+            command = f"{magic}\nexport PATRONICTL_CONFIG_FILE={path}"
             yield Finding("profile", node, observed, path, hint, remedy, command)

@@ -80,11 +80,8 @@ def dcs_faults(
         other_stores = [
             name for name in ("etcd", "consul", "zookeeper", "raft", "kubernetes", "exhibitor") if name in document
         ]
-        yield PatroniFault(
-            "dcs-v2" if other_stores == ["etcd"] else "dcs-none",
-            ", ".join(f"{name}:" for name in other_stores) or "—",
-            expected,
-        )
+        key = "dcs-v2" if other_stores == ["etcd"] else "dcs-none"
+        yield PatroniFault(key, ", ".join(f"{name}:" for name in other_stores) or "—", expected)
         return
     if not isinstance(document["etcd3"], Mapping):
         yield PatroniFault("dcs-hosts", f"etcd3: {document['etcd3']}", expected)

@@ -96,11 +96,8 @@ def quick(lab: Lab) -> Findings:
             observed = tr("a new leader counts as up after {needed} s", needed=f"{delay_seconds:g}")
             hint = tr("How often does HAProxy ask, and how many good answers does it want?")
             remedy = tr("Lower inter or rise: their product counts.")
-            command = on_cell(
-                node,
-                f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}\n"
-                "systemctl reload haproxy",
-            )
+            edit = f"sed -i 's/inter [^ ]* fall [0-9]* rise [0-9]*/inter 1s fall 2 rise 1/' {HAPROXY}"
+            command = on_cell(node, f"{edit}\nsystemctl reload haproxy")
             yield Finding("slow-checks", node, observed, tr("after two seconds at most"), hint, remedy, command)
         elif not fact.ok("loaded"):
             observed = tr("HAProxy has not read its file since it was changed")
@@ -159,15 +156,8 @@ def orders(lab: Lab) -> Findings:
             "psql -d app -c 'truncate orders' -c 'alter table orders add primary key (key)' \\\n"
             "  -c \"insert into orders values ('order-1', 'lamp') on conflict do nothing\"",
         )
-        yield Finding(
-            "ordered-twice" if unique or rows != keys else "key-not-unique",
-            leader,
-            observed,
-            expected,
-            hint,
-            remedy,
-            command,
-        )
+        key = "ordered-twice" if unique or rows != keys else "key-not-unique"
+        yield Finding(key, leader, observed, expected, hint, remedy, command)
 
 
 def _set_health_check(path: str) -> Script:

@@ -183,11 +183,8 @@ class RoutingExperiment:
         self.session.check()
         recording = self.session.recording
         for route in ROUTES:
-            recent_attempts = [
-                attempt
-                for attempt in recording.attempts_of(self.client_of(route))
-                if attempt.finished > recording.end - STABLE_SECONDS
-            ]
+            attempts = recording.attempts_of(self.client_of(route))
+            recent_attempts = [attempt for attempt in attempts if attempt.finished > recording.end - STABLE_SECONDS]
             if not recent_attempts or any(attempt.outcome != "acknowledged" for attempt in recent_attempts):
                 return False
         return True
@@ -205,11 +202,7 @@ def set_up(lab: Lab) -> None:
     node = lab.nodes[lab.topology.backup[0]]
     node.run("apt-get install -y -qq haproxy pgbouncer postgresql-client-17", login=True, timeout=300)
     for name in ("haproxy.cfg", "pgbouncer.ini"):
-        text = (
-            resources.files("labhelpers.course.chapters.ch17_client_routing")
-            .joinpath(f"proxies/{name}")
-            .read_text(encoding="utf-8")
-        )
+        text = (resources.files(__package__) / "proxies" / name).read_text(encoding="utf-8")
         node.write(f"/etc/{name.partition('.')[0]}/{name}", text)
     script = """printf '"app" "%s"\\n' "$PASSWORD" >/etc/pgbouncer/userlist.txt; systemctl restart haproxy pgbouncer"""
     node.run(script, env={"PASSWORD": lab.secret("app")})
@@ -248,13 +241,8 @@ def start(lab: Lab, name: str) -> RoutingExperiment:
                 idle[route.name].connect()
             except psycopg.Error as error:
                 reason = " ".join(str(error).split())
-                raise LabError(
-                    tr(
-                        "{way}: no connection ({reason}). Find out why: %check 17.haproxy",
-                        way=route.title,
-                        reason=reason,
-                    )
-                ) from error
+                message = LazyText("{way}: no connection ({reason}). Find out why: %check 17.haproxy")
+                raise LabError(message.translate(way=route.title, reason=reason)) from error
         session = experiment.start(lab, name, others=specs)
         on_failure.pop_all()
     return RoutingExperiment(lab, session, idle)

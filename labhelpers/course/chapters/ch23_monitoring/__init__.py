@@ -6,16 +6,14 @@ from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
+from labhelpers.course.chapters.shared_faults import PATRONI as PATRONI
+from labhelpers.course.chapters.shared_faults import UNIT as UNIT
+from labhelpers.course.chapters.shared_faults import change_etcd_file as change_etcd_file
+from labhelpers.course.chapters.shared_faults import change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import (
-    A_REPLICA,
-    Challenge,
-    RepairableFault,
-    Script,
-    change_file,
-    edit_config,
-)
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.challenge_spec import Script as Script
+from labhelpers.course.toolkit.challenge_spec import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
@@ -50,18 +48,10 @@ def replay(lab: Lab) -> Findings:
 NEVER_LEADS = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    injection=(
-        change_file(
-            "node",
-            PATRONI,
-            "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f",
-        ),
-        Script("node", f"systemctl reload {UNIT}"),
+    injection=change_patroni_file(
+        "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f"
     ),
-    repair=(
-        change_file("node", PATRONI, "sed -i '/^tags:/d; /^  nofailover:/d' $f"),
-        Script("node", f"systemctl reload {UNIT}"),
-    ),
+    repair=change_patroni_file("sed -i '/^tags:/d; /^  nofailover:/d' $f"),
 )
 
 DELAYED_REPLAY = RepairableFault(

@@ -14,6 +14,7 @@ from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECOND
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 
+_ENABLE_FAILOVER = "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"
 _LOGICAL = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary"
 _OFF = (
     "select name from pg_settings where name in ('sync_replication_slots', 'hot_standby_feedback') and setting = 'off'"
@@ -29,9 +30,7 @@ def slots(lab: Lab) -> Findings:
             observed = tr("the slot {slot} is on this node only", slot=slot)
             hint = tr("Compare pg_replication_slots on the three nodes.")
             remedy = tr("Make it a failover slot.")
-            command = postgres_cell(
-                leader, f"psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT {slot} (failover)'"
-            )
+            command = postgres_cell(leader, _ENABLE_FAILOVER.format(slot=slot))
             yield Finding("slot-stays", leader, observed, "failover = true", hint, remedy, command)
     if any(query_rows(lab, [leader], f"{_LOGICAL} and failover")):
         for node, name in query_rows(lab, lab.topology.replicas(leader), _OFF):
@@ -67,13 +66,7 @@ SLOT_STAYS = RepairableFault(
     cause="postgresql",
     draws={"on": ("on", "true", "yes")},
     injection=_logical_slot("false", "$on"),
-    repair=(
-        Script(
-            "leader",
-            "psql 'dbname=app replication=database' -c 'ALTER_REPLICATION_SLOT parcels (failover)'",
-            "postgres",
-        ),
-    ),
+    repair=(Script("leader", _ENABLE_FAILOVER.format(slot="parcels"), "postgres"),),
 )
 
 SLOT_NOT_COPIED = RepairableFault(

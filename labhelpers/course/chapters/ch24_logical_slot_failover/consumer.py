@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.recording import experiment
 from labhelpers.recording.client_impact import await_commit
@@ -78,12 +78,6 @@ def count(session: Session) -> Delivery:
     ]
     await_row(max(committed))
     delivery = Delivery.of(committed, received())
-    print(
-        tr(
-            "Commits: {committed}. Missed by the consumer: {missed}. Received twice: {twice}.",
-            committed=delivery.committed,
-            missed=delivery.missed,
-            twice=delivery.twice,
-        )
-    )
+    message = LazyText("Commits: {committed}. Missed by the consumer: {missed}. Received twice: {twice}.")
+    print(message.translate(committed=delivery.committed, missed=delivery.missed, twice=delivery.twice))
     return delivery
