@@ -6,18 +6,18 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.truth import Case, Cut, Line, try_cut
+from benchmarks.truth import Case, Line, Partition, try_partition
 from labhelpers.lab.lab import Lab
 from tests.trials.predictions import settings
 
 pytestmark = pytest.mark.live
 
-FROM_ETCD, FROM_REPLICAS, ALONE = (Cut(("leader", other)) for other in ("etcd", "replicas", "rest"))
+FROM_ETCD, FROM_REPLICAS, ALONE = (Partition(("leader", other)) for other in ("etcd", "replicas", "rest"))
 
 
 def tried(lab: Lab, case: Case, directory: Path) -> Line:
     with settings(lab, case.settings):
-        return try_cut(lab, 1, case, directory)
+        return try_partition(lab, 1, case, directory)
 
 
 @pytest.mark.parametrize("failsafe", [False, True])
