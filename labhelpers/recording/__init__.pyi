@@ -1,5 +1,5 @@
 from .commit_audit import Account
-from .outage import Layer, Outage, measure_outage
+from .outage import Outage, Phase, measure_outage
 from .recording_file import Follower, Recording, RecordingWriter
 from .sampler import Sampler
 from .session import Session
@@ -10,8 +10,8 @@ __all__ = [
     "Client",
     "ClientSpec",
     "Follower",
-    "Layer",
     "Outage",
+    "Phase",
     "Recording",
     "RecordingWriter",
     "Sampler",

@@ -39,7 +39,7 @@ class IncidentFollower:
         self._running: dict[str, float | None] = {}
         """The time at which each entry's action completed, by id; None while it has not."""
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Poll the journal once, and call ``began`` and ``ended`` for its changes."""
         try:
             changed_at: int | None = os.stat(self._directory).st_mtime_ns  # noqa: PTH116 - twenty times a second

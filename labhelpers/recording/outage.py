@@ -2,7 +2,7 @@
 
 No time stamp comes from the periodic samples. The fault's comes from its mark (for a freeze, from LXC's state, read
 twenty times a second), the leader key's from the watch on etcd, the promotion's from the new leader's own history, and
-the client's from the client. An event that was not observed is None, and the phases (``Layer``) on both sides of it are
+the client's from the client. An event that was not observed is None, and the phases (``Phase``) on both sides of it are
 merged.
 
 Time in which the client itself did not run (``recorder_stalls.py``) never counts as an outage. For a wait that contains
@@ -35,11 +35,11 @@ TOLERATED_SHARE = 0.1
 BEFORE_SECONDS = 0.3
 """A mark is written just after its action, so the action's effects may precede the mark by this much."""
 
-LayerName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
+PhaseName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
 
 
 @dataclass(frozen=True, slots=True)
-class Layer:
+class Phase:
     """One phase of an outage.
 
     Attributes:
@@ -49,7 +49,7 @@ class Layer:
         source: The origin of the time stamp that ends the phase, such as ``etcd watch``.
     """
 
-    name: LayerName
+    name: PhaseName
     begin_seconds: float
     seconds: float
     source: str
@@ -217,17 +217,17 @@ class Outage:
         }[measure]
 
     @property
-    def layers(self) -> tuple[Layer, ...]:
+    def phases(self) -> tuple[Phase, ...]:
         """The consecutive phases of the outage; empty if the client did not wait or was not measured."""
         if not self.interrupted or not self.is_measured:
             return ()
-        stamps: list[tuple[LayerName, float | None, str]] = [
+        stamps: list[tuple[PhaseName, float | None, str]] = [
             ("detect", self.key_gone_at, "etcd watch"),
             ("elect", self.key_taken_at, "etcd watch"),
             ("promote", self.promoted_at, self.promoted_source or ""),
             ("reconnect" if self.key_taken_at or self.promoted_at else "wait", self.first_commit_at, "client"),
         ]
-        layers: list[Layer] = []
+        phases: list[Phase] = []
         begin = self.fault_at
         still_wrote = self.last_commit_at is not None and self.last_commit_at - self.fault_at > LEAST_GAP_SECONDS
         first_change = next((at for _, at, _ in stamps if at is not None), None)
@@ -237,9 +237,9 @@ class Outage:
             if at is None:
                 continue
             end = max(at, begin)
-            layers.append(Layer(name, begin - self.fault_at, end - begin, source))
+            phases.append(Phase(name, begin - self.fault_at, end - begin, source))
             begin = end
-        return tuple(layers)
+        return tuple(phases)
 
     def sentence(self) -> str:
         """Return a translated summary of the outage and, once it is over, of how it compares with the prediction."""
@@ -270,8 +270,8 @@ class Outage:
         else:
             leader = self.old_leader or tr("the leader")
             text = tr("{leader} is still the leader; clients waited {waited}", leader=leader, waited=waited)
-        waiting = [layer for layer in self.layers if layer.name != "writes go on"]
-        parts = ", ".join(f"{layer.title} {format_seconds(layer.seconds)}" for layer in waiting)
+        waiting = [phase for phase in self.phases if phase.name != "writes go on"]
+        parts = ", ".join(f"{phase.title} {format_seconds(phase.seconds)}" for phase in waiting)
         text += f" ({parts})" if len(waiting) > 1 else ""
         stall_sentences = [] if self.is_measured else [self._stall_sentence()]
         return " ".join([f"{text}.", *stall_sentences, *self._verdicts()])

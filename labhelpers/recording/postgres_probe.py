@@ -39,7 +39,7 @@ class PostgresProbe:
         self._conninfo = conninfo
         self._connection: psycopg.AsyncConnection[tuple[object, ...]] | None = None
 
-    async def look(self, node_state: NodeState | None) -> MemberSample | None:
+    async def sample(self, node_state: NodeState | None) -> MemberSample | None:
         """Query the role, the timeline and the WAL positions.
 
         Args:
@@ -55,7 +55,7 @@ class PostgresProbe:
                     self._connection = await psycopg.AsyncConnection.connect(self._conninfo, autocommit=True)
                 row = await (await self._connection.execute(QUERY)).fetchone()
         except (TimeoutError, psycopg.Error, OSError):
-            self.forget()
+            self.close()
             return None
         if row is None:
             return None
@@ -77,7 +77,7 @@ class PostgresProbe:
             took_seconds=time.monotonic() - begin,
         )
 
-    def forget(self) -> None:
+    def close(self) -> None:
         """Close the connection at once, without a message to the server, which may be frozen."""
         connection, self._connection = self._connection, None
         if connection is not None:

@@ -75,14 +75,14 @@ class Heartbeat:
         now, slept = self._clock(), self._slept() - self._slept_before
         slept = slept if slept > LEAST_SLEEP_SECONDS else 0.0
         if now - self._last + slept > BEAT_SECONDS + LATE_SECONDS:
-            self.tell()
+            self.flush()
             self._since, self._slept_seconds = now, slept or None
             self._slept_before += slept
         self._last = now
         if now - self._recorded_at >= RECORD_EVERY_SECONDS or now == self._since:
-            self.tell()
+            self.flush()
 
-    def tell(self) -> None:
+    def flush(self) -> None:
         """Record the time up to the last beat."""
         self._recorded_at = self._last
         self._on_record(Awake(self._last, self._since, self._process, self._slept_seconds))

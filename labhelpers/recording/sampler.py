@@ -159,7 +159,7 @@ class Sampler:
             pass  # this is how the sampler is stopped
         finally:
             for probe in self._probes.values():
-                probe.forget()
+                probe.close()
 
     async def _keep_beating(self) -> None:
         heartbeat = Heartbeat(SAMPLER, self._on_record)
@@ -168,7 +168,7 @@ class Sampler:
                 await asyncio.sleep(BEAT_SECONDS)
                 heartbeat.beat()
         finally:
-            heartbeat.tell()
+            heartbeat.flush()
 
     # LXC
 
@@ -250,7 +250,7 @@ class Sampler:
             pass  # ask PostgreSQL directly, or record that the member did not answer
         state = self._states.get(name)
         probe = self._probes.get(name)
-        direct_sample = await probe.look(state) if probe is not None and state not in NOT_RUNNING else None
+        direct_sample = await probe.sample(state) if probe is not None and state not in NOT_RUNNING else None
         return direct_sample or replace(unanswered, at=time.monotonic(), node_state=state)
 
     def _with_lag(self, sample: MemberSample) -> MemberSample:

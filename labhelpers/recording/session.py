@@ -238,7 +238,7 @@ class Session:
 
     def _poll_changes(self) -> None:
         with suppress_and_log(LabError, OSError):
-            self._incidents.look()
+            self._incidents.poll()
         if self._ended_by is None and not self.stopped:
             self._ended_by = self._lab_changes.change()
             if self._ended_by is not None:  # in a new thread, because this one belongs to the sampler, which has to end

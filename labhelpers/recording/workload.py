@@ -385,7 +385,7 @@ def keep_beating(heartbeat: Heartbeat, stopping: threading.Event) -> None:
     """
     while not stopping.wait(BEAT_SECONDS):
         heartbeat.beat()
-    heartbeat.tell()
+    heartbeat.flush()
 
 
 def _watch_parent(stopping: threading.Event) -> None:

@@ -111,7 +111,7 @@ def test_frozen_leader_outage_is_split_and_every_commit_accounted_for(lab: Lab) 
     assert (outage.old_leader, outage.new_leader) == (leader, new)
     assert before - RESOLUTION_SECONDS <= outage.fault_at <= after + 1.0  # the sampler may be late
     assert outage.fault_source == "lxc"
-    assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
+    assert [phase.name for phase in outage.phases] == ["detect", "elect", "promote", "reconnect"]
     assert outage.promoted_source == "history file"
     prediction, slack_seconds = outage.prediction, PROMOTION_SECONDS * timeout_factor()
     assert (

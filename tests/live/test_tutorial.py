@@ -39,7 +39,7 @@ def test_tutorial_measures_two_failovers(lab: Lab, tmp_path: Path, monkeypatch: 
 
     frozen, shutdown = namespace["frozen"].outage(), namespace["shutdown"].outage()
     assert frozen.failed_over and shutdown.failed_over
-    assert frozen.layers[0].name == "detect"
+    assert frozen.phases[0].name == "detect"
     assert namespace["frozen"].accounts[0].acknowledged > 0
     assert (tmp_path / "frozen.html").is_file()
     assert incidents.active(lab) == []

@@ -60,8 +60,8 @@ def _output(source: str, language: Language) -> dict[str, Any]:
     if "compare(" in source or "table(" in source:
         table = Comparison([ROW] * 5, columns=COLUMNS[language].split(", "))
         return {"text/html": table._repr_html_(), "text/plain": "a table"}
-    if "layers_figure" in source:
+    if "phases_figure" in source:
         outage = measure_outage(Recording(scenes.frozen_primary(end=40.0)), prediction=predict("failover"))
         assert outage is not None
-        return bundle(charts.layers_figure(outage), outage.sentence())
+        return bundle(charts.phases_figure(outage), outage.sentence())
     return executed_course.chart()

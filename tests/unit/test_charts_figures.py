@@ -24,7 +24,7 @@ from labhelpers.recording.charts.chart_data import chart_data_of
 from labhelpers.recording.charts.chart_widget import ChartWidget, Drawing
 from labhelpers.recording.charts.incident import headline, incident_figure
 from labhelpers.recording.charts.live import SHOWN_SECONDS, LiveFigure, status
-from labhelpers.recording.charts.outage_phases import layers_figure
+from labhelpers.recording.charts.outage_phases import phases_figure
 from labhelpers.recording.charts.overlays import band_annotations
 from labhelpers.recording.charts.plotly_traces import Window
 from labhelpers.recording.charts.static_figure import LARGEST_BYTES, PLOTLY_MIME, bundle
@@ -71,7 +71,7 @@ def test_title_counts_what_was_lost(recording: Recording, outage: Outage) -> Non
 def test_titles_do_not_call_an_unmeasured_outage_none(recording: Recording, outage: Outage) -> None:
     unmeasured = replace(outage, wrote_before=False, last_commit_at=None, first_commit_at=None)
     assert "no client had written before the fault" in headline(recording, unmeasured, [])
-    assert layers_figure(unmeasured).layout.title.text == "The outage was not measured"
+    assert phases_figure(unmeasured).layout.title.text == "The outage was not measured"
 
 
 def test_role_is_told_by_fill_and_by_word(recording: Recording, outage: Outage) -> None:
@@ -175,15 +175,15 @@ def test_french_figure_speaks_french(recording: Recording, outage: Outage, monke
     assert "clé perdue 28,5 s" in [note.text for note in figure.layout.annotations]
 
 
-def test_layers_say_who_was_predicted_to_lead(recording: Recording) -> None:
+def test_phases_say_who_was_predicted_to_lead(recording: Recording) -> None:
     outage = measure_outage(recording, prediction=predict("failover", leaders=("pg-2", "pg-3")))
     assert outage is not None
-    words = [note.text for note in layers_figure(outage).layout.annotations]
+    words = [note.text for note in phases_figure(outage).layout.annotations]
     assert any(text.startswith("predicted 20–43 s: pg-2 or pg-3<br>") for text in words)
 
 
-def test_layers_stand_beside_the_prediction(outage: Outage) -> None:
-    layout = layers_figure(outage).to_dict()["layout"]
+def test_phases_stand_beside_the_prediction(outage: Outage) -> None:
+    layout = phases_figure(outage).to_dict()["layout"]
     words = " ".join(note["text"] for note in layout["annotations"])
     assert "predicted 20–43 s" in words
     assert [shape["x0"] for shape in layout["shapes"] if shape["type"] == "line"] == [22, 41]
@@ -235,7 +235,7 @@ def test_summary_cannot_break_out_of_the_html(recording: Recording, outage: Outa
 
 
 def test_still_picture_is_well_formed_and_shows_the_lanes(recording: Recording, outage: Outage) -> None:
-    for figure in (incident_figure(recording, outage), layers_figure(outage)):
+    for figure in (incident_figure(recording, outage), phases_figure(outage)):
         ET.fromstring(picture(json.loads(figure.to_json()), "p"))
     texts = picture(json.loads(incident_figure(recording, outage).to_json()), "p")
     for word in ("leader · TL 3", "frozen", "key: pg-2", "without a commit", "pg-3"):

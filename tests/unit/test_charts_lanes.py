@@ -13,7 +13,7 @@ from labhelpers.recording.charts.axes import byte_ticks, fits, second_ticks
 from labhelpers.recording.charts.chart_data import ChartData, chart_data_of
 from labhelpers.recording.charts.downsampling import Thinned, scattered, thin
 from labhelpers.recording.charts.palette import MEMBER_COLOURS, member_colour, rgba
-from labhelpers.recording.charts.role_lanes import MemberLane, Stretches, phase_of, words
+from labhelpers.recording.charts.role_lanes import MemberLane, Stretches, lane_state, words
 from labhelpers.recording.record_types import Attempt, ClientEnd, ClientInfo, KeyEvent, Mark, MemberSample, NodeChange
 from tests.support import scenes
 
@@ -106,8 +106,8 @@ def test_a_demoted_leader_whose_key_cannot_go_is_no_candidate() -> None:
         (silent(1), None, "unreachable"),
     ],
 )
-def test_phase_of_a_member(sample: MemberSample, holder: str | None, expected: str) -> None:
-    assert phase_of(sample, holder) == expected
+def test_state_of_a_member(sample: MemberSample, holder: str | None, expected: str) -> None:
+    assert lane_state(sample, holder) == expected
 
 
 def test_paused_replay_is_written_on_the_lane() -> None:

@@ -187,9 +187,9 @@ def test_card_links_to_the_source_of_its_prediction(engine: Engine) -> None:
 def test_pressed_button_keeps_the_focus_and_others_do_not_act(engine: Engine, driver: ScriptedDriver) -> None:
     presses: list[str] = []
     view = PanelView(driver.topology, on_card=presses.append, on_more=print, on_heal=lambda: None)
-    view.show(state_of(engine), None, "", [], taken=set())
+    view.show(state_of(engine), None, "", [], busy=set())
     view.button("primary-frozen").click()
-    view.show(state_of(engine, busy="Healing goes on."), None, "", [], taken={"primary-frozen"})
+    view.show(state_of(engine, busy="Healing goes on."), None, "", [], busy={"primary-frozen"})
     assert presses == ["primary-frozen"]
     assert not view.button("primary-frozen").disabled and view.button("postgres-crash").disabled
 

@@ -38,45 +38,45 @@ class Scene:
 
 def test_incident_begins_and_ends_once(tmp_path: Path) -> None:
     scene = Scene(tmp_path)
-    scene.follower.look()
+    scene.follower.poll()
     (tmp_path / "i1").touch()
-    scene.follower.look()
-    scene.follower.look()
+    scene.follower.poll()
+    scene.follower.poll()
     (tmp_path / "i1").unlink()
-    scene.follower.look()
-    scene.follower.look()
+    scene.follower.poll()
+    scene.follower.poll()
     assert (scene.began, scene.ended) == (["i1"], ["i1"])
 
 
 def test_incident_whose_injection_finished_is_told_once_more(tmp_path: Path) -> None:
     scene = Scene(tmp_path)
     (tmp_path / "i1").touch()
-    scene.follower.look()
+    scene.follower.poll()
     (tmp_path / "part").write_text("17.5")
     (tmp_path / "part").replace(tmp_path / "i1")
-    scene.follower.look()
-    scene.follower.look()
+    scene.follower.poll()
+    scene.follower.poll()
     assert (scene.began, scene.ended) == (["i1", "i1"], [])
 
 
 def test_journal_that_is_not_there_yet_holds_nothing(tmp_path: Path) -> None:
     scene = Scene(tmp_path / "journal")
-    scene.follower.look()
+    scene.follower.poll()
     (tmp_path / "journal").mkdir()
     (tmp_path / "journal" / "i1").touch()
-    scene.follower.look()
+    scene.follower.poll()
     assert scene.began == ["i1"]
 
 
 def test_journal_that_has_not_changed_for_a_while_is_not_read(tmp_path: Path) -> None:
     scene = Scene(tmp_path)
-    scene.follower.look()
+    scene.follower.poll()
     os.utime(tmp_path, ns=(1, 1))
-    scene.follower.look()
+    scene.follower.poll()
     scene.follower._change_noticed_at -= 10
     reads = scene.reads
     for _ in range(100):
-        scene.follower.look()
+        scene.follower.poll()
     assert scene.reads == reads
 
 

@@ -24,13 +24,13 @@ def scene(*records: Record) -> Recording:
     return Recording([scenes.header(), ClientInfo(Z, "app", None, 20.0), KeyEvent(Z, "held", "pg-1", 1), *records])
 
 
-def test_frozen_primary_is_split_into_four_layers_that_add_up() -> None:
+def test_frozen_primary_is_split_into_four_phases_that_add_up() -> None:
     outage = measure_outage(Recording(scenes.frozen_primary()), prediction=predict("failover"))
     assert outage is not None
-    assert [layer.name for layer in outage.layers] == ["detect", "elect", "promote", "reconnect"]
-    assert [round(layer.seconds, 1) for layer in outage.layers[:3]] == [28.5, 2.2, 1.1]
+    assert [phase.name for phase in outage.phases] == ["detect", "elect", "promote", "reconnect"]
+    assert [round(phase.seconds, 1) for phase in outage.phases[:3]] == [28.5, 2.2, 1.1]
     assert outage.seconds is not None
-    assert sum(layer.seconds for layer in outage.layers) == pytest.approx(outage.seconds)
+    assert sum(phase.seconds for phase in outage.phases) == pytest.approx(outage.seconds)
     assert (outage.old_leader, outage.new_leader) == ("pg-1", "pg-2")
     assert (outage.old_timeline, outage.new_timeline) == (3, 4)
     assert outage.within_prediction
@@ -48,7 +48,7 @@ def test_etcd_follower_frozen_interrupts_nobody() -> None:
     outage = measure_outage(recording, prediction=predict("none"))
     assert outage is not None
     assert not outage.interrupted
-    assert outage.layers == ()
+    assert outage.phases == ()
     assert outage.within_prediction
     assert "noticed nothing" in outage.sentence()
 
@@ -67,7 +67,7 @@ def test_short_pause_long_after_a_fault_is_within_the_prediction_that_writes_go_
     assert outage.within_prediction
 
 
-def test_crash_restarted_in_place_is_one_layer_and_no_failover() -> None:
+def test_crash_restarted_in_place_is_one_phase_and_no_failover() -> None:
     recording = scene(
         Mark(Z + 5, "m", "postgres-crash", ("pg-1",)),
         *steady(0, 5, "pg-1", 3),
@@ -76,7 +76,7 @@ def test_crash_restarted_in_place_is_one_layer_and_no_failover() -> None:
     outage = measure_outage(recording, prediction=predict("restart"))
     assert outage is not None
     assert not outage.failed_over
-    assert [layer.name for layer in outage.layers] == ["wait"]
+    assert [phase.name for phase in outage.phases] == ["wait"]
     assert outage.seconds == pytest.approx(4.0, abs=0.06)
     assert "is still the leader" in outage.sentence()
 
@@ -96,7 +96,7 @@ def test_client_that_still_waits_has_no_length_yet() -> None:
     assert "Nobody has been able to write" in outage.sentence()
 
 
-def test_writes_that_go_on_for_a_while_are_a_layer_of_their_own() -> None:
+def test_writes_that_go_on_for_a_while_are_a_phase_of_their_own() -> None:
     recording = scene(
         Mark(Z + 5, "m", "primary-cut-from-etcd", ("pg-1",)),
         *steady(0, 19, "pg-1", 3),
@@ -107,7 +107,7 @@ def test_writes_that_go_on_for_a_while_are_a_layer_of_their_own() -> None:
     )
     outage = measure_outage(recording)
     assert outage is not None
-    assert [layer.name for layer in outage.layers] == [
+    assert [phase.name for phase in outage.phases] == [
         "writes go on",
         "detect",
         "elect",
@@ -133,12 +133,12 @@ def test_failover_after_the_repair_does_not_refute_that_nobody_takes_over(
     assert outage is not None and outage.outcome_predicted is as_predicted
 
 
-def test_stamp_that_nobody_saw_joins_two_layers() -> None:
+def test_stamp_that_nobody_saw_joins_two_phases() -> None:
     records = [r for r in scenes.frozen_primary() if not isinstance(r, NodeEvent)]
     outage = measure_outage(Recording(records))
     assert outage is not None
     assert outage.promoted_at is None
-    assert [layer.name for layer in outage.layers] == ["detect", "elect", "reconnect"]
+    assert [phase.name for phase in outage.phases] == ["detect", "elect", "reconnect"]
 
 
 def test_patroni_api_stands_in_where_there_is_no_history_file() -> None:
@@ -268,7 +268,7 @@ def test_outage_that_began_before_the_recording_is_not_measured(pause: int) -> N
     for prediction in (predict("none"), predict("failover"), predict("two-leaders")):
         outage = measure_outage(recording, prediction=prediction)
         assert outage is not None and not outage.undisturbed
-        assert (outage.waited_seconds, outage.measured_seconds, outage.layers) == (None, None, ())
+        assert (outage.waited_seconds, outage.measured_seconds, outage.phases) == (None, None, ())
         assert outage.sentence() == "No client had written before the fault, so the outage was not measured."
 
 

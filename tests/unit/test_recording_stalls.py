@@ -88,7 +88,7 @@ def test_of_a_suspended_recording_only_the_bounds_of_the_wait_are_known() -> Non
     assert outage.bounds == pytest.approx((3.5, 93.5), abs=0.1)
     assert (outage.client_seconds, outage.waited_seconds, outage.measured_seconds) == (None, None, None)
     assert (outage.key_gone_at, outage.key_taken_at, outage.promoted_at) == (None, None, Z + 41)
-    assert outage.layers == ()
+    assert outage.phases == ()
     assert outage.sentence() == (
         "pg-2 (timeline 4) took over from pg-1; clients waited at least 3.6 s, at most 93.6 s. "
         "The client itself did not run for 90.0 s, and measured nothing in that time. The outcome was as predicted."
@@ -175,7 +175,7 @@ def test_sampler_that_stood_still_does_not_change_what_the_client_measured() -> 
     outage = measured(recording)
     assert outage.client_seconds == pytest.approx(30, abs=0.1)
     assert outage.fault_at == Z + 10
-    assert [layer.name for layer in outage.layers] == ["promote", "reconnect"]
+    assert [phase.name for phase in outage.phases] == ["promote", "reconnect"]
 
 
 def test_freeze_by_hand_that_the_sampler_missed_begins_with_the_clients_last_commit() -> None:

@@ -1,4 +1,4 @@
-"""An outage: its length and layers, whether it was as predicted, and which records belong to it."""
+"""An outage: its length and phases, whether it was as predicted, and which records belong to it."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.recording.outage import Layer, Outage, last_holder, least_gap_seconds, longest_gap, measure_outage
+from labhelpers.recording.outage import Outage, Phase, last_holder, least_gap_seconds, longest_gap, measure_outage
 from labhelpers.recording.record_types import (
     Attempt,
     Awake,
@@ -50,7 +50,7 @@ EXPECT_READ_ONLY = Prediction("read-only", 10, 20)
 EXPECT_NOTHING = Prediction("none")
 
 
-# The length and the layers
+# The length and the phases
 
 
 @pytest.mark.parametrize(
@@ -85,25 +85,25 @@ def test_wait_has_a_length_only_if_the_client_ran(
     assert outage.seconds == (waited_seconds or None)
 
 
-def test_each_layer_begins_where_the_previous_one_ends() -> None:
-    assert replace(FAILOVER, last_commit_at=15).layers == (
-        Layer("writes go on", 0, 5, "client"),
-        Layer("detect", 5, 20, "etcd watch"),
-        Layer("elect", 25, 2, "etcd watch"),
-        Layer("promote", 27, 1, "history file"),
-        Layer("reconnect", 28, 3, "client"),
+def test_each_phase_begins_where_the_previous_one_ends() -> None:
+    assert replace(FAILOVER, last_commit_at=15).phases == (
+        Phase("writes go on", 0, 5, "client"),
+        Phase("detect", 5, 20, "etcd watch"),
+        Phase("elect", 25, 2, "etcd watch"),
+        Phase("promote", 27, 1, "history file"),
+        Phase("reconnect", 28, 3, "client"),
     )
 
 
-def test_layers_are_titled_by_name_and_detection_is_explained() -> None:
-    layers = [*replace(FAILOVER, last_commit_at=15).layers, *RESTART.layers]
-    assert [layer.title for layer in layers] == [layer.name for layer in layers]
-    explanations = [layer.explained_title for layer in layers if layer.explained_title != layer.title]
+def test_phases_are_titled_by_name_and_detection_is_explained() -> None:
+    phases = [*replace(FAILOVER, last_commit_at=15).phases, *RESTART.phases]
+    assert [phase.title for phase in phases] == [phase.name for phase in phases]
+    explanations = [phase.explained_title for phase in phases if phase.explained_title != phase.title]
     assert explanations == ["detect: the leader key expires after its ttl"]
 
 
-def test_outage_without_an_end_or_a_key_change_has_no_layers() -> None:
-    assert replace(ONGOING, last_commit_at=15).layers == ()
+def test_outage_without_an_end_or_a_key_change_has_no_phases() -> None:
+    assert replace(ONGOING, last_commit_at=15).phases == ()
 
 
 @pytest.mark.parametrize(

@@ -79,7 +79,7 @@ def test_a_malformed_prediction_says_why(body: str, why: str) -> None:
 
 def test_a_default_that_nobody_chose_is_nobodys_opinion() -> None:
     question = parse_question("k", BODY)
-    html = outcome_html(question, "k", 31.8, "s")
+    html = outcome_html(question, 31.8, "s")
     assert "nobody chose" in html
     assert "as predicted" not in html
     assert "the answer: longer" in html
@@ -95,11 +95,11 @@ def test_a_chosen_answer_is_held_against_the_measure() -> None:
 
 
 def test_an_outcome_without_a_prediction_still_shows_the_measure() -> None:
-    assert "31.8" in outcome_html(None, "k", 31.8)
+    assert "31.8" in outcome_html(None, 31.8)
 
 
 def test_what_is_known_is_not_called_measured() -> None:
-    for text in (outcome_text(None, 3, known=True), outcome_html(None, "k", 3, known=True)):
+    for text in (outcome_text(None, 3, known=True), outcome_html(None, 3, known=True)):
         assert "answer" in text and "measured" not in text
 
 

@@ -74,7 +74,7 @@ class WorkshopMagics(Magics):
         namespace: dict[str, Any] = self.shell.user_ns if self.shell else {}
         return namespace
 
-    def write_down(self, line: progress_log.Line) -> None:
+    def log_progress(self, line: progress_log.Line) -> None:
         """Add an entry to the progress log of the notebook's lab, if a person uses the notebook.
 
         Args:

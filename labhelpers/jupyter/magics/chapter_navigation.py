@@ -212,7 +212,7 @@ class CourseMagics(WorkshopMagics):
         for result in check_in_order(lab, [check.name for check in checks], self.session.answers):
             first_failure = not result.passed and all(earlier.passed for earlier in results)
             results.append(result)
-            self.write_down(result.to_progress_entry())
+            self.log_progress(result.to_progress_entry())
             passed_count, total = self._progress(result)
             if result.passed:
                 html += check_results.passed_html(result, passed_count, total)
@@ -255,7 +255,7 @@ class CourseMagics(WorkshopMagics):
         name = failed_result.check.name
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
-        self.write_down(progress_log.HintEntry(name, level, chapter=failed_result.check.own_chapter))
+        self.log_progress(progress_log.HintEntry(name, level, chapter=failed_result.check.own_chapter))
         html = check_results.hints_html(failed_result.findings, level)
         NotebookCanvas().draw(html, check_results.result_text(failed_result, level))
 

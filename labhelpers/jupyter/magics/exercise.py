@@ -52,7 +52,7 @@ class ExerciseMagics(WorkshopMagics):
 
         if self._card:
             self._card.close()
-        self._card = TaskCard(result, lambda: Lab(lab.topology), self.write_down, self.session.answers)
+        self._card = TaskCard(result, lambda: Lab(lab.topology), self.log_progress, self.session.answers)
         draw_widget(NotebookCanvas(), self._card.widget, task_html(result), task_text(result))
 
     @no_var_expand
@@ -85,7 +85,7 @@ class ExerciseMagics(WorkshopMagics):
         canvas = NotebookCanvas()
         if isinstance(check, QuestionCheck):
             if not self._check(name, 0.0).passed:
-                self.write_down(progress_log.SolutionEntry(name))
+                self.log_progress(progress_log.SolutionEntry(name))
             self._run(name, cell)
             _show_note(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab())[0]))
             return
@@ -98,7 +98,7 @@ class ExerciseMagics(WorkshopMagics):
             canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(message)}', GOOD), f"✓ {message}")
             return
         _show_note(canvas, tr("{name} does not pass yet: running the solution.", name=name))
-        self.write_down(progress_log.SolutionEntry(name))
+        self.log_progress(progress_log.SolutionEntry(name))
         if self._card:
             self._card.close()
         self._run(name, cell)

@@ -52,7 +52,7 @@ class PredictionMagics(WorkshopMagics):
         if quiz is not None:
             questions.close(quiz)
         NotebookCanvas().draw(
-            questions.outcome_html(quiz, args.key, measured, args.unit, known=args.known),
+            questions.outcome_html(quiz, measured, args.unit, known=args.known),
             questions.outcome_text(quiz, measured, args.unit, known=args.known),
         )
         if must is not None and not must.is_right(measured):
@@ -66,7 +66,7 @@ class PredictionMagics(WorkshopMagics):
                 )
             )
         if quiz is not None and (answer := questions.to_progress_entry(quiz, measured, args.unit)):
-            self.write_down(answer)
+            self.log_progress(answer)
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,7 +30,7 @@ class TaskCard:
     Args:
         result: The check's first result.
         open_lab: Opens the lab with connections of its own, because a cell's command may occupy the notebook's.
-        write_down: Adds an entry to the progress log.
+        log_progress: Adds an entry to the progress log.
         answers: The notebook session's answers by check, which the card shares with ``%answer`` and ``%hint``.
     """
 
@@ -38,10 +38,10 @@ class TaskCard:
         self,
         result: CheckResult,
         open_lab: Callable[[], Lab],
-        write_down: Callable[[progress_log.Line], None],
+        log_progress: Callable[[progress_log.Line], None],
         answers: dict[str, str],
     ) -> None:
-        self._result, self._open_lab, self._write_down = result, open_lab, write_down
+        self._result, self._open_lab, self._log_progress = result, open_lab, log_progress
         self._name, self._hints = result.check.name, 0
         self._answers = answers
         self._closed = threading.Event()
@@ -71,7 +71,7 @@ class TaskCard:
         if result.check.name == self._name and not self._result.passed:
             self._result = result
             if result.passed and not self._closed.is_set():
-                self._write_down(result.to_progress_entry())
+                self._log_progress(result.to_progress_entry())
                 self.close()
             self._draw()
 
@@ -89,7 +89,7 @@ class TaskCard:
     def _give_hint(self) -> None:
         self._hints += 1
         self._hint.disabled = self._hints == 3
-        self._write_down(progress_log.HintEntry(self._name, self._hints))
+        self._log_progress(progress_log.HintEntry(self._name, self._hints))
         self._draw()
 
     def _draw(self) -> None:

@@ -18,7 +18,7 @@ from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.node_output import Block, note
 from labhelpers.jupyter.magics.shell_cells import host_name
-from labhelpers.jupyter.magics.watch_conditions import condition, describe, look
+from labhelpers.jupyter.magics.watch_conditions import condition, describe, observe
 from labhelpers.jupyter.widgets.output_display import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_TIMEOUT_SECONDS = 15.0
@@ -74,7 +74,7 @@ def watch(
             block.failure_expected = failed and until is not None and "failed" in until
             elapsed = time.monotonic() - started_at
             _draw(canvas, block, _progress(elapsed, limit_seconds, until))
-            observation = look(lab, command_failed=failed) if holds else None
+            observation = observe(lab, command_failed=failed) if holds else None
             elapsed = time.monotonic() - started_at
             if holds and observation and holds(observation):
                 elapsed_text = in_seconds(elapsed)

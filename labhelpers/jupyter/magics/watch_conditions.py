@@ -46,7 +46,7 @@ class Observation:
     lab: Any
 
 
-def look(lab: Any, *, command_failed: bool) -> Observation:
+def observe(lab: Any, *, command_failed: bool) -> Observation:
     """Poll Patroni once.
 
     Args:

@@ -85,7 +85,7 @@ class Panel:
         self.view = PanelView(
             lab.topology, on_card=self._button_clicked, on_more=self._more_clicked, on_heal=self._heal_clicked
         )
-        self.look()
+        self.refresh()
 
     # For buttons and batches. A click returns a future at once, or None if the work has already begun.
 
@@ -207,7 +207,7 @@ class Panel:
 
     # Polling.
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         """Poll the lab once, and update the panel."""
         with self._refresh_lock:
             self._refresh()
@@ -230,11 +230,11 @@ class Panel:
             busy_keys = self._busy_keys | self._just_changed()
         clock = self._latest_outage.update(lab_state, self._leaders)
         lines = tail(self.lab.paths.log, LOG_LINES)
-        self.view.show(self._state, clock, self._message, lines, taken=busy_keys)
+        self.view.show(self._state, clock, self._message, lines, busy=busy_keys)
 
     def _try_refresh(self) -> None:
         try:
-            self.look()
+            self.refresh()
         except Exception as error:  # shown in the panel; the next poll tries again
             self.view.show_message(self._latest_outage.clock, escape(error))
 
@@ -251,7 +251,7 @@ class Panel:
                     return
                 if polls % 5 == 0:
                     incidents.auto_undo.ensure(self.lab, os.getpid())
-                self.look()
+                self.refresh()
             except Exception as error:  # a failed poll is reported, and the thread continues
                 self.view.show_message(self._latest_outage.clock, escape(error))
             polls += 1

@@ -39,22 +39,22 @@ class CardView:
         self.button.on_click(lambda _: on_click(key))
         self.more.on_click(lambda _: on_more(key))
 
-    def show(self, card: Card, *, taken: bool, pressed: bool) -> None:
+    def show(self, card: Card, *, busy: bool, pressed: bool) -> None:
         """Update the widgets from a card.
 
         Args:
             card: The card's present contents.
-            taken: True while the work of a click on this card is in progress.
+            busy: True while the work of a click on this card is in progress.
             pressed: True if the trainee's last click was here. The button is not disabled then, because it would lose
                 the focus.
         """
         self.text.value = card_html(card)
         self.button.description = card.button
         self.button.tooltip = card.tooltip
-        is_disabled = not pressed and (taken or not card.enabled)
+        is_disabled = not pressed and (busy or not card.enabled)
         self.button.disabled = is_disabled
         self.more.disabled = is_disabled
-        _mark_busy(self.button, taken or not card.enabled)
+        _mark_busy(self.button, busy or not card.enabled)
         (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
         self.more.layout.display = None if card.runs else "none"
 
@@ -126,7 +126,7 @@ class PanelView:
         return figure
 
     def show(
-        self, state: PanelState, clock: Clock | None, message: str, lines: Sequence[str], *, taken: set[str]
+        self, state: PanelState, clock: Clock | None, message: str, lines: Sequence[str], *, busy: set[str]
     ) -> None:
         """Update all widgets.
 
@@ -135,15 +135,15 @@ class PanelView:
             clock: The clock or the last result, if any.
             message: The HTML to show below the clock.
             lines: The last lines of the event log.
-            taken: The keys of the busy buttons; ``heal`` stands for the Heal button.
+            busy: The keys of the busy buttons; ``heal`` stands for the Heal button.
         """
         with self._lock:
             self._arrange(state.cards)
             self._tiles.value = tiles_html(state, self._topology)
             for card in state.cards:
-                self._cards[card.key].show(card, taken=card.key in taken, pressed=card.key == self._pressed)
+                self._cards[card.key].show(card, busy=card.key in busy, pressed=card.key == self._pressed)
             self._clock.value = clock_html(clock, message)
-            _mark_busy(self._heal, "heal" in taken)
+            _mark_busy(self._heal, "heal" in busy)
             self._log.value = log_html(lines)
 
     def show_message(self, clock: Clock | None, message: str) -> None:

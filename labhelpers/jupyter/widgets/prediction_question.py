@@ -298,12 +298,11 @@ def question_text(quiz: Quiz) -> str:
     return "\n".join([quiz.text, *rows])
 
 
-def outcome_html(quiz: Quiz | None, key: str, measured: Any, unit: str = "", *, known: bool = False) -> str:
+def outcome_html(quiz: Quiz | None, measured: Any, unit: str = "", *, known: bool = False) -> str:
     """Render a prediction beside the measurement.
 
     Args:
         quiz: The question, or None if it was not asked.
-        key: The question's name; not used.
         measured: The value to compare with.
         unit: The unit that is shown after the value.
         known: Call the value the answer, because nothing was measured.

@@ -1,7 +1,7 @@
 """Draws recordings: an incident in three bands, or an outage by phase, live or as a static figure.
 
     charts.incident_figure(recording, outage, accounts)  # a Plotly Figure
-    charts.layers_figure(outage)
+    charts.phases_figure(outage)
     charts.show(rec)  # live while the recording runs, static after its end
     charts.LiveFigure(rec.path, rec.header.members).widget  # follows the recording's file
 

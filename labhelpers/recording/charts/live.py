@@ -1,6 +1,6 @@
 """Shows the live figure of a running recording, with up to four updates a second.
 
-It follows the recording's file. A member's states are stored as one interval for each change (``lanes``), and time
+It follows the recording's file. A member's states are stored as one interval for each change (``role_lanes``), and time
 series are downsampled (``downsampling``), so updates stay fast in a long recording. Nothing is sent unless something
 has changed.
 """

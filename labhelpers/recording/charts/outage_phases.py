@@ -20,7 +20,7 @@ from labhelpers.recording.charts.palette import (
     TEXT,
     VERMILION,
 )
-from labhelpers.recording.outage import Layer, Outage
+from labhelpers.recording.outage import Outage, Phase
 
 if TYPE_CHECKING:
     from plotly.graph_objects import Figure
@@ -37,7 +37,7 @@ BELOW = -0.14
 LABEL_GAP_PIXELS = 14
 
 
-def layers_figure(outage: Outage) -> Figure:
+def phases_figure(outage: Outage) -> Figure:
     """Draw one bar from the fault to the first commit, divided by phase, with the predicted interval above it.
 
     A phase that is too short for its name is labelled below the bar.
@@ -51,22 +51,22 @@ def layers_figure(outage: Outage) -> Figure:
     from plotly.graph_objects import Figure
 
     prediction = outage.prediction
-    layers = [layer for layer in outage.layers if layer.seconds > 0]
-    total = sum(layer.seconds for layer in layers)
+    phases = [phase for phase in outage.phases if phase.seconds > 0]
+    total = sum(phase.seconds for phase in phases)
     shows_band = prediction is not None and prediction.has_interval
     highest = max(total, prediction.high_seconds if prediction and shows_band else 0.0, 0.5) * 1.18
     shapes: list[dict[str, Any]] = []
     annotations: list[dict[str, Any]] = []
-    labelled_below: list[Layer] = []
-    for layer in layers:
-        colour = COLOURS[layer.name]
-        shapes.append(_box(layer.begin_seconds, layer.begin_seconds + layer.seconds, BAR, colour))
-        text = f"{layer.explained_title} {in_seconds(layer.seconds)}"
-        if fits(text, layer.seconds, highest, PIXELS):
-            at = layer.begin_seconds + layer.seconds / 2
+    labelled_below: list[Phase] = []
+    for phase in phases:
+        colour = COLOURS[phase.name]
+        shapes.append(_box(phase.begin_seconds, phase.begin_seconds + phase.seconds, BAR, colour))
+        text = f"{phase.explained_title} {in_seconds(phase.seconds)}"
+        if fits(text, phase.seconds, highest, PIXELS):
+            at = phase.begin_seconds + phase.seconds / 2
             annotations.append(_annotation(at, sum(BAR) / 2, text, "#FFFFFF"))
         else:
-            labelled_below.append(layer)
+            labelled_below.append(phase)
     annotations += _below(labelled_below, highest)
     if prediction is not None and shows_band:
         shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, PALE_SAND, opacity=1))
@@ -78,7 +78,7 @@ def layers_figure(outage: Outage) -> Figure:
         middle = (prediction.low_seconds + prediction.high_seconds) / 2
         annotations.append(_annotation(middle, PREDICTION[1] + 0.18, text, SAND_TEXT))
     return Figure(
-        data=[_hover(layers)],
+        data=[_hover(phases)],
         layout={
             "template": "none", "autosize": True, "height": HEIGHT, "showlegend": False, "shapes": shapes,
             "annotations": annotations, "paper_bgcolor": CLEAR, "plot_bgcolor": CLEAR,
@@ -134,31 +134,31 @@ def _annotation(at: float, height: float, text: str, colour: str) -> dict[str, A
     }
 
 
-def _below(layers: list[Layer], highest: float) -> list[dict[str, Any]]:
+def _below(phases: list[Phase], highest: float) -> list[dict[str, Any]]:
     """Return labels below the bar, each with a line to its phase, moved apart so that they do not touch."""
 
-    def width(layer: Layer) -> float:
-        longest = max(len(layer.name) + 2, len(layer.explained_title), 6)
+    def width(phase: Phase) -> float:
+        longest = max(len(phase.name) + 2, len(phase.explained_title), 6)
         return (min(longest, 16) * 6.8 + LABEL_GAP_PIXELS) * highest / PIXELS
 
     centres: list[float] = []
-    for layer in layers:
-        position = layer.begin_seconds + layer.seconds / 2
+    for phase in phases:
+        position = phase.begin_seconds + phase.seconds / 2
         if centres:
-            previous = layers[len(centres) - 1]
-            position = max(position, centres[-1] + (width(previous) + width(layer)) / 2)
+            previous = phases[len(centres) - 1]
+            position = max(position, centres[-1] + (width(previous) + width(phase)) / 2)
         centres.append(position)
-    if layers:
-        overhang = max(centres[-1] + width(layers[-1]) / 2 - highest, 0.0)
-        first = layers[0].begin_seconds + layers[0].seconds / 2
-        room = (centres[0] - width(layers[0]) / 2) if centres else 0.0
-        shift = max(overhang, min(centres[-1] - first, room) * 0.35 if len(layers) > 1 else 0.0)
+    if phases:
+        overhang = max(centres[-1] + width(phases[-1]) / 2 - highest, 0.0)
+        first = phases[0].begin_seconds + phases[0].seconds / 2
+        room = (centres[0] - width(phases[0]) / 2) if centres else 0.0
+        shift = max(overhang, min(centres[-1] - first, room) * 0.35 if len(phases) > 1 else 0.0)
         centres = [centre - shift for centre in centres]
     annotations: list[dict[str, Any]] = []
-    for layer, centre in zip(layers, centres, strict=True):
+    for phase, centre in zip(phases, centres, strict=True):
         annotations.append(
             {
-                "x": round(layer.begin_seconds + layer.seconds / 2, 3),
+                "x": round(phase.begin_seconds + phase.seconds / 2, 3),
                 "y": BAR[0],
                 "xref": "x",
                 "yref": "y",
@@ -169,23 +169,23 @@ def _below(layers: list[Layer], highest: float) -> list[dict[str, Any]]:
                 "showarrow": True,
                 "arrowhead": 0,
                 "arrowwidth": 1.2,
-                "arrowcolor": COLOURS[layer.name],
+                "arrowcolor": COLOURS[phase.name],
                 "text": "",
             }
         )
-        label = _annotation(centre, BELOW, f"{layer.title}<br>{seconds(layer.seconds)}", COLOURS[layer.name])
+        label = _annotation(centre, BELOW, f"{phase.title}<br>{seconds(phase.seconds)}", COLOURS[phase.name])
         annotations.append(label)
     return annotations
 
 
-def _hover(layers: list[Layer]) -> dict[str, Any]:
+def _hover(phases: list[Phase]) -> dict[str, Any]:
     """Return a trace of invisible points whose hover texts give each phase's duration and source."""
     return {
         "type": "scatter",
         "mode": "markers",
         "marker": {"size": 26, "opacity": 0},
         "hoverinfo": "text",
-        "x": [round(layer.begin_seconds + layer.seconds / 2, 3) for layer in layers],
-        "y": [sum(BAR) / 2 for _ in layers],
-        "hovertext": [f"{layer.explained_title}<br>{seconds(layer.seconds)} ({layer.source})" for layer in layers],
+        "x": [round(phase.begin_seconds + phase.seconds / 2, 3) for phase in phases],
+        "y": [sum(BAR) / 2 for _ in phases],
+        "hovertext": [f"{phase.explained_title}<br>{seconds(phase.seconds)} ({phase.source})" for phase in phases],
     }

@@ -43,7 +43,7 @@ class Window:
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
+class Style:
     """The style of one stretch of a lane.
 
     Attributes:
@@ -61,39 +61,39 @@ class Look:
     pattern_colour: str = CLEAR
 
 
-def look_of(phase: str, colour: str) -> Look:
+def member_style(state: str, colour: str) -> Style:
     """Choose the style of a stretch in a member's lane.
 
     Args:
-        phase: The member's role or state.
+        state: The member's role or state.
         colour: The member's colour.
 
     Returns:
         A style that is solid for a leader, pale for a replica, hatched for a frozen node, and patterned during a
         change.
     """
-    match phase:
+    match state:
         case "leader":
-            return Look(colour, colour, ON_SOLID)
+            return Style(colour, colour, ON_SOLID)
         case "writable":
-            return Look(colour, RED, ON_SOLID, "x", "rgba(255,255,255,0.45)")
+            return Style(colour, RED, ON_SOLID, "x", "rgba(255,255,255,0.45)")
         case "replica":
-            return Look(rgba(colour, 0.17), rgba(colour, 0.55), TEXT)
+            return Style(rgba(colour, 0.17), rgba(colour, 0.55), TEXT)
         case "promoting":
-            return Look(rgba(colour, 0.5), colour, ON_SOLID, "x", "rgba(255,255,255,0.6)")
+            return Style(rgba(colour, 0.5), colour, ON_SOLID, "x", "rgba(255,255,255,0.6)")
         case "starting":
-            return Look(rgba(colour, 0.12), rgba(colour, 0.7), TEXT, ".", colour)
+            return Style(rgba(colour, 0.12), rgba(colour, 0.7), TEXT, ".", colour)
         case "down":
-            return Look(CLEAR, rgba(colour, 0.7), TEXT, ".", HATCH)
+            return Style(CLEAR, rgba(colour, 0.7), TEXT, ".", HATCH)
         case "frozen":
-            return Look(CLEAR, HATCH, FAINT, "/", HATCH)
+            return Style(CLEAR, HATCH, FAINT, "/", HATCH)
         case "unreachable":
-            return Look(CLEAR, HATCH, FAINT, "\\", HATCH)
+            return Style(CLEAR, HATCH, FAINT, "\\", HATCH)
         case _:  # stopped
-            return Look(CLEAR, HATCH, FAINT)
+            return Style(CLEAR, HATCH, FAINT)
 
 
-def key_look(state: str) -> Look:
+def key_style(state: str) -> Style:
     """Choose the style of a stretch in the leader key's lane.
 
     Args:
@@ -103,10 +103,10 @@ def key_look(state: str) -> Look:
         A grey, a red or a hatched style, respectively.
     """
     if state == "absent":
-        return Look(RED, RED, ON_SOLID)
+        return Style(RED, RED, ON_SOLID)
     if state == "unknown":
-        return Look(CLEAR, HATCH, FAINT, "/", HATCH)
-    return Look(rgba(GREY, 0.22), rgba(GREY, 0.45), TEXT)
+        return Style(CLEAR, HATCH, FAINT, "/", HATCH)
+    return Style(rgba(GREY, 0.22), rgba(GREY, 0.45), TEXT)
 
 
 def key_words(stretch: Stretch) -> tuple[str, ...]:
@@ -148,16 +148,16 @@ def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
     Returns:
         The arrays of the bar trace, by Plotly's dotted paths.
     """
-    rows: list[tuple[int, Stretch, Look, tuple[str, ...], str]] = []
+    rows: list[tuple[int, Stretch, Style, tuple[str, ...], str]] = []
     begin = chart_data.begin or 0.0
     members = chart_data.members
     since, until = begin + window.begin, begin + window.end
     for row, member in enumerate(members):
         colour = member_colour(member, members)
         for stretch in chart_data.stretches_of(chart_data.lanes[member].stretches, since, until):
-            rows.append((row, stretch, look_of(stretch.what, colour), words(stretch), member))
+            rows.append((row, stretch, member_style(stretch.what, colour), words(stretch), member))
     for stretch in chart_data.stretches_of(chart_data.key.stretches, since, until):
-        rows.append((len(members), stretch, key_look(stretch.what), key_words(stretch), "etcd"))
+        rows.append((len(members), stretch, key_style(stretch.what), key_words(stretch), "etcd"))
     return {
         "y": [row for row, *_ in rows],
         "base": [round(stretch.begin - begin, 3) for _, stretch, *_ in rows],
@@ -167,11 +167,11 @@ def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
             f"<b>{lane}</b> {_joined(parts)}<br>{in_seconds(stretch.begin - begin)} – {in_seconds(stretch.end - begin)}"
             for _, stretch, _, parts, lane in rows
         ],
-        "insidetextfont.color": [look.text for _, _, look, _, _ in rows],
-        "marker.color": [look.fill for _, _, look, _, _ in rows],
-        "marker.line.color": [look.line for _, _, look, _, _ in rows],
-        "marker.pattern.shape": [look.pattern for _, _, look, _, _ in rows],
-        "marker.pattern.fgcolor": [look.pattern_colour for _, _, look, _, _ in rows],
+        "insidetextfont.color": [style.text for _, _, style, _, _ in rows],
+        "marker.color": [style.fill for _, _, style, _, _ in rows],
+        "marker.line.color": [style.line for _, _, style, _, _ in rows],
+        "marker.pattern.shape": [style.pattern for _, _, style, _, _ in rows],
+        "marker.pattern.fgcolor": [style.pattern_colour for _, _, style, _, _ in rows],
     }
 
 

@@ -14,7 +14,7 @@ from labhelpers.common.i18n import language, tr
 from labhelpers.recording.record_types import KeyEvent, MemberSample, NodeState
 from labhelpers.recording.recorder_stalls import HOLE_SECONDS
 
-Phase: TypeAlias = Literal[
+LaneState: TypeAlias = Literal[
     "leader", "writable", "replica", "promoting", "starting", "down", "frozen", "stopped", "unreachable"
 ]
 """A lane's state. ``writable``: PostgreSQL accepts writes without Patroni. ``down``: only Patroni answers."""
@@ -35,7 +35,7 @@ class Stretch:
     Attributes:
         begin: The start, in monotonic seconds.
         end: The end, in monotonic seconds.
-        what: A member's ``Phase``, or the state of the leader key.
+        what: A member's ``LaneState``, or the state of the leader key.
         timeline: The member's timeline, if known.
         note: The member's notes from ``note_of``, or the holder of the leader key.
     """
@@ -68,7 +68,7 @@ class Stretches:
 
         Args:
             at: The time from which the state holds, in monotonic seconds.
-            state: A member's ``Phase``, or the state of the leader key.
+            state: A member's ``LaneState``, or the state of the leader key.
             timeline: The member's timeline, if known.
             note: The member's notes, or the holder of the leader key.
         """
@@ -122,7 +122,7 @@ class Stretches:
         return len(self._all)
 
 
-def phase_of(sample: MemberSample, key_holder: str | None) -> Phase:
+def lane_state(sample: MemberSample, key_holder: str | None) -> LaneState:
     """Classify a sample for its member's lane.
 
     Args:
@@ -237,15 +237,15 @@ class MemberLane:
         """
         if sample.answered and self._node_state in ("frozen", "stopped", "absent"):
             return  # an answer sent just before the node stopped
-        phase = phase_of(sample, key_holder)
+        state = lane_state(sample, key_holder)
         if key_holder != self.member:
             self._has_led = False
-        elif phase == "leader":
+        elif state == "leader":
             self._has_led = True
-        elif phase == "promoting" and self._has_led:
-            phase = "replica"  # demoted: without a majority in etcd, the key still names it
+        elif state == "promoting" and self._has_led:
+            state = "replica"  # demoted: without a majority in etcd, the key still names it
         at = sample.at
-        if phase == "unreachable":
+        if state == "unreachable":
             self._silent += 1
             self._silent_since = self._silent_since if self._silent_since is not None else at
             if self._silent < SILENT_SAMPLES:
@@ -254,7 +254,7 @@ class MemberLane:
             at = self._silent_since if last is None or self._silent_since >= last.end else at
         else:
             self._silent, self._silent_since = 0, None
-        self.stretches.note(at, phase, sample.timeline if sample.answered else None, note_of(sample))
+        self.stretches.note(at, state, sample.timeline if sample.answered else None, note_of(sample))
         self.stretches.until(sample.at)
 
 

@@ -62,10 +62,10 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
     longest = max((outcome.outage_seconds or 0.0 for result in results for outcome in result.outcomes), default=0.0)
     template = environment(language(), "labhelpers.recording.charts").get_template("simulation.html.j2")
     page = template.render(
-        described=spec,
-        known=settings,
+        spec=spec,
+        settings=settings,
         results=results,
-        words=formatting,
+        formatting=formatting,
         strip_width=STRIP_WIDTH,
         surprises=list(surprises(results, settings.synchronous)),
         scale=STRIP_WIDTH / max(longest, 1.0),
