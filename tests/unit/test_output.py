@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import io
+import os
+import subprocess
 from typing import Any
 
 import pandas as pd
+import pytest
 
 from labhelpers.common.errors import CommandFailedError
 from labhelpers.common.output_buffer import (
@@ -17,6 +20,7 @@ from labhelpers.common.output_buffer import (
     decoded,
     shortened,
 )
+from labhelpers.jupyter.magics import local_shell
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.node_output import KEPT_CHARACTERS, Block
 from labhelpers.jupyter.magics.sql_execution import NodeFrame
@@ -104,6 +108,24 @@ def test_a_long_line_on_this_machine_arrives_and_leaves_little() -> None:
     assert result.ok
     assert sorted(len(line) for line in lines) == [len("end"), LONGEST_LINE]
     assert len(result.stdout) <= 2 * KEPT_END
+
+
+@pytest.mark.slow
+def test_a_process_of_root_that_ignores_sigterm_is_killed(monkeypatch: pytest.MonkeyPatch) -> None:
+    killpg = os.killpg
+
+    def killpg_without_permission(group: int, number: int) -> None:
+        killpg(group, 0)
+        raise PermissionError
+
+    monkeypatch.setattr(os, "killpg", killpg_without_permission)
+    monkeypatch.setattr(local_shell, "as_root", lambda argv, **options: subprocess.run(argv, **options))
+    monkeypatch.setattr(local_shell, "GRACE_SECONDS", 0.2)
+    script = ["bash", "-c", "trap '' TERM; echo ready; exec sleep 20"]
+    with subprocess.Popen(script, stdout=subprocess.PIPE, start_new_session=True) as process:
+        assert process.stdout is not None and process.stdout.readline()
+        local_shell._end(process)
+        assert process.wait(10) == -9
 
 
 def test_an_error_quotes_the_beginning_of_a_long_line() -> None:

@@ -1,7 +1,7 @@
 """Runs a shell script on this machine and streams its output.
 
 At the timeout or at an interrupt, the script's process group is signalled to exit (see ``_end``). A process that has
-left the group keeps running, and so may one that belongs to another user, such as root, and ignores SIGTERM.
+left the group keeps running.
 """
 
 from __future__ import annotations
@@ -11,11 +11,13 @@ import os
 import signal
 import subprocess
 import time
+from typing import Any
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.output_buffer import CommandResult, OutputStream
+from labhelpers.common.waiting import wait_until
 from labhelpers.course.execution.kernels import environment
 from labhelpers.lab.nodes.host import as_root
 from labhelpers.lab.nodes.local_commands import run_streaming
@@ -54,25 +56,11 @@ def run_on_host(script: str, *, name: str, lab: str, timeout: float, on_line: On
     """
     started_at = time.monotonic()
     streams = {label: _stream(name, label, on_line) for label in ("stdout", "stderr")}
-    exit_status = run_streaming(
-        ["bash", "-c", script],
-        streams,
-        timeout=timeout,
-        end=_end,
-        stdin=subprocess.DEVNULL,
-        start_new_session=True,
-        env=host_environment(lab),
-    )
-    timeout_message = tr("stopped after {timeout:g} s", timeout=timeout)
-    return CommandResult(
-        name,
-        script,
-        exit_status,
-        streams["stdout"].text,
-        streams["stderr"].text,
-        time.monotonic() - started_at,
-        timeout_message if exit_status is None else None,
-    )
+    options: dict[str, Any] = {"stdin": subprocess.DEVNULL, "start_new_session": True, "env": host_environment(lab)}
+    exit_status = run_streaming(["bash", "-c", script], streams, timeout=timeout, end=_end, **options)
+    error = tr("stopped after {timeout:g} s", timeout=timeout) if exit_status is None else None
+    seconds = time.monotonic() - started_at
+    return CommandResult(name, script, exit_status, streams["stdout"].text, streams["stderr"].text, seconds, error)
 
 
 def _stream(name: str, label: str, on_line: OnLine | None) -> OutputStream:
@@ -83,7 +71,7 @@ def _end(process: subprocess.Popen[bytes]) -> None:
     """Send SIGINT, SIGTERM and SIGKILL in turn to the script's process group, until the script exits.
 
     The rest of the group then gets SIGKILL. If the group still exists, for example with processes started by ``sudo``,
-    root sends it SIGTERM, but never SIGKILL.
+    root sends it SIGTERM and then SIGKILL.
     """
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
         with contextlib.suppress(ProcessLookupError, PermissionError):
@@ -93,16 +81,17 @@ def _end(process: subprocess.Popen[bytes]) -> None:
             break
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
-    if _group_exists(process.pid):
-        with suppress_and_log(LabError):
-            as_root(["kill", "-TERM", "--", f"-{process.pid}"], timeout=5, check=False)
+    for signal_name in ("TERM", "KILL"):
+        if not _group_has_ended(process):
+            with suppress_and_log(LabError):
+                as_root(["kill", f"-{signal_name}", "--", f"-{process.pid}"], timeout=5, check=False)
+                wait_until(lambda: _group_has_ended(process), goal="the script's end", timeout=GRACE_SECONDS)
 
 
-def _group_exists(group: int) -> bool:
+def _group_has_ended(process: subprocess.Popen[bytes]) -> bool:
+    process.poll()  # until it is reaped, the script still belongs to its group
     try:
-        os.killpg(group, 0)
-    except ProcessLookupError:
-        return False
-    except PermissionError:
-        return True
-    return True
+        os.killpg(process.pid, 0)
+    except OSError as error:
+        return isinstance(error, ProcessLookupError)
+    return False
