@@ -10,6 +10,7 @@ experiment.compare(frozen, crashed)  # a table of several recordings
 from __future__ import annotations
 
 import textwrap
+from collections import Counter
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
@@ -25,7 +26,7 @@ from labhelpers.recording.client_impact import Cost, await_commit, cost_of
 from labhelpers.recording.comparison import compare, writers
 from labhelpers.recording.outage import Outage, measure_outage
 from labhelpers.recording.record_types import Mark
-from labhelpers.recording.recording_file import Recording
+from labhelpers.recording.recording_file import Recording, latest_file
 from labhelpers.recording.session import Session
 from labhelpers.recording.workload_process import RATE, ClientSpec
 from labhelpers.simulation.model import Fault, FaultKind
@@ -100,11 +101,10 @@ def start(
 
     def writing() -> bool:
         session.check()
+        attempts = session.recording.attempts
+        commits = Counter(attempt.client for attempt in attempts if attempt.outcome == "acknowledged")
         return all(
-            sum(attempt.outcome == "acknowledged" for attempt in session.recording.attempts_of(client.name))
-            >= FIRST_COMMITS
-            for client in session.clients
-            if client.pinned_to not in waiting_at
+            commits[client.name] >= FIRST_COMMITS for client in session.clients if client.pinned_to not in waiting_at
         )
 
     try:
@@ -172,9 +172,7 @@ def wait_for_writes(session: Session, timeout: float = WRITES_TIMEOUT_SECONDS) -
 def _all_write_on(node: str | None, recording: Recording) -> bool:
     """Return whether all clients pinned to the node have committed. A leader is listed before its promotion ends."""
     committers = {attempt.client for attempt in recording.attempts if attempt.outcome == "acknowledged"}
-    return all(
-        client.client in committers for client in recording.clients if client.pinned_to and client.pinned_to == node
-    )
+    return not node or all(client.client in committers for client in recording.clients if client.pinned_to == node)
 
 
 def predict(lab: Lab, work: FaultKind, *nodes: str) -> None:
@@ -225,11 +223,11 @@ def recall(lab: Lab, name: str) -> None:
         lab: The lab that was recorded.
         name: The name passed to ``start``. The latest recording of that name is shown.
     """
-    files = sorted(path for path in lab.paths.recordings.glob("*.jsonl") if path.name.startswith(f"{name}-"))
-    if not files:
+    path = latest_file(lab.paths.recordings, name)
+    if path is None:
         print(tr("This lab has no recording {name!r}. You can go on without it.", name=name))
         return
-    recording = Recording.load(files[-1])
+    recording = Recording.load(path)
     outage = measure_outage(recording)
     charts.show_frozen(charts.incident_figure(recording, outage), outage.sentence() if outage else name)
 

@@ -11,31 +11,36 @@ of a client or of the figure loses no earlier record, and memory stays bounded.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Iterator
+from operator import attrgetter
 from pathlib import Path
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.recording.record_types import (
-    Attempt,
-    Awake,
-    ClientEnd,
-    ClientInfo,
-    EtcdSample,
-    Header,
-    KeyEvent,
-    Mark,
-    MemberSample,
-    NodeChange,
-    NodeEvent,
-    Reading,
-    Record,
-    from_json,
-    to_json,
-)
+from labhelpers.recording import record_types
+from labhelpers.recording.record_types import Attempt, Header, KeyEvent, Mark, MemberSample, NodeChange, Record
 from labhelpers.recording.recorder_stalls import Stalls
 
 LARGEST_READ_BYTES = 1 << 22
+
+
+def safe_name(name: str) -> str:
+    """Return a recording's name as it stands in its file name: unusual characters become hyphens."""
+    return re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "recording"
+
+
+def latest_file(directory: Path, name: str) -> Path | None:
+    """Find the latest recording with exactly this name.
+
+    Args:
+        directory: The directory of a lab's recordings, whose files are named ``NAME-YYYYMMDD-HHMMSS.jsonl``.
+        name: The recording's name.
+
+    Returns:
+        The recording's file; None if there is none.
+    """
+    return max(directory.glob(f"{safe_name(name)}-{'[0-9]' * 8}-{'[0-9]' * 6}.jsonl"), default=None)
 
 
 class RecordingWriter:
@@ -57,7 +62,7 @@ class RecordingWriter:
             record: The record, which becomes one line of JSON.
         """
         if self.descriptor >= 0:
-            os.write(self.descriptor, (to_json(record) + "\n").encode())
+            os.write(self.descriptor, (record_types.to_json(record) + "\n").encode())
 
     def close(self) -> None:
         """Close the file. May be called twice."""
@@ -92,7 +97,7 @@ class Follower:
                 return
             self._offset += end
             for line in block[:end].splitlines():
-                record = from_json(line.decode("utf-8", "replace"))
+                record = record_types.from_json(line.decode("utf-8", "replace"))
                 if record is not None:
                     yield record
 
@@ -108,14 +113,14 @@ class Recording:
         self.header: Header | None = None
         self.samples: list[MemberSample] = []
         self.node_changes: list[NodeChange] = []
-        self.etcd_samples: list[EtcdSample] = []
+
         self.keys: list[KeyEvent] = []
-        self.events: list[NodeEvent] = []
-        self.clients: list[ClientInfo] = []
+        self.events: list[record_types.NodeEvent] = []
+        self.clients: list[record_types.ClientInfo] = []
         self.client_ends: dict[str, float] = {}
         self.stalls = Stalls()
         self.attempts: list[Attempt] = []
-        self.readings: list[Reading] = []
+        self.readings: list[record_types.Reading] = []
         self._marks: dict[str, Mark] = {}
         self.records: list[Record] = []
         for record in records:
@@ -135,21 +140,20 @@ class Recording:
                 self.samples.append(record)
             case NodeChange():
                 self.node_changes.append(record)
-            case EtcdSample():
-                self.etcd_samples.append(record)
+
             case KeyEvent():
                 self.keys.append(record)
-            case NodeEvent():
+            case record_types.NodeEvent():
                 self.events.append(record)
-            case ClientInfo():
+            case record_types.ClientInfo():
                 self.clients.append(record)
-            case ClientEnd():
+            case record_types.ClientEnd():
                 self.client_ends[record.client] = record.at
-            case Awake():
+            case record_types.Awake():
                 self.stalls.add(record)
             case Attempt():
                 self.attempts.append(record)
-            case Reading():
+            case record_types.Reading():
                 self.readings.append(record)
             case Mark():
                 self._marks[record.id] = record
@@ -172,13 +176,6 @@ class Recording:
         last = max((record.at for record in self.records), default=0.0)
         return max([last, *(attempt.finished for attempt in self.attempts[-50:])])
 
-    @property
-    def members(self) -> tuple[str, ...]:
-        """The names of the PostgreSQL nodes, from the header or else from the samples."""
-        if self.header is not None:
-            return self.header.members
-        return tuple(sorted({sample.member for sample in self.samples}))
-
     def attempts_of(self, client: str) -> list[Attempt]:
         """Return the attempts of one client.
 
@@ -188,9 +185,7 @@ class Recording:
         Returns:
             The attempts, sorted by the time at which they finished.
         """
-        return sorted(
-            (attempt for attempt in self.attempts if attempt.client == client), key=lambda attempt: attempt.finished
-        )
+        return sorted((attempt for attempt in self.attempts if attempt.client == client), key=attrgetter("finished"))
 
     @classmethod
     def load(cls, path: Path | str) -> Recording:

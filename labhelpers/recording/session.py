@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import re
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
@@ -35,7 +34,7 @@ from labhelpers.recording.node_logs import read_events
 from labhelpers.recording.outage import Outage, find_fault, measure_outage
 from labhelpers.recording.outage_summary import note_outage, outage_finding, without_commit
 from labhelpers.recording.record_types import ClientEnd, Header, KeyEvent, Mark, Record
-from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter
+from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter, safe_name
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.sampler import Sampler
 from labhelpers.recording.workload_process import Client, ClientSpec, leave_client_network, make_client
@@ -83,7 +82,7 @@ class Session:
     ) -> None:
         self.lab = lab
         recorded_cluster = lab.cluster(cluster)
-        self.name = re.sub(r"[^A-Za-z0-9_.-]+", "-", name).strip("-") or "recording"
+        self.name = safe_name(name)
         self.settings = _settings(recorded_cluster.patroni)
         initial_state = replace(incidents.engine(lab).lab_state(), settings=self.settings, active=())
         topology, timing = lab.topology, self.settings.timing
@@ -98,19 +97,9 @@ class Session:
             self.clients = [make_client(lab, spec) for spec in clients]
             self._writer = RecordingWriter(self.path)
             on_failure.callback(self._writer.close)
-            at, wall = _both_clocks()
-            self.header = Header(
-                at=at,
-                wall=wall,
-                name=self.name,
-                lab=lab.name,
-                scope=recorded_cluster.scope,
-                members=topology.postgres,
-                etcd=topology.etcd,
-                ttl_seconds=timing.ttl_seconds,
-                loop_wait_seconds=timing.loop_wait_seconds,
-                retry_timeout_seconds=timing.retry_timeout_seconds,
-            )
+            timings = (timing.ttl_seconds, timing.loop_wait_seconds, timing.retry_timeout_seconds)
+            nodes = (topology.postgres, topology.etcd)
+            self.header = Header(*_both_clocks(), self.name, lab.name, recorded_cluster.scope, *nodes, *timings)
             self._writer.write(self.header)
             on_failure.pop_all()
         self._key_log = KeyLog(lab.paths.log)
@@ -153,9 +142,10 @@ class Session:
                 self._writer.write(client.info())
                 client.start(self.path)
             with suppress_and_log(LabError):
+                sampler, goal = self.sampler, "the watch on the leader key"
                 wait_until(
-                    lambda: self.sampler.watch.live or not self.sampler.running,
-                    goal="the watch on the leader key",
+                    lambda: sampler.watch.live or not sampler.running,
+                    goal=goal,
                     timeout=WATCH_TIMEOUT_SECONDS,
                     every=0.02,
                 )
@@ -367,12 +357,8 @@ class Session:
         elif not sentences:
             sentences.append(tr("Nothing was disturbed."))
         if unwatched_seconds := sum(stall.seconds for stall in recording.stalls.unwatched(recording.end)):
-            sentences.append(
-                tr(
-                    "For {unseen}, nobody watched the nodes: the chart is empty there.",
-                    unseen=seconds(unwatched_seconds),
-                )
-            )
+            duration = seconds(unwatched_seconds)
+            sentences.append(tr("For {unseen}, nobody watched the nodes: the chart is empty there.", unseen=duration))
         if self._ended_by is not None:
             sentences.append(str(self._ended_by))
         return " ".join([*sentences, self.header.sentence()])
@@ -418,11 +404,8 @@ def _both_clocks() -> tuple[float, float]:
 
     The closest pair of three readings is used, because a busy machine may pause between the two clocks.
     """
-    readings: list[tuple[float, float, float]] = []
-    for _ in range(3):
-        at, wall = time.monotonic(), time.time()
-        readings.append((time.monotonic() - at, at, wall))
-    _, at, wall = min(readings)
+    readings = [(time.monotonic(), time.time(), time.monotonic()) for _ in range(3)]
+    at, wall, _ = min(readings, key=lambda reading: reading[2] - reading[0])
     return at, wall
 
 

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pandas
 import pytest
 
 from labhelpers.common.errors import LabError
+from labhelpers.recording import experiment
 from labhelpers.recording.record_types import Mark, NodeChange, to_json
-from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter
+from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter, latest_file
 from tests.support import scenes
 
 
@@ -30,6 +33,15 @@ def test_recording_loads_what_was_written(tmp_path: Path) -> None:
     assert len(loaded_recording.samples) == len(original.samples)
     assert len(loaded_recording.attempts) == len(original.attempts)
     assert loaded_recording.marks == original.marks
+
+
+def test_a_recording_is_recalled_by_its_whole_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    for stem in ("07-freeze-20260101-100000", "07-freeze-20260102-090000", "07-freeze-again-20260103-100000"):
+        (tmp_path / f"{stem}.jsonl").touch()
+    assert latest_file(tmp_path, "07 freeze") == tmp_path / "07-freeze-20260102-090000.jsonl"
+    lab: Any = SimpleNamespace(paths=SimpleNamespace(recordings=tmp_path))
+    experiment.recall(lab, "07")
+    assert "no recording '07'" in capsys.readouterr().out
 
 
 def test_damaged_lines_are_passed_over(tmp_path: Path) -> None:
