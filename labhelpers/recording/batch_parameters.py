@@ -55,11 +55,7 @@ class Lease:
         """
         if not isinstance(ttl, int) or isinstance(ttl, bool) or ttl < LEAST_TTL_SECONDS:
             raise UsageError(
-                tr(
-                    "ttl is {ttl!r}; Patroni takes whole seconds, {least_ttl_seconds} or more.",
-                    ttl=ttl,
-                    least_ttl_seconds=LEAST_TTL_SECONDS,
-                )
+                tr("ttl is {ttl!r}; Patroni takes whole seconds, {least} or more.", ttl=ttl, least=LEAST_TTL_SECONDS)
             )
         third = min(DEFAULT_LOOP_SECONDS, ttl // 3)
         return cls(ttl, third, third)
@@ -114,13 +110,12 @@ def set_lease(lab: Lab, ttl: int) -> bool:
     if all(config.get(name) == value for name, value in settings.items()):
         return False
     old_key = lab.etcd.leader_key()
+
+    def has_new_lease() -> bool:
+        key = lab.etcd.leader_key()
+        return key is not None and (old_key is None or key.lease_id != old_key.lease_id)
+
     lab.patroni.patch_config(settings)
     if Timing.from_config(config).ttl_seconds != ttl:  # Patroni creates a new lease only when the length changes
-        wait_until(
-            lambda: (
-                (key := lab.etcd.leader_key()) is not None and (old_key is None or key.lease_id != old_key.lease_id)
-            ),
-            goal=tr("a lease of the new length"),
-            timeout=3 * DEFAULT_LOOP_SECONDS,
-        )
+        wait_until(has_new_lease, goal=tr("a lease of the new length"), timeout=3 * DEFAULT_LOOP_SECONDS)
     return True

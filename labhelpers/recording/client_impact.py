@@ -48,12 +48,9 @@ class Cost:
     def __str__(self) -> str:
         if self.waited_seconds is None:
             return tr("The cost of your actions was not measured.")
-        waited = duration(self.waited_seconds)
-        writes = (
-            tr("The application could not write for {waited}", waited=waited)
-            if self.waited_seconds
-            else tr("The application could always write")
-        )
+        writes = tr("The application could always write")
+        if self.waited_seconds:
+            writes = tr("The application could not write for {waited}", waited=duration(self.waited_seconds))
         if self.lost is None:
             return tr("{writes}. Its commits could not be counted, so nobody knows whether one is lost.", writes=writes)
         if not self.lost:
@@ -73,9 +70,8 @@ def pauses(attempts: Sequence[Attempt], until: float, stalls: Sequence[Stall] = 
     Returns:
         The length in seconds of each pause of at least ``LEAST_SECONDS``, by its start in monotonic seconds.
     """
-    commits = sorted(
-        attempt.finished for attempt in attempts if attempt.outcome == "acknowledged" and attempt.finished <= until
-    )
+    commit_times = [attempt.finished for attempt in attempts if attempt.outcome == "acknowledged"]
+    commits = sorted(at for at in commit_times if at <= until)
     moments = [min((attempt.at for attempt in attempts), default=until), *commits, until]
     long_pauses = [pause for pause in itertools.pairwise(moments) if pause[1] - pause[0] >= LEAST_SECONDS]
     durations = {pause[0]: running_seconds(stalls, *pause) for pause in long_pauses}

@@ -8,7 +8,7 @@ lose: https://patroni.readthedocs.io/en/latest/replication_modes.html)
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -66,39 +66,38 @@ class Account:
 
     def sentence(self) -> str:
         """Return the audit as one translated sentence."""
-        acknowledged, lost = number(self.acknowledged), len(self.lost)
+        total, lost, node = number(self.acknowledged), len(self.lost), self.counted_on
         if not lost:
             text = tr(
                 "{acknowledged} acknowledged commits, all of them on {counted_on}: none lost",
-                acknowledged=acknowledged,
-                counted_on=self.counted_on,
+                acknowledged=total,
+                counted_on=node,
             )
         else:
-            nodes = ", ".join(self.lost_acknowledged_by)
             text = tr(
                 "{acknowledged} acknowledged commits, {lost} of them LOST: acknowledged by {by}, not on {counted_on}",
-                acknowledged=acknowledged,
+                acknowledged=total,
                 lost=number(lost),
-                by=nodes,
-                counted_on=self.counted_on,
+                by=", ".join(self.lost_acknowledged_by),
+                counted_on=node,
             )
             if self.lost_within_seconds:
                 duration, pace = seconds(self.lost_within_seconds), round(lost / self.lost_within_seconds)
                 text += tr(" ({took} at {pace} commits a second)", took=duration, pace=number(pace))
             if self.lost_were_read:
-                read_count = number(self.lost_were_read)
-                text += tr("; {read} of them had been read", read=read_count)
+                text += tr("; {read} of them had been read", read=number(self.lost_were_read))
             if self.lost_still_on:
                 diverged = ", ".join(f"{node} ({number(count)})" for node, count in self.lost_still_on.items())
                 text += tr("; still shown by {where}, which has forked", where=diverged)
         details = []
         if self.unknown:
+            count, unknown = self.unknown_present, number(self.unknown)
             details.append(
                 plural(
                     "{unknown} unknown ({count} of them there)",
                     "{unknown} unknown ({count} of them there)",
-                    self.unknown_present,
-                    unknown=number(self.unknown),
+                    count,
+                    unknown=unknown,
                 )
             )
         if self.cancelled_present or self.cancelled_absent:
@@ -141,32 +140,18 @@ def account_for(
         The client's audit.
     """
     present = set(rows[counted_on].get(client, ()))
-    acknowledged: dict[int, str] = {}
-    finished: dict[int, float] = {}
-    unknown: set[int] = set()
-    cancelled: set[int] = set()
-    refused = 0
+    by_outcome: dict[str, list[Attempt]] = defaultdict(list)
     for attempt in attempts:
-        if attempt.client != client:
-            continue
-        if attempt.outcome == "acknowledged":
-            acknowledged[attempt.sequence] = attempt.node or "?"
-            finished[attempt.sequence] = attempt.finished
-        elif attempt.outcome == "cancelled":
-            cancelled.add(attempt.sequence)
-        elif attempt.outcome == "unknown":
-            unknown.add(attempt.sequence)
-        else:
-            refused += 1
-    unknown -= acknowledged.keys()
+        if attempt.client == client:
+            by_outcome[attempt.outcome].append(attempt)
+    acknowledged = {attempt.sequence: attempt for attempt in by_outcome["acknowledged"]}
+    unknown = {attempt.sequence for attempt in by_outcome["unknown"]} - acknowledged.keys()
+    cancelled = {attempt.sequence for attempt in by_outcome["cancelled"]}
     lost = tuple(sorted(acknowledged.keys() - present))
-    lost_at = [finished[sequence] for sequence in lost]
+    lost_at = [acknowledged[sequence].finished for sequence in lost]
     read_sequences = {reading.sequence for reading in readings if reading.client == client}
-    lost_still_on = {
-        node: count
-        for node, node_rows in rows.items()
-        if node != counted_on and (count := len(set(lost) & set(node_rows.get(client, ()))))
-    }
+    other_rows = {node: set(node_rows.get(client, ())) for node, node_rows in rows.items() if node != counted_on}
+    lost_still_on = {node: count for node, sequences in other_rows.items() if (count := len(sequences & set(lost)))}
     return Account(
         client=client,
         counted_on=counted_on,
@@ -174,8 +159,8 @@ def account_for(
         lost=lost,
         unknown_present=len(unknown & present),
         unknown_absent=len(unknown - present),
-        refused_attempts=refused,
-        lost_acknowledged_by=dict(Counter(acknowledged[sequence] for sequence in lost)),
+        refused_attempts=len(by_outcome["refused"]),
+        lost_acknowledged_by=dict(Counter(acknowledged[sequence].node or "?" for sequence in lost)),
         lost_still_on=lost_still_on,
         lost_within_seconds=max(lost_at) - min(lost_at) if lost_at else 0.0,
         cancelled_present=len(cancelled & present),
@@ -231,8 +216,7 @@ def account_on(
     leader = leader or lab.patroni.leader()
     if leader is None:
         raise _not_countable(tr("there is no leader"), lab.name)
-    queried_nodes = list(dict.fromkeys([leader, *nodes]))
-    rows = read_rows(lab, queried_nodes, clients)
+    rows = read_rows(lab, dict.fromkeys([leader, *nodes]), clients)
     if leader not in rows:
         raise _not_countable(tr("{leader} does not answer", leader=leader), lab.name)
     return [account_for(client, recording.attempts, rows, leader, recording.readings) for client in clients]
@@ -240,10 +224,9 @@ def account_on(
 
 def _not_countable(reason: str, lab: str | None = None) -> LabError:
     status = command_hint("status", lab)
-    return LabError(
-        tr(
-            "The commits cannot be counted: {reason}. Wait for a leader, then count again ({status}).",
-            reason=reason,
-            status=status,
-        )
+    message = tr(
+        "The commits cannot be counted: {reason}. Wait for a leader, then count again ({status}).",
+        reason=reason,
+        status=status,
     )
+    return LabError(message)

@@ -125,27 +125,19 @@ def _stages(recording: Recording) -> Iterator[Stage]:
     if not latest:
         yield Stage((), stopped_at)
     for fault, following in zip(latest, [*latest[1:], None], strict=True):
-        lasting = tuple(
-            mark for mark in faults if mark.at <= fault.at and (mark.until is None or mark.until > fault.at)
-        ) or (fault,)
+        earlier_faults = [mark for mark in faults if mark.at <= fault.at]
+        lasting = tuple(mark for mark in earlier_faults if mark.until is None or mark.until > fault.at) or (fault,)
         new_lasting = [mark for mark in lasting if mark in new_faults]
         nodes = {node for mark in new_lasting for node in mark.nodes}
         ends = [mark.until for mark in new_lasting if mark.until is not None]
-        ends += [
-            change.at
-            for change in recording.node_changes
-            if change.node in nodes and change.state == "running" and change.at > fault.at
-        ]
+        thaws = [change for change in recording.node_changes if change.node in nodes and change.state == "running"]
+        ends += [change.at for change in thaws if change.at > fault.at]
         yield Stage(lasting, min([*ends, stopped_at, *([following.at] if following else [])]))
 
 
 def _writers_at(recording: Recording, at: float) -> tuple[str, ...]:
-    nodes = {
-        attempt.node
-        for attempt in recording.attempts
-        if attempt.outcome == "acknowledged" and attempt.node and at - LAST_SECONDS <= attempt.finished <= at
-    }
-    return tuple(sorted(nodes))
+    attempts = [attempt for attempt in recording.attempts if at - LAST_SECONDS <= attempt.finished <= at]
+    return tuple(sorted({attempt.node for attempt in attempts if attempt.outcome == "acknowledged" and attempt.node}))
 
 
 def _row(session: Session, stage: Stage) -> dict[str, Any]:

@@ -30,36 +30,29 @@ def dual_acknowledgement(attempts: Iterable[Attempt]) -> float:
     Returns:
         The total overlap, in seconds.
     """
-    stretches = _stretches(attempts)
-    pairs = itertools.combinations(stretches, 2)
     return sum(
-        _overlap_seconds(first, second)
-        for (first_node, first), (second_node, second) in pairs
-        if first_node != second_node
+        max(0.0, min(end, other_end) - max(begin, other_begin))
+        for (node, begin, end), (other_node, other_begin, other_end) in itertools.combinations(_periods(attempts), 2)
+        if node != other_node
     )
 
 
-def _stretches(attempts: Iterable[Attempt]) -> list[tuple[str, tuple[float, float]]]:
-    """Return the periods in which each node acknowledged commits without a pause."""
+def _periods(attempts: Iterable[Attempt]) -> Iterable[tuple[str, float, float]]:
+    """Yield the node, start and end of each period in which a node acknowledged commits without a pause."""
     stamps: dict[str, list[float]] = {}
     for attempt in attempts:
         if attempt.outcome == "acknowledged" and attempt.node is not None:
             stamps.setdefault(attempt.node, []).append(attempt.finished)
-    stretches: list[tuple[str, tuple[float, float]]] = []
+
     for node, moments in stamps.items():
         moments.sort()
         begin = last = moments[0]
         for at in moments[1:]:
             if at - last > PAUSE_SECONDS:
-                stretches.append((node, (begin, last)))
+                yield node, begin, last
                 begin = at
             last = at
-        stretches.append((node, (begin, last)))
-    return stretches
-
-
-def _overlap_seconds(first: tuple[float, float], second: tuple[float, float]) -> float:
-    return max(0.0, min(first[1], second[1]) - max(first[0], second[0]))
+        yield node, begin, last
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,10 +115,11 @@ def _losses(accounts: Sequence[Account]) -> Iterable[ReportLine]:
     """Check that no acknowledged commit is lost; yield nothing if the commits were not counted."""
     lost = lost_commits(accounts)
     if lost is not None:
+        total = number(sum(account.acknowledged for account in accounts))
         text = tr(
             "nothing that was acknowledged is lost: {lost} of {acknowledged} commits",
             lost=number(lost),
-            acknowledged=number(sum(account.acknowledged for account in accounts)),
+            acknowledged=total,
         )
         yield ReportLine(text, lost == 0)
 
@@ -133,11 +127,9 @@ def _losses(accounts: Sequence[Account]) -> Iterable[ReportLine]:
 def _second_writer(attempts: Sequence[Attempt]) -> ReportLine:
     """Check that only one node at a time acknowledges commits."""
     overlap = dual_acknowledgement(attempts)
-    text = (
-        tr("only one node at a time acknowledges commits: two did for {duration}", duration=seconds(overlap))
-        if overlap
-        else tr("only one node at a time acknowledges commits")
-    )
+    text = tr("only one node at a time acknowledges commits")
+    if overlap:
+        text = tr("only one node at a time acknowledges commits: two did for {duration}", duration=seconds(overlap))
     return ReportLine(text, overlap == 0)
 
 
@@ -146,12 +138,10 @@ def _observations(
 ) -> Iterable[ReportLine]:
     if attempts and not accounts:
         yield ReportLine(tr("the commits were not counted, so nobody knows whether one is lost"))
-    read_count = sum(account.lost_were_read for account in accounts)
-    if read_count:
+    if read_count := sum(account.lost_were_read for account in accounts):
         yield ReportLine(tr("{read} of the lost rows had been read", read=number(read_count)))
-    present, absent = (
-        sum(getattr(account, name) for account in accounts) for name in ("cancelled_present", "cancelled_absent")
-    )
+    present = sum(account.cancelled_present for account in accounts)
+    absent = sum(account.cancelled_absent for account in accounts)
     if present or absent:
         subject = tr("commits whose wait for the standby was cancelled")
         yield ReportLine(tr("{what}: {kept} kept, {gone} gone", what=subject, kept=present, gone=absent))

@@ -82,11 +82,9 @@ def parse_message(line: str) -> WatchMessage | None:
         holder = None if is_deleted else base64.b64decode(kv.get("value", "")).decode("utf-8", "replace")
         changes.append((int(kv.get("mod_revision", 0)), holder))
     revision = result.get("header", {}).get("revision")
+    compacted = bool(result.get("canceled") or result.get("compact_revision"))
     return WatchMessage(
-        int(revision) if revision is not None else None,
-        bool(result.get("created")),
-        bool(result.get("canceled") or result.get("compact_revision")),
-        tuple(changes),
+        None if revision is None else int(revision), bool(result.get("created")), compacted, tuple(changes)
     )
 
 

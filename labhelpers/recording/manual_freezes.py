@@ -64,16 +64,14 @@ def _manual_freezes(recording: Recording) -> list[ManualFreeze]:
             freezes.append(ManualFreeze(change.node, frozen_since.pop(change.node), change.at))
     freezes += [ManualFreeze(node, at, None) for node, at in frozen_since.items()]
     incident_marks = [mark for mark in recording.marks if mark.is_incident and mark.origin == "told"]
-    return sorted(
-        (freeze for freeze in freezes if not any(_explains(mark, freeze) for mark in incident_marks)),
-        key=lambda freeze: freeze.begin,
-    )
+    unexplained = [freeze for freeze in freezes if not any(_explains(mark, freeze) for mark in incident_marks)]
+    return sorted(unexplained, key=lambda freeze: freeze.begin)
 
 
 def _explains(mark: Mark, freeze: ManualFreeze) -> bool:
-    begun_at = mark.begun_at
+
     until = mark.until if mark.until is not None else float("inf")
-    return freeze.node in mark.nodes and begun_at - BEFORE_SECONDS <= freeze.begin <= until
+    return freeze.node in mark.nodes and mark.begun_at - BEFORE_SECONDS <= freeze.begin <= until
 
 
 def _last_together(freezes: Sequence[ManualFreeze]) -> list[ManualFreeze]:
@@ -91,14 +89,10 @@ def _kind(recording: Recording, nodes: Sequence[str], begin: float) -> str:
     etcd_members = recording.header.etcd if recording.header else ()
     etcd_count, frozen_count = len(etcd_members), sum(node in etcd_members for node in nodes)
     target: TargetKind
-    if frozen_count:
-        target = (
-            "etcd-all"
-            if frozen_count == etcd_count
-            else "etcd-majority"
-            if frozen_count > etcd_count // 2
-            else "etcd-follower"
-        )
+    if frozen_count > etcd_count // 2:
+        target = "etcd-all" if frozen_count == etcd_count else "etcd-majority"
+    elif frozen_count:
+        target = "etcd-follower"
     else:
         key = last_holder(recording.keys, begin)
         target = "leader" if key is not None and key.holder in nodes else "replica"

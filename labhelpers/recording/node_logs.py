@@ -75,9 +75,8 @@ def parse(node: str, text: str, header: Header, since: float) -> Iterator[NodeEv
             event_name = next((name for name, message in _PATRONI_MESSAGES if message in match[2]), None)
             if event_name is None:
                 continue
-            event = NodeEvent(
-                header.at_of(float(match[1])), node, event_name, source="patroni log", detail=match[2].strip()[-160:]
-            )
+            at = header.at_of(float(match[1]))
+            event = NodeEvent(at, node, event_name, source="patroni log", detail=match[2].strip()[-160:])
         else:
             continue
         if event.at >= since:
@@ -98,9 +97,8 @@ def read_events(lab: Lab, nodes: Iterable[str], header: Header, since: float) ->
     """
     running = [node for node in nodes if lab.containers.state(node) == "running"]
     text = script(lab.topology.postgres_version, header.wall_of(since))
-    events: list[NodeEvent] = []
-    for result in lab.nodes.try_run(running, text, timeout=TIMEOUT_SECONDS) if running else ():
-        events.extend(parse(result.node, result.stdout, header, since))
+    results = lab.nodes.try_run(running, text, timeout=TIMEOUT_SECONDS) if running else ()
+    events = [event for result in results for event in parse(result.node, result.stdout, header, since)]
     return sorted(_only_origins(events), key=lambda event: event.at)
 
 

@@ -219,7 +219,7 @@ class Outage:
     @property
     def phases(self) -> tuple[Phase, ...]:
         """The consecutive phases of the outage; empty if the client did not wait or was not measured."""
-        if not self.interrupted or not self.is_measured:
+        if self.last_commit_at is None or not self.is_measured:
             return ()
         stamps: list[tuple[PhaseName, float | None, str]] = [
             ("detect", self.key_gone_at, "etcd watch"),
@@ -227,15 +227,12 @@ class Outage:
             ("promote", self.promoted_at, self.promoted_source or ""),
             ("reconnect" if self.key_taken_at or self.promoted_at else "wait", self.first_commit_at, "client"),
         ]
+        ends = [(name, at, source) for name, at, source in stamps if at is not None]
+        if ends and self.last_commit_at - self.fault_at > LEAST_GAP_SECONDS and ends[0][1] > self.last_commit_at:
+            ends.insert(0, ("writes go on", self.last_commit_at, "client"))
         phases: list[Phase] = []
         begin = self.fault_at
-        still_wrote = self.last_commit_at is not None and self.last_commit_at - self.fault_at > LEAST_GAP_SECONDS
-        first_change = next((at for _, at, _ in stamps if at is not None), None)
-        if still_wrote and self.last_commit_at is not None and (first_change or 0) > self.last_commit_at:
-            stamps.insert(0, ("writes go on", self.last_commit_at, "client"))
-        for name, at, source in stamps:
-            if at is None:
-                continue
+        for name, at, source in ends:
             end = max(at, begin)
             phases.append(Phase(name, begin - self.fault_at, end - begin, source))
             begin = end
@@ -247,13 +244,12 @@ class Outage:
             return tr("No client had written before the fault, so the outage was not measured.")
         if self.undisturbed:
             return tr("Clients noticed nothing: writes went on.")
-        waited = self._bounds_text()
+        waited, new, old = self._bounds_text(), self.new_leader, self.old_leader
         if not self.is_over and self.is_measured:
             return tr("Nobody has been able to write for {since}.", since=waited)
         if not self.is_over:
             sentences = [tr("The client has been waiting for {waited}.", waited=waited), self._stall_sentence()]
             if self.failed_over:
-                new, old = self.new_leader, self.old_leader
                 sentences.insert(
                     0, tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old) + "."
                 )
@@ -262,9 +258,9 @@ class Outage:
             timeline = f" (timeline {self.new_timeline})" if self.new_timeline else ""
             text = tr(
                 "{new_leader}{timeline} took over from {old_leader}; clients waited {waited}",
-                new_leader=self.new_leader,
+                new_leader=new,
                 timeline=timeline,
-                old_leader=self.old_leader,
+                old_leader=old,
                 waited=waited,
             )
         else:
@@ -368,9 +364,7 @@ def longest_gap(
     best: tuple[float, Gap] | None = None
     for before, after in zip(acknowledged, [*acknowledged[1:], None], strict=False):
         until = after.finished if after else end
-        if until <= begin or before.finished > min(end - least, latest_begin):
-            continue
-        if until - before.finished < least:
+        if until <= begin or before.finished > min(end - least, latest_begin) or until - before.finished < least:
             continue
         length = running_seconds(stalls, before.finished, until)
         if length >= least and (best is None or length > best[0]):
@@ -391,8 +385,7 @@ def find_fault(recording: Recording) -> Mark | None:
     Returns:
         The incident's mark; None if there is none.
     """
-    incidents = [mark for mark in recording.marks if mark.is_incident]
-    return incidents[-1] if incidents else None
+    return next((mark for mark in reversed(recording.marks) if mark.is_incident), None)
 
 
 def measure_outage(
@@ -424,17 +417,13 @@ def measure_outage(
     old_key = last_holder(recording.keys, ordered_at)
     latest_begin = fault.until + AFTERMATH_SECONDS if fault and fault.until is not None else float("inf")
     measured_client = _measured_client(recording, client, at)
-    gap, stalls = (
-        _client_gap(recording, measured_client, ordered_at - BEFORE_SECONDS, end, latest_begin)
-        if measured_client
-        else (None, ())
-    )
-    release, acquisition = _key_changes(recording.keys, old_key, ordered_at - BEFORE_SECONDS, end)
+    since = ordered_at - BEFORE_SECONDS
+    gap, stalls = _client_gap(recording, measured_client, since, end, latest_begin) if measured_client else (None, ())
+    release, acquisition = _key_changes(recording.keys, old_key, since, end)
     gone_at, taken_at = _change_time(recording, release or acquisition), _change_time(recording, acquisition)
     leader = acquisition.holder if acquisition else old_key.holder if old_key else None
     promotion = _promotion(recording.events, leader, gone_at or ordered_at, end) if acquisition else None
-    first = gap.after if gap else None
-    last = gap.before if gap else None
+    last, first = (gap.before, gap.after) if gap else (None, None)
     if release and release.exact and gone_at is not None:
         at = min(at, gone_at)
     # The action took some time, and had an effect before it completed.
@@ -468,9 +457,8 @@ def _marked_fault(recording: Recording, fault: Mark) -> tuple[float, str]:
     LXC's state gives the exact time of a freeze, but not of a stop: the container ends after its services (in a clean
     shutdown) or after its network link (in a power cut).
     """
-    begun_at = fault.begun_at
     for change in sorted(recording.node_changes, key=lambda c: c.at):
-        in_time = begun_at - BEFORE_SECONDS <= change.at <= fault.at + MAX_ACTION_SECONDS
+        in_time = fault.begun_at - BEFORE_SECONDS <= change.at <= fault.at + MAX_ACTION_SECONDS
         if in_time and change.node in fault.nodes and change.state == "frozen":
             return (fault.at, "mark") if recording.stalls.hides(change.at) else (change.at, "lxc")
     return fault.at, "mark"
@@ -529,30 +517,19 @@ def _change_time(recording: Recording, event: KeyEvent | None) -> float | None:
 def _promotion(events: Iterable[NodeEvent], leader: str | None, since: float, end: float) -> NodeEvent | None:
     """Return the new leader's promotion: from its history file, else its first report as the leader."""
     leader_events = [event for event in events if event.node == leader and since <= event.at <= end]
-    for event_name in ("promoted", "leads"):
-        matches = [event for event in leader_events if event.what == event_name]
-        if matches:
-            return min(matches, key=lambda event: event.at)
-    return None
+    promotions = [event for event in leader_events if event.what in ("promoted", "leads")]
+    return min(promotions, key=lambda event: (event.what != "promoted", event.at), default=None)
 
 
 def _measured_client(recording: Recording, name: str | None, fault_at: float) -> ClientInfo | None:
     """Return the named client, else the first ordinary one; None if it had no commit before the fault."""
-    clients = recording.clients or [
-        ClientInfo(recording.begin, client, None, None)
-        for client in sorted({attempt.client for attempt in recording.attempts})
-    ]
-    candidates = (
-        [info for info in clients if info.client == name]
-        if name
-        else sorted(clients, key=lambda info: info.pinned_to is not None)
-    )
-    wrote_before = (
-        attempt.client
-        for attempt in recording.attempts
-        if attempt.outcome == "acknowledged" and attempt.finished <= fault_at
-    )
-    return candidates[0] if candidates and candidates[0].client in wrote_before else None
+    names = sorted({attempt.client for attempt in recording.attempts})
+    clients = recording.clients or [ClientInfo(recording.begin, client) for client in names]
+    candidates = [info for info in clients if not name or info.client == name]
+    client = min(candidates, key=lambda info: info.pinned_to is not None, default=None)
+    commits = (attempt for attempt in recording.attempts if attempt.outcome == "acknowledged")
+    writers = (commit.client for commit in commits if commit.finished <= fault_at)
+    return client if client is not None and client.client in writers else None
 
 
 def _client_gap(

@@ -88,10 +88,10 @@ def note_outage(session: EndedSession) -> None:
         return
     outage, fault = session.outage(), find_fault(session.recording)
     if outage is not None and outage.wrote_before and fault is not None:
-        lost = lost_commits(session.accounts)
-        progress_log.write(
-            session.lab.paths, progress_log.OutageEntry(session.name, fault.what, outage.waited_seconds, lost)
+        entry = progress_log.OutageEntry(
+            session.name, fault.what, outage.waited_seconds, lost_commits(session.accounts)
         )
+        progress_log.write(session.lab.paths, entry)
 
 
 def without_commit(recording: Recording) -> str | None:

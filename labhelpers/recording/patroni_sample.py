@@ -11,13 +11,9 @@ from typing import Any
 from labhelpers.recording.record_types import MemberSample, NodeState, Role
 
 _ROLES: dict[str, Role] = {
-    "master": "leader",
-    "primary": "leader",
-    "leader": "leader",
+    **dict.fromkeys(("master", "primary", "leader"), "leader"),
+    **dict.fromkeys(("replica", "sync_standby", "quorum_standby"), "replica"),
     "standby_leader": "standby_leader",
-    "replica": "replica",
-    "sync_standby": "replica",
-    "quorum_standby": "replica",
 }
 
 

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import time
+from typing import Any
 
 import psycopg
 
-from labhelpers.recording.record_types import MemberSample, NodeState, Role
+from labhelpers.recording.record_types import MemberSample, NodeState
 
 QUERY = """
 select pg_is_in_recovery(),
@@ -37,7 +38,7 @@ class PostgresProbe:
     def __init__(self, member: str, conninfo: str) -> None:
         self.member = member
         self._conninfo = conninfo
-        self._connection: psycopg.AsyncConnection[tuple[object, ...]] | None = None
+        self._connection: psycopg.AsyncConnection[tuple[Any, ...]] | None = None
 
     async def sample(self, node_state: NodeState | None) -> MemberSample | None:
         """Query the role, the timeline and the WAL positions.
@@ -60,19 +61,19 @@ class PostgresProbe:
         if row is None:
             return None
         in_recovery, location, replayed, paused, timeline = row
-        role: Role = "replica" if in_recovery else "leader"
+
         return MemberSample(
             at=time.monotonic(),
             member=self.member,
             node_state=node_state,
             answered=True,
             source="postgres",
-            role=role,
+            role="replica" if in_recovery else "leader",
             state="running",
-            timeline=_integer(timeline),
+            timeline=timeline,
             in_recovery=bool(in_recovery),
-            location=_integer(location),
-            replayed=_integer(replayed),
+            location=location,
+            replayed=replayed,
             replay_paused=None if paused is None else bool(paused),
             took_seconds=time.monotonic() - begin,
         )
@@ -82,7 +83,3 @@ class PostgresProbe:
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.pgconn.finish()
-
-
-def _integer(value: object) -> int | None:
-    return int(value) if isinstance(value, int) else None

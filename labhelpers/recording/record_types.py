@@ -385,20 +385,9 @@ class Mark:
         return self.label_fr if language() == "fr" and self.label_fr else self.label_en
 
 
-Record: TypeAlias = (
-    Header
-    | MemberSample
-    | NodeChange
-    | EtcdSample
-    | KeyEvent
-    | NodeEvent
-    | ClientInfo
-    | ClientEnd
-    | Awake
-    | Attempt
-    | Reading
-    | Mark
-)
+_LabRecord: TypeAlias = MemberSample | NodeChange | EtcdSample | KeyEvent | NodeEvent
+_ClientRecord: TypeAlias = ClientInfo | ClientEnd | Attempt | Reading
+Record: TypeAlias = Header | _LabRecord | _ClientRecord | Awake | Mark
 
 _KINDS: dict[str, type[Any]] = {cls.kind: cls for cls in get_args(Record)}
 _FIELDS: dict[str, tuple[str, ...]] = {kind: tuple(f.name for f in fields(cls)) for kind, cls in _KINDS.items()}

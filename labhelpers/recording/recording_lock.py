@@ -83,12 +83,8 @@ def end_recording(directory: Path, command: Command) -> None:
         print(tr("A recording of this lab is under way: it ends now."), file=sys.stderr, flush=True)
         state_files.write(_file(directory), change)
         with suppress_and_log(WaitTimeoutError):
-            wait_until(
-                lambda: not is_locked(directory / LOCK),
-                goal=tr("the recording's end"),
-                timeout=END_TIMEOUT_SECONDS,
-                every=0.1,
-            )
+            goal = tr("the recording's end")
+            wait_until(lambda: not is_locked(directory / LOCK), goal=goal, timeout=END_TIMEOUT_SECONDS, every=0.1)
     state_files.write(_file(directory), replace(change, done=True))
 
 
@@ -105,8 +101,7 @@ class LabChangeWatch:
 
     def change(self) -> LabChange | None:
         """Return the command that is changing or has changed the lab, or None. The check is cheap."""
-        version = self._file_version()
-        if version == self._initial_version:
+        if self._file_version() == self._initial_version:
             return None
         return state_files.try_read(_file(self._directory), LabChange) or LabChange("down", done=True)
 

@@ -24,18 +24,11 @@ from typing import TYPE_CHECKING, Any, cast
 import httpx
 
 from labhelpers.lab.clients.endpoint_discovery import Service, etcd_service, patroni_service
+from labhelpers.recording import record_types
 from labhelpers.recording.leader_key_watch import KeyWatch
 from labhelpers.recording.patroni_sample import read_answer
 from labhelpers.recording.postgres_probe import PostgresProbe
-from labhelpers.recording.record_types import (
-    EtcdSample,
-    KeyEvent,
-    MemberSample,
-    NodeChange,
-    NodeEvent,
-    NodeState,
-    Record,
-)
+from labhelpers.recording.record_types import EtcdSample, KeyEvent, MemberSample, NodeChange, NodeState, Record
 from labhelpers.recording.recorder_stalls import BEAT_SECONDS, SAMPLER, Heartbeat
 
 if TYPE_CHECKING:
@@ -90,12 +83,8 @@ class Sampler:
         every: float = SAMPLE_SECONDS,
         on_poll: Callable[[], None] = lambda: None,
     ) -> None:
-        self._topology = topology
-        self._on_record = on_record
-        self._read_states = states
-        self._may_send = may_send
-        self._every = every
-        self._on_poll = on_poll
+        self._topology, self._read_states, self._may_send = topology, states, may_send
+        self._on_record, self._on_poll, self._every = on_record, on_poll, every
         self._states: dict[str, NodeState] = {}
         self._leader_position: tuple[float, int | None, int] | None = None  # at, timeline, location
         self._promoting: dict[str, float] = {}
@@ -207,8 +196,7 @@ class Sampler:
         if had_majority and not self._quorum.has_majority:
             self._on_record(KeyEvent(now, "unknown", via=node))
         elif not had_majority and self._quorum.has_majority and self.watch.last_event is not None:
-            last_event = self.watch.last_event
-            self._on_record(replace(last_event, at=now, via=node, exact=False))
+            self._on_record(replace(self.watch.last_event, at=now, via=node, exact=False))
 
     async def _follow_etcd(self, name: str) -> None:
         etcd = etcd_service(self._topology, name)
@@ -269,7 +257,7 @@ class Sampler:
             return
         if sample.role == "leader":
             source = f"{sample.source} api" if sample.source == "patroni" else "postgres"
-            self._on_record(NodeEvent(sample.at, sample.member, "leads", sample.timeline, source=source))
+            self._on_record(record_types.NodeEvent(sample.at, sample.member, "leads", sample.timeline, source=source))
         if sample.role == "leader" or sample.at > until:
             del self._promoting[sample.member]
 
@@ -341,14 +329,9 @@ def read_etcd_status(body: Mapping[str, object], node: str, at: float) -> EtcdSa
     if not isinstance(header, Mapping):
         raise ValueError("no header")
     leader = str(body.get("leader", "0"))
-    return EtcdSample(
-        at,
-        node,
-        answered=True,
-        is_leader=leader == str(header.get("member_id")),
-        has_leader=leader not in ("0", ""),
-        revision=int(str(header["revision"])) if "revision" in header else None,
-    )
+    is_leader, has_leader = leader == str(header.get("member_id")), leader not in ("0", "")
+    revision = int(str(header["revision"])) if "revision" in header else None
+    return EtcdSample(at, node, answered=True, is_leader=is_leader, has_leader=has_leader, revision=revision)
 
 
 class QuorumJudge:

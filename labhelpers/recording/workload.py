@@ -18,6 +18,7 @@ If the statement was sent and no answer came, the attempt is *unknown*, and the 
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import select
@@ -99,17 +100,21 @@ class NoReplyError(Exception):
     """The server did not answer in time, or the client was asked to stop first."""
 
 
-class RefusedError(Exception):
-    """The server has certainly refused the commit.
+class CommitError(Exception):
+    """A commit was not acknowledged.
 
     Args:
-        message: The server's error message.
-        sqlstate: The error's SQLSTATE.
+        message: The error message.
+        sqlstate: The error's SQLSTATE; None if the server sent none.
     """
 
     def __init__(self, message: str, sqlstate: str | None) -> None:
         super().__init__(message)
         self.sqlstate = sqlstate
+
+
+class RefusedError(CommitError):
+    """The server has certainly refused the commit."""
 
 
 class CommitCancelledError(Exception):
@@ -252,9 +257,9 @@ class Writer:
             return ended("refused", node=node, error=str(refused), sqlstate=refused.sqlstate)
         except CommitCancelledError as cancelled:
             return ended("cancelled", node=node, error=str(cancelled))
-        except InDoubtError as doubt:
+        except InDoubtError as error:
             self.drop()
-            return ended("unknown", node=node, error=str(doubt), sqlstate=doubt.sqlstate)
+            return ended("unknown", node=node, error=str(error), sqlstate=error.sqlstate)
         except NoReplyError:
             self.drop()
             return ended("unknown", node=node, error="no answer in time")
@@ -328,9 +333,8 @@ class Writer:
         while not self._stopping.is_set():
             wait_seconds = 0.2 if deadline is None else max(min(0.2, deadline - time.monotonic()), 0.0)
             reading, writing = ([], [socket]) if for_writing else ([socket], [])
-            if any(
-                select.select(reading, writing, [], wait_seconds)
-            ):  # also after the time-out: this process may be late
+            # Also after the timeout, because this process may be late.
+            if any(select.select(reading, writing, [], wait_seconds)):
                 return
             if not wait_seconds:
                 break
@@ -404,7 +408,8 @@ def main() -> int:
         The exit status, always 0.
     """
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is meant for the notebook
-    settings = ClientSettings.from_line(_first_line())
+    # Without buffering, because the rest of the input belongs to `_watch_parent`.
+    settings = ClientSettings.from_line(io.FileIO(0, closefd=False).readline().decode())
     stopping = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     threading.Thread(target=_watch_parent, args=(stopping,), daemon=True).start()
@@ -414,24 +419,12 @@ def main() -> int:
 
     writer = Writer(settings, emit, stopping)
     threading.Thread(target=Reader(settings, emit, stopping).run, args=(writer,), daemon=True).start()
-    heartbeat_thread = threading.Thread(
-        target=keep_beating, args=(Heartbeat(settings.client, emit), stopping), daemon=True
-    )
+    heartbeat = Heartbeat(settings.client, emit)
+    heartbeat_thread = threading.Thread(target=keep_beating, args=(heartbeat, stopping), daemon=True)
     heartbeat_thread.start()
     writer.run()
     heartbeat_thread.join()
     return 0
-
-
-def _first_line() -> str:
-    """Read the settings without buffering, because the rest of the input belongs to ``_watch_parent``."""
-    line = bytearray()
-    while not line.endswith(b"\n"):
-        byte = os.read(0, 1)
-        if not byte:
-            break
-        line += byte
-    return line.decode()
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@ from labhelpers.common.logs import suppress_and_log
 from labhelpers.incidents.client_namespace import ClientNetwork
 from labhelpers.lab.nodes.host import root_argv
 from labhelpers.recording.record_types import ClientInfo
+from labhelpers.recording.recording_file import RecordingWriter
 from labhelpers.recording.workload import GRACE_SECONDS, ClientSettings
 
 if TYPE_CHECKING:
@@ -139,13 +140,10 @@ class Client:
         if self.namespace:
             env_argv = ["env", *(f"{name}={value}" for name, value in PYTHON.items())]  # sudo drops them
             argv = root_argv(["ip", "netns", "exec", self.namespace, *_as_this_user([*env_argv, *argv])])
-        descriptor = os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
-        try:
+        with contextlib.closing(RecordingWriter(log)) as file:
             self._process = subprocess.Popen(
-                argv, stdin=subprocess.PIPE, stdout=descriptor, stderr=subprocess.PIPE, **as_child(for_python())
+                argv, stdin=subprocess.PIPE, stdout=file.descriptor, stderr=subprocess.PIPE, **as_child(for_python())
             )
-        finally:
-            os.close(descriptor)
         assert self._process.stdin is not None
         with contextlib.suppress(BrokenPipeError):  # `check` reports why it died
             self._process.stdin.write(self.settings.to_line().encode())

@@ -68,6 +68,4 @@ def fits(text: str, seconds: float, span_seconds: float, pixels: float) -> bool:
     Returns:
         True if the text fits with a small margin.
     """
-    if span_seconds <= 0:
-        return False
-    return len(text) * PIXELS_A_CHARACTER + 8 <= seconds / span_seconds * pixels
+    return span_seconds > 0 and len(text) * PIXELS_A_CHARACTER + 8 <= seconds / span_seconds * pixels

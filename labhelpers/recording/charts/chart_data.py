@@ -5,31 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from labhelpers.recording import record_types, recorder_stalls
 from labhelpers.recording.charts.downsampling import Thinned
 from labhelpers.recording.charts.role_lanes import KeyLane, MemberLane, Stretch, Stretches
 from labhelpers.recording.outage import MAX_ACTION_SECONDS
-from labhelpers.recording.record_types import (
-    Attempt,
-    Awake,
-    ClientEnd,
-    ClientInfo,
-    Header,
-    KeyEvent,
-    Mark,
-    MemberSample,
-    NodeChange,
-    NodeState,
-    Record,
-)
-from labhelpers.recording.recorder_stalls import (
-    HOLE_SECONDS,
-    Stall,
-    Stalls,
-    notable,
-    parts_outside,
-    running_seconds,
-    stalls_between,
-)
+from labhelpers.recording.record_types import Attempt, Header, Mark, MemberSample, NodeChange, NodeState, Record
+from labhelpers.recording.recorder_stalls import HOLE_SECONDS, Stall, Stalls, notable, stalls_between
 
 POINTS = 700
 LINE_POINTS = 500
@@ -54,9 +35,7 @@ class ChartData:
     def __init__(
         self, points: int = POINTS, line_points: int = LINE_POINTS, kept_seconds: float = float("inf")
     ) -> None:
-        self._points = points
-        self._line_points = line_points
-        self._kept_seconds = kept_seconds
+        self._points, self._line_points, self._kept_seconds = points, line_points, kept_seconds
         self.header: Header | None = None
         self.begin: float | None = None
         self.end = 0.0
@@ -107,24 +86,23 @@ class ChartData:
                 self._sampled(record)
             case NodeChange():
                 self._node_changed(record)
-            case KeyEvent():
+            case record_types.KeyEvent():
                 self.key.changed(record)
-            case ClientInfo():
+            case record_types.ClientInfo():
                 if record.pinned_to is not None:
                     self.pinned.add(record.client)
                 else:
                     self._shown_client = self._shown_client or record.client
-            case ClientEnd():
+            case record_types.ClientEnd():
                 if record.client == self._shown_client:
                     self._client_ended_at = record.at
-            case Awake():
+            case record_types.Awake():
                 self._stalls.add(record)
             case Attempt():
                 self._attempted(record)
             case Mark():
                 self._marked(record)
-            case _:
-                pass
+
         if not isinstance(record, Mark):
             self.end = max(self.end, record.finished if isinstance(record, Attempt) else record.at)
         if self.begin is None:
@@ -210,8 +188,8 @@ class ChartData:
         return [
             (begin, end)
             for gap in self.gaps
-            if running_seconds(stalls, *gap) >= GAP_SECONDS
-            for begin, end in parts_outside(unmeasured, *gap)
+            if recorder_stalls.running_seconds(stalls, *gap) >= GAP_SECONDS
+            for begin, end in recorder_stalls.parts_outside(unmeasured, *gap)
             if end - begin >= GAP_SECONDS
         ]
 
@@ -228,9 +206,7 @@ class ChartData:
         """
         unmeasured = self.unmeasured
         return [
-            (at, milliseconds)
-            for at, milliseconds in series.points(since)
-            if not unmeasured or not stalls_between(unmeasured, at - (milliseconds or 0.0) / 1000, at)
+            (at, ms) for at, ms in series.points(since) if not stalls_between(unmeasured, at - (ms or 0.0) / 1000, at)
         ]
 
     def seen_late(self, at: float) -> bool:
@@ -257,7 +233,7 @@ class ChartData:
         """
         unwatched = self.unwatched
         for stretch in lane.between(begin, end):
-            for since, until in parts_outside(unwatched, stretch.begin, stretch.end):
+            for since, until in recorder_stalls.parts_outside(unwatched, stretch.begin, stretch.end):
                 yield replace(stretch, begin=since, end=until)
 
     @property
@@ -276,12 +252,8 @@ class ChartData:
 
     def _is_late_duplicate(self, state_mark: Mark, incident_marks: Iterable[Mark]) -> bool:
         """Return whether a state mark repeats an incident after a sampler stall. The incident has the right time."""
-        causes = (
-            mark
-            for mark in incident_marks
-            if mark.begun_at <= state_mark.at and set(state_mark.nodes) <= set(mark.nodes)
-        )
-        return self.seen_late(state_mark.at) and any(causes)
+        causes = (mark for mark in incident_marks if set(state_mark.nodes) <= set(mark.nodes))
+        return self.seen_late(state_mark.at) and any(mark.begun_at <= state_mark.at for mark in causes)
 
     def shown_marks(self) -> list[Mark]:
         """Return the marks to draw, in time order.
@@ -290,11 +262,8 @@ class ChartData:
         has none.
         """
         incident_marks = [mark for mark in self.marks.values() if mark.origin != "node-state"]
-        state_marks = [
-            mark
-            for mark in self.marks.values()
-            if mark.origin == "node-state" and not self._is_late_duplicate(mark, incident_marks)
-        ]
+        state_marks = [mark for mark in self.marks.values() if mark.origin == "node-state"]
+        state_marks = [mark for mark in state_marks if not self._is_late_duplicate(mark, incident_marks)]
         merged_marks: list[Mark] = []
         for mark in incident_marks:
             effects = [state_mark for state_mark in state_marks if _is_caused_by(state_mark, mark)]
@@ -313,8 +282,8 @@ def _is_caused_by(state_mark: Mark, incident_mark: Mark) -> bool:
     """Return whether the incident froze or stopped the node. After a clean shutdown the node stops some time later."""
     until = incident_mark.until if incident_mark.until is not None else float("inf")
     latest = until if state_mark.what == "stopped" else min(until, incident_mark.at + MAX_ACTION_SECONDS)
-    begun_at = incident_mark.begun_at
-    return set(state_mark.nodes) <= set(incident_mark.nodes) and begun_at - 1.0 <= state_mark.at <= latest
+
+    return set(state_mark.nodes) <= set(incident_mark.nodes) and incident_mark.begun_at - 1.0 <= state_mark.at <= latest
 
 
 def chart_data_of(records: Iterable[Record], points: int = POINTS) -> ChartData:

@@ -7,7 +7,7 @@ on the duration.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+Point = tuple[float, float | None]
 
 
 class Thinned:
@@ -25,7 +25,7 @@ class Thinned:
         self.limit = limit
         self._kept_seconds = kept_seconds
         self._thin = scattered if dots else thin
-        self._points: list[tuple[float, float | None]] = []
+        self._points: list[Point] = []
         self._last_time = float("-inf")
 
     def add(self, at: float, value: float | None) -> None:
@@ -43,7 +43,7 @@ class Thinned:
         if len(self._points) > self.limit:
             self._points = self._thin(self.points(at - self._kept_seconds), self.limit // 2)
 
-    def points(self, since: float = float("-inf")) -> list[tuple[float, float | None]]:
+    def points(self, since: float = float("-inf")) -> list[Point]:
         """Return the recent points.
 
         Args:
@@ -58,7 +58,7 @@ class Thinned:
         return len(self._points)
 
 
-def thin(points: list[tuple[float, float | None]], limit: int) -> list[tuple[float, float | None]]:
+def thin(points: list[Point], limit: int) -> list[Point]:
     """Downsample a line.
 
     Args:
@@ -71,25 +71,16 @@ def thin(points: list[tuple[float, float | None]], limit: int) -> list[tuple[flo
     """
     if len(points) <= limit:
         return list(points)
-    bins = max(limit // 3, 1)
-    first, last = points[0][0], points[-1][0]
-    width = (last - first) / bins or 1.0
-    result: list[tuple[float, float | None]] = []
-    for group in _grouped(points, first, width, bins):
-        values = [(at, value) for at, value in group if value is not None]
-        hole = next((point for point in group if point[1] is None), None)
-        if values:
-            low, high = min(values, key=lambda p: p[1]), max(values, key=lambda p: p[1])
-            extremes: list[tuple[float, float | None]] = [low] if low == high else [low, high]
-            if hole is not None:
-                extremes.append(hole)
-            result.extend(sorted(extremes, key=lambda p: p[0]))
-        elif hole is not None:
-            result.append(hole)
+    result: list[Point] = []
+    for group in _bins(points, max(limit // 3, 1)):
+        values = [point for point in group if point[1] is not None]
+        extremes = dict.fromkeys([min(values, key=_value), max(values, key=_value)] if values else [])
+        holes = [point for point in group if point[1] is None]
+        result += sorted([*extremes, *holes[:1]], key=lambda point: point[0])
     return result
 
 
-def scattered(points: list[tuple[float, float | None]], limit: int) -> list[tuple[float, float | None]]:
+def scattered(points: list[Point], limit: int) -> list[Point]:
     """Downsample a scatter plot.
 
     Args:
@@ -102,23 +93,22 @@ def scattered(points: list[tuple[float, float | None]], limit: int) -> list[tupl
     """
     if len(points) <= limit:
         return list(points)
-    bins = max(limit // 2, 1)
-    result: list[tuple[float, float | None]] = []
-    first, last = points[0][0], points[-1][0]
-    for group in _grouped(points, first, (last - first) / bins or 1.0, bins):
-        if not group:
-            continue
-        middle = group[len(group) // 2]
-        highest = max(group, key=lambda point: point[1] or 0.0)
-        stands_out = (highest[1] or 0.0) > 2 * (middle[1] or 0.0)
-        result.extend(sorted({middle, highest} if stands_out else {middle}))
+    result: list[Point] = []
+    for group in _bins(points, max(limit // 2, 1)):
+        middle, highest = group[len(group) // 2], max(group, key=_value)
+        result += sorted({middle, highest} if _value(highest) > 2 * _value(middle) else {middle})
     return result
 
 
-def _grouped(
-    points: Iterable[tuple[float, float | None]], first: float, width: float, bins: int
-) -> list[list[tuple[float, float | None]]]:
-    groups: list[list[tuple[float, float | None]]] = [[] for _ in range(bins)]
+def _value(point: Point) -> float:
+    return point[1] or 0.0
+
+
+def _bins(points: list[Point], count: int) -> list[list[Point]]:
+    """Divide points into this many bins of equal duration, and return those that are not empty."""
+    first = points[0][0]
+    width = (points[-1][0] - first) / count or 1.0
+    bins: list[list[Point]] = [[] for _ in range(count)]
     for point in points:
-        groups[min(int((point[0] - first) / width), bins - 1)].append(point)
-    return groups
+        bins[min(int((point[0] - first) / width), count - 1)].append(point)
+    return [group for group in bins if group]

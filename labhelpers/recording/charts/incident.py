@@ -108,13 +108,8 @@ def headline(
     if outage is not None and outage.wrote_before and not outage.undisturbed:
         if outage.failed_over and outage.old_leader:
             begins_with_node = True
-            clauses.append(
-                tr(
-                    "{new_leader} took over from {old_leader}",
-                    new_leader=outage.new_leader,
-                    old_leader=outage.old_leader,
-                )
-            )
+            new, old = outage.new_leader, outage.old_leader
+            clauses.append(tr("{new_leader} took over from {old_leader}", new_leader=new, old_leader=old))
         if outage.is_over:
             clauses.append(tr("clients waited {waited}", waited=outage.waited_words))
         else:
@@ -123,29 +118,24 @@ def headline(
         leader = recording.keys[-1].holder
         begins_with_node |= leader is not None
         clauses.append(tr("{leader} holds the leader key", leader=leader or tr("nobody")))
+    elif outage is not None and recording.attempts and outage.undisturbed:
+        clauses.append(tr("clients noticed nothing"))
     elif outage is not None and recording.attempts:
-        clauses.append(
-            tr("clients noticed nothing")
-            if outage.undisturbed
-            else tr("no client had written before the fault, so the outage was not measured")
-        )
+        clauses.append(tr("no client had written before the fault, so the outage was not measured"))
     split_brain_seconds = two_leaders_seconds(chart_data) if chart_data is not None else 0.0
     if split_brain_seconds >= TWO_LEADERS_SECONDS:
         clauses.append(tr("two nodes accepted writes for {duration}", duration=seconds(split_brain_seconds)))
     lost = lost_commits(accounts)
     if lost is not None:
-        total = sum(account.acknowledged for account in accounts)
-        clauses.append(
-            plural(
-                "{count} of {total} acknowledged commits lost",
-                "{count} of {total} acknowledged commits lost",
-                lost,
-                total=number(total),
-            )
+        total = number(sum(account.acknowledged for account in accounts))
+        losses = plural(
+            "{count} of {total} acknowledged commits lost",
+            "{count} of {total} acknowledged commits lost",
+            lost,
+            total=total,
         )
-    if not clauses:
-        clauses.append(tr("nothing was disturbed"))
-    text = prefix + tr("; ").join(clauses)
+        clauses.append(losses)
+    text = prefix + (tr("; ").join(clauses) or tr("nothing was disturbed"))
     return text if begins_with_node else text[0].upper() + text[1:]
 
 
@@ -161,10 +151,8 @@ def title_layout(text: str, characters: int = TITLE_CHARACTERS, height: int = HE
         Layout values, by Plotly's dotted paths.
     """
     lines = textwrap.wrap(text, characters)[:3]
-    return {
-        "title.text": "<br>".join(lines),
-        "title.y": round(0.985 - LINE_PIXELS / height * max(len(lines) - 1, 0), 3),
-    }
+    top = round(0.985 - LINE_PIXELS / height * max(len(lines) - 1, 0), 3)
+    return {"title.text": "<br>".join(lines), "title.y": top}
 
 
 def two_leaders_seconds(chart_data: ChartData) -> float:
@@ -243,23 +231,15 @@ def moving_layout(chart_data: ChartData, window: Window, outage: Outage | None =
         Layout values, by Plotly's dotted paths.
     """
     since = (chart_data.begin or 0.0) + window.begin
-    highest = max(
-        (value or 0.0 for series in chart_data.lag.values() for _, value in series.points(since)), default=0.0
-    )
-    ticks = byte_ticks(highest)
-    all_series = [
-        *chart_data.acknowledged.values(),
-        chart_data.pinned_acknowledged,
-        chart_data.refused,
-        chart_data.unknown,
-    ]
+    lags = [value or 0.0 for series in chart_data.lag.values() for _, value in series.points(since)]
+    ticks, header = byte_ticks(max(lags, default=0.0)), chart_data.header
+    other_series = [chart_data.pinned_acknowledged, chart_data.refused, chart_data.unknown]
+    all_series = [*chart_data.acknowledged.values(), *other_series]
     values = [value for series in all_series for _, value in chart_data.commits(series, since) if value is not None]
     low, high = decades(min(values, default=1.0), max(values, default=1000.0))
     return {
         "xaxis.range": [round(window.begin, 2), round(window.end, 2)],
-        "xaxis.title.text": tr("seconds since") + f" {chart_data.header.began_at}"
-        if chart_data.header
-        else tr("seconds"),
+        "xaxis.title.text": tr("seconds since") + f" {header.began_at}" if header else tr("seconds"),
         "yaxis2.range": [-ticks[-1] * 0.04, ticks[-1] * 1.06],
         "yaxis2.tickvals": ticks,
         "yaxis2.ticktext": [bytes_text(tick) for tick in ticks],

@@ -18,15 +18,9 @@ from typing import TYPE_CHECKING, Any
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.i18n import seconds, tr
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.recording.charts import incident
 from labhelpers.recording.charts.chart_data import ChartData
-from labhelpers.recording.charts.incident import (
-    HEIGHT,
-    assembled,
-    incident_figure,
-    moving_layout,
-    put_all,
-    title_layout,
-)
+from labhelpers.recording.charts.incident import HEIGHT, assembled, moving_layout, title_layout
 from labhelpers.recording.charts.plotly_traces import Window, trace_arrays
 from labhelpers.recording.charts.static_figure import CONFIG, show_frozen
 from labhelpers.recording.charts_in_panel import chart_place_of
@@ -80,9 +74,7 @@ class LiveFigure:
         self.chart_data = ChartData(points=2 * POINTS, line_points=POINTS, kept_seconds=SHOWN_SECONDS)
         self._follower = Follower(path) if path is not None else None
         self._members = tuple(members)
-        self._height = height
-        self._every = every
-        self._draw_timeout = draw_timeout
+        self._height, self._every, self._draw_timeout = height, every, draw_timeout
         self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
         self._lock = threading.Lock()
@@ -137,7 +129,7 @@ class LiveFigure:
         with self._lock:
             figure = copy.deepcopy(self.drawing.figure)
             del figure["number"]
-            put_all(figure["layout"], title)
+            incident.put_all(figure["layout"], title)
             self.drawing.show(figure)
 
     def _window(self) -> Window:
@@ -178,14 +170,10 @@ def status(chart_data: ChartData) -> str:
         text = tr("Nobody holds the leader key")
     else:
         text = tr("etcd has no majority")
-    leaders = [
-        name
-        for name, lane in chart_data.lanes.items()
-        if lane.stretches.last is not None and lane.stretches.last.what in ("leader", "writable")
-    ]
+    states = {name: lane.stretches.last.what for name, lane in chart_data.lanes.items() if lane.stretches.last}
+    leaders = [name for name, state in states.items() if state in ("leader", "writable")]
     if len(leaders) > 1:
-        names = tr(" and ").join(leaders)
-        text += tr("; {both} both accept writes", both=names)
+        text += tr("; {both} both accept writes", both=tr(" and ").join(leaders))
     if chart_data.waiting_since is not None:
         waited = seconds(chart_data.end - chart_data.waiting_since)
         text += tr("; clients have been waiting for {waited}", waited=waited)
@@ -222,11 +210,9 @@ class LiveDisplay:
             return
         self._cell = _current_cell()
         if self.figure is None:
-            message = _chart_location_hint()
-            handle = display({"text/plain": message}, raw=True, display_id=True)
+            handle = display({"text/plain": _chart_location_hint()}, raw=True, display_id=True)
         elif self._panel is not None:
-            message = tr("Recording: the chart is in the side panel.")
-            message += " " + _chart_location_hint()
+            message = tr("Recording: the chart is in the side panel.") + " " + _chart_location_hint()
             handle = display({"text/plain": message}, raw=True, display_id=True)
             self._panel(self.figure.widget)
             self.figure.start()
@@ -281,7 +267,7 @@ def show(session: Session) -> None:
 
 
 def _freeze(session: Session, display_id: str | None = None) -> None:
-    figure = incident_figure(session.recording, session.outage(), session.accounts)
+    figure = incident.incident_figure(session.recording, session.outage(), session.accounts)
     show_frozen(figure, session.summary(), display_id, report=session.finding())
 
 

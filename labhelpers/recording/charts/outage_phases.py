@@ -5,21 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.i18n import in_seconds, seconds, tr
+from labhelpers.recording.charts import palette
 from labhelpers.recording.charts.axes import fits, second_ticks
 from labhelpers.recording.charts.incident import FONT
 from labhelpers.recording.charts.overlays import DOT, predicted_words, run_ticks
-from labhelpers.recording.charts.palette import (
-    BLUE,
-    CLEAR,
-    GRID,
-    ORANGE,
-    PALE_SAND,
-    PURPLE,
-    RED,
-    SAND_TEXT,
-    TEXT,
-    VERMILION,
-)
+from labhelpers.recording.charts.palette import BLUE, CLEAR, GRID, ORANGE, PURPLE, RED, TEXT, VERMILION
+from labhelpers.recording.charts.plotly_shapes import annotation, rectangle
 from labhelpers.recording.outage import Outage, Phase
 
 if TYPE_CHECKING:
@@ -50,11 +41,10 @@ def phases_figure(outage: Outage) -> Figure:
     """
     from plotly.graph_objects import Figure
 
-    prediction = outage.prediction
+    prediction = outage.prediction if outage.prediction and outage.prediction.has_interval else None
     phases = [phase for phase in outage.phases if phase.seconds > 0]
     total = sum(phase.seconds for phase in phases)
-    shows_band = prediction is not None and prediction.has_interval
-    highest = max(total, prediction.high_seconds if prediction and shows_band else 0.0, 0.5) * 1.18
+    highest = max(total, prediction.high_seconds if prediction else 0.0, 0.5) * 1.18
     shapes: list[dict[str, Any]] = []
     annotations: list[dict[str, Any]] = []
     labelled_below: list[Phase] = []
@@ -64,19 +54,19 @@ def phases_figure(outage: Outage) -> Figure:
         text = f"{phase.explained_title} {in_seconds(phase.seconds)}"
         if fits(text, phase.seconds, highest, PIXELS):
             at = phase.begin_seconds + phase.seconds / 2
-            annotations.append(_annotation(at, sum(BAR) / 2, text, "#FFFFFF"))
+            annotations.append(annotation(at, sum(BAR) / 2, "y", text, "#FFFFFF"))
         else:
             labelled_below.append(phase)
     annotations += _below(labelled_below, highest)
-    if prediction is not None and shows_band:
-        shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, PALE_SAND, opacity=1))
+    if prediction is not None:
+        shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, palette.PALE_SAND, opacity=1))
         text = predicted_words(prediction.interval, prediction.leaders)
         text += "<br>" + tr("(a stroke for each simulated run; the dot was measured)")
         shapes += run_ticks(prediction.simulated, PREDICTION, "y")
         if outage.measured_seconds is not None:
-            annotations.append(_annotation(outage.measured_seconds, sum(PREDICTION) / 2, DOT, RED))
+            annotations.append(annotation(outage.measured_seconds, sum(PREDICTION) / 2, "y", DOT, RED))
         middle = (prediction.low_seconds + prediction.high_seconds) / 2
-        annotations.append(_annotation(middle, PREDICTION[1] + 0.18, text, SAND_TEXT))
+        annotations.append(annotation(middle, PREDICTION[1] + 0.18, "y", text, palette.SAND_TEXT))
     return Figure(
         data=[_hover(phases)],
         layout={
@@ -105,33 +95,7 @@ def _title(outage: Outage, total: float) -> str:
 
 
 def _box(begin: float, end: float, height: tuple[float, float], colour: str, opacity: float = 0.95) -> dict[str, Any]:
-    return {
-        "type": "rect",
-        "xref": "x",
-        "yref": "y",
-        "x0": round(begin, 3),
-        "x1": round(end, 3),
-        "y0": height[0],
-        "y1": height[1],
-        "fillcolor": colour,
-        "opacity": opacity,
-        "line": {"width": 0},
-        "layer": "above",
-    }
-
-
-def _annotation(at: float, height: float, text: str, colour: str) -> dict[str, Any]:
-    return {
-        "x": round(at, 3),
-        "y": height,
-        "xref": "x",
-        "yref": "y",
-        "text": text,
-        "showarrow": False,
-        "font": {"size": 12, "color": colour},
-        "xanchor": "center",
-        "yanchor": "middle",
-    }
+    return rectangle((begin, end), height, "y", colour, opacity=opacity, layer="above")
 
 
 def _below(phases: list[Phase], highest: float) -> list[dict[str, Any]]:
@@ -156,36 +120,18 @@ def _below(phases: list[Phase], highest: float) -> list[dict[str, Any]]:
         centres = [centre - shift for centre in centres]
     annotations: list[dict[str, Any]] = []
     for phase, centre in zip(phases, centres, strict=True):
-        annotations.append(
-            {
-                "x": round(phase.begin_seconds + phase.seconds / 2, 3),
-                "y": BAR[0],
-                "xref": "x",
-                "yref": "y",
-                "ax": round(centre, 3),
-                "ay": BELOW + 0.14,
-                "axref": "x",
-                "ayref": "y",
-                "showarrow": True,
-                "arrowhead": 0,
-                "arrowwidth": 1.2,
-                "arrowcolor": COLOURS[phase.name],
-                "text": "",
-            }
-        )
-        label = _annotation(centre, BELOW, f"{phase.title}<br>{seconds(phase.seconds)}", COLOURS[phase.name])
-        annotations.append(label)
+        middle, colour = round(phase.begin_seconds + phase.seconds / 2, 3), COLOURS[phase.name]
+        ends = {"x": middle, "y": BAR[0], "ax": round(centre, 3), "ay": BELOW + 0.14}
+        axes = {"xref": "x", "yref": "y", "axref": "x", "ayref": "y"}
+        arrow = {"showarrow": True, "arrowhead": 0, "arrowwidth": 1.2, "arrowcolor": colour, "text": ""}
+        annotations.append({**ends, **axes, **arrow})
+        annotations.append(annotation(centre, BELOW, "y", f"{phase.title}<br>{seconds(phase.seconds)}", colour))
     return annotations
 
 
 def _hover(phases: list[Phase]) -> dict[str, Any]:
     """Return a trace of invisible points whose hover texts give each phase's duration and source."""
-    return {
-        "type": "scatter",
-        "mode": "markers",
-        "marker": {"size": 26, "opacity": 0},
-        "hoverinfo": "text",
-        "x": [round(phase.begin_seconds + phase.seconds / 2, 3) for phase in phases],
-        "y": [sum(BAR) / 2 for _ in phases],
-        "hovertext": [f"{phase.explained_title}<br>{seconds(phase.seconds)} ({phase.source})" for phase in phases],
-    }
+    x = [round(phase.begin_seconds + phase.seconds / 2, 3) for phase in phases]
+    texts = [f"{phase.explained_title}<br>{seconds(phase.seconds)} ({phase.source})" for phase in phases]
+    style = {"type": "scatter", "mode": "markers", "marker": {"size": 26, "opacity": 0}, "hoverinfo": "text"}
+    return {**style, "x": x, "y": [sum(BAR) / 2] * len(phases), "hovertext": texts}

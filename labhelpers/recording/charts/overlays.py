@@ -10,16 +10,17 @@ from labhelpers.common.i18n import in_seconds, plural, tr
 from labhelpers.recording.charts.axes import PIXELS_A_CHARACTER
 from labhelpers.recording.charts.chart_data import ChartData
 from labhelpers.recording.charts.palette import FAINT, HATCH, PALE_SAND, RED, SAND_TEXT, SHADE, member_colour
+from labhelpers.recording.charts.plotly_shapes import annotation, line, rectangle
 from labhelpers.recording.charts.plotly_traces import Window
 from labhelpers.recording.outage import Outage
 from labhelpers.recording.record_types import Mark
-from labhelpers.recording.recorder_stalls import Stall, stalls_between
+from labhelpers.recording.recorder_stalls import stalls_between
 
 if TYPE_CHECKING:
     from labhelpers.incidents.catalogue import IncidentSpec
 
 LABEL_ROWS = 2
-LABEL_SIZE = 12
+FULL_HEIGHT = (0, 1)
 FOR_EVER_SECONDS = 1e6
 BRACKET_AT, BRACKET_TEXT_AT = 0.60, 0.47
 """Height of the bracket and of its words in the client's band, 0 to 1."""
@@ -152,20 +153,8 @@ def place(sorted_labels: list[Label], window: Window) -> list[dict[str, Any]]:
         if row is None:
             continue
         occupied[row] = left + width
-        annotations.append(
-            {
-                "x": round(label.at, 2),
-                "xref": "x",
-                "y": 1.0,
-                "yref": "paper",
-                "yshift": 2 + row * 16,
-                "xanchor": "right" if right_edge else "left",
-                "yanchor": "bottom",
-                "showarrow": False,
-                "text": label.text,
-                "font": {"size": LABEL_SIZE, "color": label.colour},
-            }
-        )
+        style = {"yshift": 2 + row * 16, "xanchor": "right" if right_edge else "left", "yanchor": "bottom"}
+        annotations.append(annotation(round(label.at, 2), 1.0, "paper", label.text, label.colour, **style))
     return annotations
 
 
@@ -188,19 +177,21 @@ def shapes(chart_data: ChartData, window: Window) -> list[dict[str, Any]]:
         end = mark.until - begin if mark.until is not None else start + default_seconds
         if end < window.begin or start > window.end:
             continue
-        result.append(_span(start, end, "paper", SHADE))
+        result.append(rectangle((start, end), FULL_HEIGHT, "paper", SHADE))
         edges = [start] if mark.until is None else [start, end]
-        result += [_line(at, FAINT, "dot", 1.2) for at in edges]
+        result += [line((at, at), FULL_HEIGHT, "paper", FAINT, 1.2, dash="dot") for at in edges]
         band = _predicted_band(mark, chart_data)
         if band is not None:
-            result.append(_span(start + band[0], start + band[1], "y3 domain", PALE_SAND))
+            result.append(rectangle((start + band[0], start + band[1]), FULL_HEIGHT, "y3 domain", PALE_SAND))
             result += run_ticks([start + at for at in mark.simulated], RUNS_AT, "y3 domain")
-    for stall in chart_data.unwatched:
-        result += [_blank(stall, begin, band) for band in ("y", "y2")]
-    result += [_blank(stall, begin, "y3") for stall in chart_data.unmeasured]
+    stalls = [(stall, axis) for stall in chart_data.unwatched for axis in ("y", "y2")]
+    for stall, axis in [*stalls, *((stall, "y3") for stall in chart_data.unmeasured)]:
+        period = (stall.begin - begin, stall.end - begin)
+        result.append(rectangle(period, FULL_HEIGHT, f"{axis} domain", HATCH, opacity=0.35))
     for at, holder in chart_data.key.changes:
         if window.begin <= at - begin <= window.end:
-            result.append(_line(at - begin, member_colour(holder, chart_data.members), "solid", 1.4))
+            colour = member_colour(holder, chart_data.members)
+            result.append(line((at - begin, at - begin), FULL_HEIGHT, "paper", colour, 1.4, dash="solid"))
     for first, last in _gaps(chart_data):
         result += _bracket(first - begin, last - begin)
     return result
@@ -217,7 +208,7 @@ def run_ticks(times: Sequence[float], height: tuple[float, float], axis: str) ->
     Returns:
         Plotly shapes.
     """
-    return [{**_line(at, SAND_TEXT, "solid", 1), "yref": axis, "y0": height[0], "y1": height[1]} for at in times]
+    return [line((at, at), height, axis, SAND_TEXT, 1, dash="solid") for at in times]
 
 
 def _predicted_band(mark: Mark, chart_data: ChartData) -> tuple[float, float] | None:
@@ -230,56 +221,10 @@ def _predicted_band(mark: Mark, chart_data: ChartData) -> tuple[float, float] | 
     return mark.low_seconds, mark.high_seconds
 
 
-def _blank(stall: Stall, begin: float, band: str) -> dict[str, Any]:
-    """Return the shape that covers a band during a stall."""
-    return {**_span(stall.begin - begin, stall.end - begin, f"{band} domain", HATCH), "opacity": 0.35}
-
-
-def _span(begin: float, end: float, axis: str, colour: str) -> dict[str, Any]:
-    return {
-        "type": "rect",
-        "xref": "x",
-        "yref": axis,
-        "x0": round(begin, 3),
-        "x1": round(end, 3),
-        "y0": 0,
-        "y1": 1,
-        "fillcolor": colour,
-        "line": {"width": 0},
-        "layer": "below",
-    }
-
-
-def _line(at: float, colour: str, dash: str, width: float) -> dict[str, Any]:
-    return {
-        "type": "line",
-        "xref": "x",
-        "yref": "paper",
-        "x0": round(at, 3),
-        "x1": round(at, 3),
-        "y0": 0,
-        "y1": 1,
-        "line": {"color": colour, "width": width, "dash": dash},
-        "layer": "above",
-    }
-
-
 def _bracket(first: float, last: float) -> list[dict[str, Any]]:
-    def stroke(x0: float, x1: float, y0: float, y1: float) -> dict[str, Any]:
-        return {
-            "type": "line",
-            "xref": "x",
-            "yref": "y3 domain",
-            "x0": round(x0, 3),
-            "x1": round(x1, 3),
-            "y0": y0,
-            "y1": y1,
-            "line": {"color": RED, "width": 2},
-            "layer": "above",
-        }
-
-    low, high = BRACKET_AT - 0.05, BRACKET_AT + 0.05
-    return [stroke(first, last, BRACKET_AT, BRACKET_AT), stroke(first, first, low, high), stroke(last, last, low, high)]
+    tick = (BRACKET_AT - 0.05, BRACKET_AT + 0.05)
+    strokes = [((first, last), (BRACKET_AT, BRACKET_AT)), ((first, first), tick), ((last, last), tick)]
+    return [line(x, y, "y3 domain", RED, 2) for x, y in strokes]
 
 
 def _gaps(chart_data: ChartData) -> list[tuple[float, float]]:
@@ -353,15 +298,5 @@ def predicted_words(interval: str, leaders: Sequence[str] | None = None) -> str:
 
 
 def _annotation(at: float, height: float, text: str, colour: str, right_edge: bool) -> dict[str, Any]:
-    return {
-        "x": round(at, 2),
-        "xref": "x",
-        "y": height,
-        "yref": "y3 domain",
-        "showarrow": False,
-        "text": text,
-        "xanchor": "right" if right_edge else "left",
-        "xshift": -4 if right_edge else 4,
-        "yanchor": "middle",
-        "font": {"size": LABEL_SIZE, "color": colour},
-    }
+    anchor, shift = ("right", -4) if right_edge else ("left", 4)
+    return annotation(round(at, 2), height, "y3 domain", text, colour, xanchor=anchor, xshift=shift)

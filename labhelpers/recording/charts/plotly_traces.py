@@ -20,6 +20,7 @@ Arrays = dict[str, Any]
 LANE_WIDTH = 0.64
 LINE_WIDTH = 1.8
 LABEL_SIZE = 12
+SEPARATOR = " · "
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,25 +73,17 @@ def member_style(state: str, colour: str) -> Style:
         A style that is solid for a leader, pale for a replica, hatched for a frozen node, and patterned during a
         change.
     """
-    match state:
-        case "leader":
-            return Style(colour, colour, ON_SOLID)
-        case "writable":
-            return Style(colour, RED, ON_SOLID, "x", "rgba(255,255,255,0.45)")
-        case "replica":
-            return Style(rgba(colour, 0.17), rgba(colour, 0.55), TEXT)
-        case "promoting":
-            return Style(rgba(colour, 0.5), colour, ON_SOLID, "x", "rgba(255,255,255,0.6)")
-        case "starting":
-            return Style(rgba(colour, 0.12), rgba(colour, 0.7), TEXT, ".", colour)
-        case "down":
-            return Style(CLEAR, rgba(colour, 0.7), TEXT, ".", HATCH)
-        case "frozen":
-            return Style(CLEAR, HATCH, FAINT, "/", HATCH)
-        case "unreachable":
-            return Style(CLEAR, HATCH, FAINT, "\\", HATCH)
-        case _:  # stopped
-            return Style(CLEAR, HATCH, FAINT)
+    return {
+        "leader": Style(colour, colour, ON_SOLID),
+        "writable": Style(colour, RED, ON_SOLID, "x", "rgba(255,255,255,0.45)"),
+        "replica": Style(rgba(colour, 0.17), rgba(colour, 0.55), TEXT),
+        "promoting": Style(rgba(colour, 0.5), colour, ON_SOLID, "x", "rgba(255,255,255,0.6)"),
+        "starting": Style(rgba(colour, 0.12), rgba(colour, 0.7), TEXT, ".", colour),
+        "down": Style(CLEAR, rgba(colour, 0.7), TEXT, ".", HATCH),
+        "frozen": Style(CLEAR, HATCH, FAINT, "/", HATCH),
+        "unreachable": Style(CLEAR, HATCH, FAINT, "\\", HATCH),
+        "stopped": Style(CLEAR, HATCH, FAINT),
+    }[state]
 
 
 def key_style(state: str) -> Style:
@@ -128,14 +121,10 @@ def key_words(stretch: Stretch) -> tuple[str, ...]:
 def _label(parts: Sequence[str], stretch: Stretch, window: Window) -> str:
     """Return as many parts of the label as fit: all, the first two, the first, the timeline, or none."""
     timeline = f"TL {stretch.timeline}" if stretch.timeline is not None else ""
-    for candidate in (_joined(parts), _joined(parts[:2]), parts[0], timeline):
+    for candidate in (SEPARATOR.join(parts), SEPARATOR.join(parts[:2]), parts[0], timeline):
         if candidate and fits(candidate, stretch.seconds, window.span, window.pixels):
             return candidate
     return ""
-
-
-def _joined(parts: Sequence[str]) -> str:
-    return " · ".join(parts)
 
 
 def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
@@ -164,7 +153,8 @@ def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
         "x": [round(max(stretch.seconds, window.span / 2000), 3) for _, stretch, *_ in rows],
         "text": [_label(parts, stretch, window) for _, stretch, _, parts, _ in rows],
         "hovertext": [
-            f"<b>{lane}</b> {_joined(parts)}<br>{in_seconds(stretch.begin - begin)} – {in_seconds(stretch.end - begin)}"
+            f"<b>{lane}</b> {SEPARATOR.join(parts)}<br>"
+            f"{in_seconds(stretch.begin - begin)} – {in_seconds(stretch.end - begin)}"
             for _, stretch, _, parts, lane in rows
         ],
         "insidetextfont.color": [style.text for _, _, style, _, _ in rows],
@@ -175,13 +165,9 @@ def lane_arrays(chart_data: ChartData, window: Window) -> Arrays:
     }
 
 
-def _points(
-    points: Sequence[tuple[float, float | None]], begin: float, limit: int, *, dots: bool = True
-) -> tuple[list[float], list[float | None]]:
-    reduced_points = (scattered if dots else thin)(list(points), limit)
-    return [round(at - begin, 2) for at, _ in reduced_points], [
-        None if v is None else round(v, 1) for _, v in reduced_points
-    ]
+def _arrays(points: Sequence[tuple[float, float | None]], begin: float) -> Arrays:
+    values = [None if value is None else round(value, 1) for _, value in points]
+    return {"x": [round(at - begin, 2) for at, _ in points], "y": values}
 
 
 def trace_arrays(
@@ -201,21 +187,16 @@ def trace_arrays(
     """
     begin = chart_data.begin or 0.0
     since = begin + window.begin
-    arrays = [lane_arrays(chart_data, window)]
-    for member in chart_data.members:
-        x, y = _points(chart_data.lag[member].points(since), begin, limit, dots=False)
-        arrays.append({"x": x, "y": y})
+    points = [thin(chart_data.lag[member].points(since), limit) for member in chart_data.members]
     total = sum(len(series) for series in chart_data.acknowledged.values()) or 1
     for member in chart_data.members:
         series = chart_data.acknowledged.get(member)
-        share = int(limit * len(series) / total) + 1 if series else 0
-        x, y = _points(chart_data.commits(series, since) if series else (), begin, share)
-        arrays.append({"x": x, "y": y})
+        points.append(
+            scattered(chart_data.commits(series, since), int(limit * len(series) / total) + 1) if series else []
+        )
     for series in (chart_data.pinned_acknowledged, chart_data.pinned_refused, chart_data.refused, chart_data.unknown):
-        x, y = _points(chart_data.commits(series, since), begin, limit // 2)
-        arrays.append({"x": x, "y": y})
-    arrays.append({"x": [round(at - begin, 2) for at, _ in lost], "y": [round(ms, 1) for _, ms in lost]})
-    return arrays
+        points.append(scattered(chart_data.commits(series, since), limit // 2))
+    return [lane_arrays(chart_data, window), *(_arrays(trace, begin) for trace in points), _arrays(lost, begin)]
 
 
 def empty_traces(members: Sequence[str]) -> list[dict[str, Any]]:
@@ -228,59 +209,41 @@ def empty_traces(members: Sequence[str]) -> list[dict[str, Any]]:
         Plotly traces: the lanes, each member's lag, each member's acknowledged commits, and the other kinds of
         attempts.
     """
-    traces: list[dict[str, Any]] = [
-        {
-            "type": "bar",
-            "orientation": "h",
-            "xaxis": "x",
-            "yaxis": "y",
-            "width": LANE_WIDTH,
-            "textposition": "inside",
-            "insidetextanchor": "start",
-            "textangle": 0,
-            "constraintext": "none",
-            "insidetextfont": {"size": LABEL_SIZE},
-            "hoverinfo": "text",
-            "name": "",
-            "marker": {"line": {"width": 1}, "pattern": {"size": 9, "solidity": 0.16, "fillmode": "overlay"}},
-        }
-    ]
-    traces += [
-        {
-            "type": "scatter",
-            "mode": "lines",
-            "name": member,
-            "xaxis": "x",
-            "yaxis": "y2",
-            "line": {"color": member_colour(member, members), "width": LINE_WIDTH},
-            "hovertemplate": f"<b>{member}</b> %{{y:.3~s}}{tr('B')}<extra></extra>",
-        }
-        for member in members
-    ]
-    acknowledged = tr("acknowledged by")
-    traces += [
-        _dots(f"{acknowledged} {member}", member_colour(member, members), "circle", 4.5, 0.75) for member in members
-    ]
-    traces += [
+    colours = {member: member_colour(member, members) for member in members}
+    return [
+        _lanes(),
+        *(_lag_line(member, colour) for member, colour in colours.items()),
+        *(
+            _dots(f"{tr('acknowledged by')} {member}", colour, "circle", 4.5, 0.75)
+            for member, colour in colours.items()
+        ),
         _dots(tr("acknowledged to the pinned client"), GREY, "diamond-open", 6, 0.9),
         _dots(tr("refused to the pinned client"), RED, "x-thin", 4, 0.35, line=1),
         _dots(tr("refused"), RED, "x-thin", 8, 1.0, line=1.6),
         _dots(tr("no answer: unknown"), "#C98A00", "circle-open", 9, 1.0, line=1.8),
         _dots(tr("acknowledged and LOST"), RED, "diamond", 9, 1.0),
     ]
-    return traces
+
+
+def _lanes() -> dict[str, Any]:
+    bars = {"type": "bar", "orientation": "h", "name": "", "xaxis": "x", "yaxis": "y", "width": LANE_WIDTH}
+    text = {"textposition": "inside", "insidetextanchor": "start", "textangle": 0, "constraintext": "none"}
+    marker = {"line": {"width": 1}, "pattern": {"size": 9, "solidity": 0.16, "fillmode": "overlay"}}
+    return {**bars, **text, "insidetextfont": {"size": LABEL_SIZE}, "hoverinfo": "text", "marker": marker}
+
+
+def _scatter(name: str, yaxis: str, hover: str, **style: Any) -> dict[str, Any]:
+    hover_template = f"{hover}<extra></extra>"
+    return {"type": "scatter", "name": name, "xaxis": "x", "yaxis": yaxis, "hovertemplate": hover_template, **style}
+
+
+def _lag_line(member: str, colour: str) -> dict[str, Any]:
+    hover = f"<b>{member}</b> %{{y:.3~s}}{tr('B')}"
+    return _scatter(member, "y2", hover, mode="lines", line={"color": colour, "width": LINE_WIDTH})
 
 
 def _dots(name: str, colour: str, symbol: str, size: float, opacity: float, line: float = 1.0) -> dict[str, Any]:
     marker: dict[str, Any] = {"color": colour, "symbol": symbol, "size": size, "opacity": opacity}
     if symbol.endswith(("-thin", "-open")):
         marker["line"] = {"width": line, "color": colour}
-    return {
-        "type": "scatter",
-        "mode": "markers",
-        "name": name,
-        "xaxis": "x",
-        "yaxis": "y3",
-        "marker": marker,
-        "hovertemplate": f"{name}<br>%{{x:.2f}} s, %{{y:.3g}} ms<extra></extra>",
-    }
+    return _scatter(name, "y3", f"{name}<br>%{{x:.2f}} s, %{{y:.3g}} ms", mode="markers", marker=marker)

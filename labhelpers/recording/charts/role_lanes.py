@@ -72,10 +72,8 @@ class Stretches:
             timeline: The member's timeline, if known.
             note: The member's notes, or the holder of the leader key.
         """
-        last = self._all[-1] if self._all else None
-        if last is not None and at < last.end:
-            at = last.end
-        if last is not None:
+        if (last := self.last) is not None:
+            at = max(at, last.end)
             is_same = (last.what, last.timeline, last.note) == (state, timeline, note)
             if at - last.end <= (HOLE_SECONDS if is_same else JOIN_SECONDS):
                 last.end = at
@@ -155,13 +153,8 @@ def note_of(sample: MemberSample) -> str:
         The comma-separated, untranslated notes: paused replay, paused cluster, synchronous standby, and Patroni's state
         for a member without a role.
     """
-    notes = []
-    if sample.replay_paused:
-        notes.append("replay paused")
-    if sample.cluster_paused:
-        notes.append("paused")
-    if sample.sync_standby:
-        notes.append("sync")
+    flags = {"replay paused": sample.replay_paused, "paused": sample.cluster_paused, "sync": sample.sync_standby}
+    notes = [note for note, is_set in flags.items() if is_set]
     if sample.role is None and sample.state and sample.node_state == "running":
         notes.append(sample.state)
     return ", ".join(notes)

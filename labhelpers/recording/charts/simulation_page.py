@@ -6,8 +6,8 @@ The page shows the outage of every run, and a chart of one typical run of each s
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.html_templates import environment
@@ -60,6 +60,9 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
         results: The result of each scenario.
     """
     longest = max((outcome.outage_seconds or 0.0 for result in results for outcome in result.outcomes), default=0.0)
+    pictures = {
+        result.scenario.name: _picture(spec, result.scenario, result.typical) for result in results if result.typical
+    }
     template = environment(language(), "labhelpers.recording.charts").get_template("simulation.html.j2")
     page = template.render(
         spec=spec,
@@ -70,11 +73,7 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
         surprises=list(surprises(results, settings.synchronous)),
         scale=STRIP_WIDTH / max(longest, 1.0),
         longest=longest,
-        pictures={
-            result.scenario.name: _picture(spec, result.scenario, result.typical)
-            for result in results
-            if result.typical
-        },
+        pictures=pictures,
     )
     path.write_text(page, encoding="utf-8")
 
@@ -88,12 +87,7 @@ def _picture(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> str:
 
     chart_data = chart_data_of(recording_of(spec, scenario, trace))
     window = Window(0.0, chart_data.end - (chart_data.begin or 0.0))
-    overrides: dict[str, Any] = {
-        "margin.t": 44,
-        "yaxis3.tickvals": [],
-        "yaxis3.ticktext": [],
-        "xaxis.title.text": tr("seconds"),
-    }
+    overrides = {"margin.t": 44, "yaxis3.tickvals": [], "yaxis3.ticktext": [], "xaxis.title.text": tr("seconds")}
     moving = {**moving_layout(chart_data, window), **title_layout(""), **overrides}
     figure = assembled(chart_data.members, HEIGHT, trace_arrays(chart_data, window), moving)
     return picture(figure, scenario.name)
@@ -112,11 +106,8 @@ def recording_of(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> list[Re
     """
     begin = min(0.0, *(fault.at for fault in scenario.faults)) - BEFORE_SECONDS
     event_times = [*(key.at for key in trace.keys), trace.outcome.seconds or 0.0]
-    activity_times = [
-        *(at for times in trace.acknowledged.values() for at in times),
-        *(line.at for line in trace.lines),
-        0.0,
-    ]
+    commit_times = [at for times in trace.acknowledged.values() for at in times]
+    activity_times = [*commit_times, *(line.at for line in trace.lines), 0.0]
     end = min(max(event_times) + AFTER_SECONDS, max(activity_times))
     cluster = spec.cluster
     records: list[Record] = [Header(begin, 0.0, scenario.name, "", "", tuple(cluster.members), cluster.etcd)]
@@ -154,18 +145,11 @@ _SILENT: dict[str, NodeState] = {"freeze": "frozen", "power-cut": "stopped"}
 
 
 def _sample(state: MemberState, at: float) -> MemberSample:
-    role = _ROLES[state.role]
-    return MemberSample(
-        at,
-        state.member,
-        "running",
-        answered=True,
-        source="patroni",
-        role=role,
-        state="running" if role else "stopped",
-        timeline=state.timeline if role else None,
-        lag_bytes=state.lag_bytes if role == "replica" else None,
-    )
+    sample = MemberSample(at, state.member, "running", answered=True, source="patroni", state="stopped")
+    if state.role is None:
+        return sample
+    lag_bytes = state.lag_bytes if state.role == "replica" else None
+    return replace(sample, role=_ROLES[state.role], state="running", timeline=state.timeline, lag_bytes=lag_bytes)
 
 
-_ROLES: dict[str | None, Role | None] = {"primary": "leader", "replica": "replica", None: None}
+_ROLES: dict[str, Role] = {"primary": "leader", "replica": "replica"}

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from html import escape
 from typing import Any
 
+from labhelpers.recording.charts.axes import second_ticks
+
 WIDTH = 1000.0
 PATTERNS = {
     "/": "M0,8 L8,0 M-2,2 L2,-2 M6,10 L10,6",
@@ -112,7 +114,6 @@ class _Picture:
                 if axis_layout.get("showgrid") is not False:
                     yield self._stroke(self.left, at, self.right, at, axis_layout["gridcolor"], 1)
                 yield self._text(self.left - 6, at + 4, str(label), "currentColor", "end")
-        from labhelpers.recording.charts.axes import second_ticks
 
         for tick in second_ticks(self.x.low, self.x.high):
             at = self.x(tick)
@@ -126,19 +127,11 @@ class _Picture:
         thickness = abs(axis(1) - axis(0)) * float(trace["width"])
         marker = trace["marker"]
         pattern = marker["pattern"]
-        rows = zip(
-            trace["y"],
-            trace["base"],
-            trace["x"],
-            trace["text"],
-            trace["insidetextfont"]["color"],
-            marker["color"],
-            marker["line"]["color"],
-            pattern["shape"],
-            pattern["fgcolor"],
-            strict=True,
-        )
-        for row, base, length, text, text_colour, fill, line, shape, pattern_colour in rows:
+        bars = zip(trace["y"], trace["base"], trace["x"], trace["text"], trace["insidetextfont"]["color"], strict=True)
+        styles = zip(marker["color"], marker["line"]["color"], pattern["shape"], pattern["fgcolor"], strict=True)
+        for (row, base, length, text, text_colour), (fill, line, shape, pattern_colour) in zip(
+            bars, styles, strict=True
+        ):
             left, width = self.x(base), max(self.x(base + length) - self.x(base), 0.8)
             top = axis(row) - thickness / 2
             box = f'x="{left}" y="{top:.1f}" width="{width:.1f}" height="{thickness:.1f}"'
@@ -173,10 +166,8 @@ class _Picture:
             if value is not None and self.x.low <= at <= self.x.high
         )
         if path:
-            hollow = str(marker.get("symbol")).endswith(("-open", "-thin"))
-            paint = (
-                f'fill="none" stroke="{marker["color"]}" stroke-width="1.6"' if hollow else f'fill="{marker["color"]}"'
-            )
+            hollow, colour = str(marker.get("symbol")).endswith(("-open", "-thin")), marker["color"]
+            paint = f'fill="none" stroke="{colour}" stroke-width="1.6"' if hollow else f'fill="{colour}"'
             yield f'<path d="{path}" {paint} opacity="{marker["opacity"]}"/>'
 
     def _vertical_of(self, reference: str) -> Callable[[float], float]:
@@ -208,9 +199,8 @@ class _Picture:
             at = self.x(note["x"]) + float(note.get("xshift", 0))
             height = vertical(note["y"]) - float(note.get("yshift", 0))
             if note.get("showarrow"):
-                yield self._stroke(
-                    self.x(note["ax"]), vertical(note["ay"]), at, height, note["arrowcolor"], note["arrowwidth"]
-                )
+                tail = self.x(note["ax"]), vertical(note["ay"])
+                yield self._stroke(*tail, at, height, note["arrowcolor"], note["arrowwidth"])
                 continue
             anchor = {"left": "start", "right": "end"}.get(note.get("xanchor", "center"), "middle")
             lines = str(note["text"]).split("<br>")

@@ -1,0 +1,76 @@
+"""Builds Plotly's layout shapes and annotations over a time axis.
+
+Reference: https://plotly.com/python/reference/layout/shapes/ and https://plotly.com/python/reference/layout/annotations/
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+Span = tuple[float, float]
+
+
+def rectangle(x: Span, y: Span, yref: str, colour: str, **style: Any) -> dict[str, Any]:
+    """Build a filled rectangle, by default below the traces.
+
+    Args:
+        x: Its two ends on the time axis, in seconds.
+        y: Its two ends on the vertical axis.
+        yref: Plotly's name for that axis, such as ``y``, ``y3 domain`` or ``paper``.
+        colour: The fill colour.
+        **style: Further properties of the shape.
+
+    Returns:
+        The shape.
+    """
+    return {
+        "type": "rect",
+        **_position(x, y, yref),
+        "fillcolor": colour,
+        "line": {"width": 0},
+        "layer": "below",
+    } | style
+
+
+def line(x: Span, y: Span, yref: str, colour: str, width: float, **style: Any) -> dict[str, Any]:
+    """Build a straight line above the traces.
+
+    Args:
+        x: Its two ends on the time axis, in seconds.
+        y: Its two ends on the vertical axis.
+        yref: Plotly's name for that axis.
+        colour: The line's colour.
+        width: The line's width, in pixels.
+        **style: Further properties of the line, such as ``dash``.
+
+    Returns:
+        The shape.
+    """
+    return {
+        "type": "line",
+        **_position(x, y, yref),
+        "line": {"color": colour, "width": width, **style},
+        "layer": "above",
+    }
+
+
+def annotation(x: float, y: float, yref: str, text: str, colour: str, **style: Any) -> dict[str, Any]:
+    """Build a text, by default centred on its position.
+
+    Args:
+        x: The position on the time axis, in seconds.
+        y: The position on the vertical axis.
+        yref: Plotly's name for that axis.
+        text: The text, with Plotly's subset of HTML.
+        colour: The text's colour.
+        **style: Further properties of the annotation, such as ``xanchor``.
+
+    Returns:
+        The annotation.
+    """
+    position = {"xref": "x", "x": round(x, 3), "yref": yref, "y": y, "xanchor": "center", "yanchor": "middle"}
+    return {**position, "text": text, "showarrow": False, "font": {"size": 12, "color": colour}, **style}
+
+
+def _position(x: Span, y: Span, yref: str) -> dict[str, Any]:
+    return {"xref": "x", "x0": round(x[0], 3), "x1": round(x[1], 3), "yref": yref, "y0": y[0], "y1": y[1]}
