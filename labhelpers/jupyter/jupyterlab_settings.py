@@ -105,26 +105,13 @@ def layout(language: Language, first: ChapterFile) -> dict[str, Any]:
     """
     path = f"{language}/{first.name}.ipynb"
     notebook, terminal = f"notebook:{path}", "terminal:1"
+    areas = [{"type": "tab-area", "currentIndex": 0, "widgets": [widget]} for widget in (notebook, terminal)]
+    dock = {"type": "split-area", "orientation": "vertical", "sizes": [0.76, 0.24], "children": areas}
+    side_bar = ["filebrowser", "running-sessions", "@jupyterlab/toc:plugin"]
     return {
         "layout-restorer:data": {
-            "main": {
-                "dock": {
-                    "type": "split-area",
-                    "orientation": "vertical",
-                    "sizes": [0.76, 0.24],
-                    "children": [
-                        {"type": "tab-area", "currentIndex": 0, "widgets": [notebook]},
-                        {"type": "tab-area", "currentIndex": 0, "widgets": [terminal]},
-                    ],
-                },
-                "current": notebook,
-            },
-            "left": {
-                "collapsed": False,
-                "visible": True,
-                "current": "filebrowser",
-                "widgets": ["filebrowser", "running-sessions", "@jupyterlab/toc:plugin"],
-            },
+            "main": {"dock": dock, "current": notebook},
+            "left": {"collapsed": False, "visible": True, "current": "filebrowser", "widgets": side_bar},
             "right": {"collapsed": True, "visible": True, "widgets": []},
             "relativeSizes": [0.17, 0.83, 0],
         },

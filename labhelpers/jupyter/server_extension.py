@@ -61,12 +61,7 @@ class FirstPageHandler(JupyterHandler):
     @web.authenticated
     def get(self) -> None:
         """Redirect to the first chapter, in the language of ``workshop start`` or else of the browser."""
-        start_language = os.environ.get(CHOSEN)
-        page_language: Language
-        if start_language in ("en", "fr"):
-            page_language = "fr" if start_language == "fr" else "en"
-        else:
-            page_language = preferred_language(self.request.headers.get("Accept-Language"))
+        page_language = preferred_language(os.environ.get(CHOSEN) or self.request.headers.get("Accept-Language"))
         self.redirect(url_path_join(self.base_url, first_page(page_language, chapter_files()[0])))
 
 
@@ -83,16 +78,15 @@ def _load_jupyter_server_extension(server: Any) -> None:
 
 def _print_address(server: Any) -> None:
     """Print the address once the server listens, because Jupyter's own log is off."""
-    start, down = command_hint("start"), command_hint("down")
-    end = (
-        tr("Ctrl-C, or stopping the container, stops the lab too. Nothing is lost: start it again.")
-        if LISTEN in os.environ
-        else tr(
+    if LISTEN in os.environ:
+        end = tr("Ctrl-C, or stopping the container, stops the lab too. Nothing is lost: start it again.")
+    else:
+        start, down = command_hint("start"), command_hint("down")
+        end = tr(
             "Ctrl-C closes JupyterLab. The lab stays: {start} opens it again, {down} removes it.",
             start=start,
             down=down,
         )
-    )
     print(f"\n{address_message(server.server_info())}\n{end}\n", file=sys.stderr, flush=True)
 
 

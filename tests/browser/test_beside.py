@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.browser, pytest.mark.live]
 
 OPENING = "%chapter 07"
 PANEL = "panel.open(lab);"
-LIST = "%watch pg-1 --user postgres --within 1 -- patronictl list"
+LIST = "%watch pg-1 --user postgres --timeout 1 -- patronictl list"
 PLACE = """pre => {
     const place = pre.parentElement, edge = pre.closest('.jp-NotebookPanel').getBoundingClientRect().right;
     const range = document.createRange();

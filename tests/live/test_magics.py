@@ -188,14 +188,14 @@ def test_an_interrupt_ends_a_command_of_this_machine(notebook: Notebook) -> None
 
 
 def test_a_watch_leaves_one_frame_and_the_time(notebook: Notebook) -> None:
-    output = notebook.run("%watch pg-1 --until healthy --within 30 -- hostname; date +%s%N")
+    output = notebook.run("%watch pg-1 --until healthy --timeout 30 -- hostname; date +%s%N")
     assert output.error is None
     assert len(output.outputs) == 1
     assert "✓ healthy after" in output.text
 
 
 def test_a_watch_in_vain_says_what_it_saw(notebook: Notebook) -> None:
-    output = notebook.run("%watch pg-1 --until no-leader --within 2 -- hostname")
+    output = notebook.run("%watch pg-1 --until no-leader --timeout 2 -- hostname")
     assert output.error is not None and output.error[0] == "WaitTimeoutError"
     assert "pg-1 leader running" in output.error[1]
 

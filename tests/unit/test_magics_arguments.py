@@ -8,9 +8,11 @@ import pytest
 
 from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.jupyter.magics.arguments import answers_of, interpolate, nodes_of, parse, split, split_command
+from labhelpers.jupyter.magics.exercise import ExerciseMagics
 from labhelpers.jupyter.magics.file_cell import FileMagics
 from labhelpers.jupyter.magics.prompt_answers import typed
 from labhelpers.jupyter.magics.shell_cells import CommandMagics
+from labhelpers.jupyter.magics.watch import WatchMagics
 from tests.support.scripted_lab import lab
 
 
@@ -36,6 +38,18 @@ def test_options_may_stand_between_nodes() -> None:
 def test_a_wrong_option_is_our_own_error_and_names_the_form(line: str) -> None:
     with pytest.raises(UsageError, match=r"%%on: .*Usage: %%on \[--user USER\]"):
         parse(CommandMagics.on, line)
+
+
+def test_usage_names_a_magic_with_its_own_number_of_percent_signs() -> None:
+    with pytest.raises(UsageError, match=r"^%%solution: .*Usage: %%solution CHECK"):
+        parse(ExerciseMagics.solution, "")
+    with pytest.raises(UsageError, match=r"^%task: .*Usage: %task CHECK"):
+        parse(ExerciseMagics.task, "")
+
+
+def test_watch_accepts_the_former_name_of_timeout_without_showing_it() -> None:
+    assert [parse(WatchMagics.watch, f"e1 {option} 5").timeout for option in ("--timeout", "--within")] == [5, 5]
+    assert "--timeout" in str(WatchMagics.watch.__doc__) and "--within" not in str(WatchMagics.watch.__doc__)
 
 
 def test_file_needs_a_path_and_a_node() -> None:

@@ -50,16 +50,9 @@ def load(ipython: Any) -> None:
     session = getattr(ipython, "workshop_session", None) or NotebookSession()
     ipython.workshop_session = session
     magics_by_name: dict[str, Any] = {}
-    for magics_type in (
-        CommandMagics,
-        FileMagics,
-        SqlMagics,
-        WatchMagics,
-        CourseMagics,
-        ExerciseMagics,
-        ChallengeMagics,
-        PredictionMagics,
-    ):
+    node_magics = (CommandMagics, FileMagics, SqlMagics, WatchMagics)
+    course_magics = (CourseMagics, ExerciseMagics, ChallengeMagics, PredictionMagics)
+    for magics_type in (*node_magics, *course_magics):
         magics = magics_type(ipython, session)
         ipython.register_magics(magics)
         for names in magics.magics.values():

@@ -8,12 +8,15 @@ our own ``UsageError``.
 from __future__ import annotations
 
 import argparse
+import inspect
 import re
 import shlex
 from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from IPython.core.error import UsageError as IPythonUsageError
+from IPython.core.magic import no_var_expand
+from IPython.core.magic_arguments import magic_arguments
 
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
@@ -21,10 +24,23 @@ from labhelpers.common.i18n import tr
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
 
-CELL_MAGICS = ("on", "host", "file", "sql", "predict")
+Magic = TypeVar("Magic", bound=Callable[..., Any])
 HOST = "host"
 """The name of this machine, for magics that accept it like a node."""
 LONGEST_SECONDS = 86_400
+
+
+def with_arguments(magic: Magic) -> Magic:
+    """Give a magic the parser that its ``@argument`` decorators describe, and stop IPython from expanding its line.
+
+    Args:
+        magic: The magic's method.
+
+    Returns:
+        The same method, for ``parse``.
+    """
+    no_var_expand(magic_arguments()(magic))
+    return magic
 
 
 def split(line: str) -> list[str]:
@@ -56,7 +72,7 @@ def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
     """Parse the line of a magic.
 
     Args:
-        magic: The magic's method, decorated with ``magic_arguments``.
+        magic: The magic's method, decorated with ``with_arguments``.
         line: The text after the magic's name.
 
     Returns:
@@ -66,8 +82,7 @@ def parse(magic: Callable[..., Any], line: str) -> argparse.Namespace:
         UsageError: The line does not match the magic's usage.
     """
     parser: argparse.ArgumentParser = magic.parser  # type: ignore[attr-defined]
-    name = magic.__name__
-    name = ("%%" if name in CELL_MAGICS else "%") + name
+    name = ("%%" if "cell" in inspect.signature(magic).parameters else "%") + magic.__name__
     try:
         return parser.parse_intermixed_args(split(line))
     except (IPythonUsageError, SystemExit) as error:
@@ -96,11 +111,7 @@ def duration(text: str) -> float:
         value = -1.0
     if not 0 <= value <= LONGEST_SECONDS:
         raise argparse.ArgumentTypeError(
-            tr(
-                "{text!r} is not a number of seconds from 0 to {longest_seconds}",
-                text=text,
-                longest_seconds=LONGEST_SECONDS,
-            )
+            tr("{text!r} is not a number of seconds from 0 to {longest}", text=text, longest=LONGEST_SECONDS)
         )
     return value
 

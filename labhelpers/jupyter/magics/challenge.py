@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from IPython.core import magic_arguments
-from IPython.core.magic import line_magic, magics_class, no_var_expand
+from IPython.core.magic import line_magic, magics_class
+from IPython.core.magic_arguments import argument
 
 from labhelpers.course.challenges.commands import answer
 from labhelpers.course.challenges.state import reminder
-from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.widgets.output_display import escape
 from labhelpers.lab import exam_mode
@@ -17,37 +17,26 @@ from labhelpers.lab import exam_mode
 class ChallengeMagics(WorkshopMagics):
     """The magics that mirror ``workshop challenge``, ``workshop case-study`` and ``workshop shift``."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("name", nargs="?", metavar="NAME", help="a challenge; without it they are listed")
-    @magic_arguments.argument("--seed", type=int, help="draw the same values as somebody else")
-    @magic_arguments.argument("--hint", action="store_true", help="give the next hint")
-    @magic_arguments.argument("--status", action="store_true", help="repeat the symptom, and say since when")
-    @magic_arguments.argument("--give-up", action="store_true", help="put the lab back to what it was before")
+    @with_arguments
+    @argument("name", nargs="?", metavar="NAME", help="a challenge; without it they are listed")
+    @argument("--seed", type=int, help="draw the same values as somebody else")
+    @argument("--hint", action="store_true", help="give the next hint")
+    @argument("--status", action="store_true", help="repeat the symptom, and say since when")
+    @argument("--give-up", action="store_true", help="put the lab back to what it was before")
     @line_magic
     def challenge(self, line: str) -> None:
         """Break something in the lab, tell its symptom, and wait until you have repaired it in a terminal."""
         args = parse(self.challenge, line)
         try:
-            answer(
-                self.session.lab_name(),
-                self.session.lab,
-                print,
-                name=args.name,
-                seed=args.seed,
-                hint=args.hint,
-                status=args.status,
-                give_up=args.give_up,
-            )
+            answer(self.session.lab_name(), self.session.lab, print, **vars(args))
         except KeyboardInterrupt:
             print(reminder(self.session.lab()) or "")
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("chapter", nargs="?", metavar="NN", help="a chapter; without it they are listed")
-    @magic_arguments.argument("--test", action="store_true", help="break the cluster in three ways, and judge it")
-    @magic_arguments.argument("--seed", type=int, help="draw the same faults as somebody else")
-    @magic_arguments.argument("--reset", action="store_true", help="give Patroni the course's settings again")
+    @with_arguments
+    @argument("chapter", nargs="?", metavar="NN", help="a chapter; without it they are listed")
+    @argument("--test", action="store_true", help="break the cluster in three ways, and judge it")
+    @argument("--seed", type=int, help="draw the same faults as somebody else")
+    @argument("--reset", action="store_true", help="give Patroni the course's settings again")
     @line_magic
     def case_study(self, line: str) -> None:
         """Tell what a customer asks for, or test whether your settings give it."""
@@ -56,12 +45,11 @@ class ChallengeMagics(WorkshopMagics):
         args = parse(self.case_study, line)
         acceptance_tests.answer(self.session.lab, print, args.chapter, test=args.test, reset=args.reset, seed=args.seed)
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("--minutes", type=int, choices=range(3, 121), metavar="N", help="how long (default: 45)")
-    @magic_arguments.argument("--seed", type=int, help="draw the same faults as somebody else")
-    @magic_arguments.argument("--chapters", metavar="LIST", help="only their faults (default: 03-17)")
-    @magic_arguments.argument("--exam", action="store_true", help="no hints, no heal and no goto")
+    @with_arguments
+    @argument("--minutes", type=int, choices=range(3, 121), metavar="N", help="how long (default: 45)")
+    @argument("--seed", type=int, help="draw the same faults as somebody else")
+    @argument("--chapters", metavar="LIST", help="only their faults (default: 03-17)")
+    @argument("--exam", action="store_true", help="no hints, no heal and no goto")
     @line_magic
     def shift(self, line: str) -> None:
         """Begin a shift on call, or return to it. This cell is the pager; you work in a terminal."""

@@ -6,37 +6,28 @@ They start a chapter, check its steps, give hints, and change the lab's state.
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any
 
-from IPython.core import magic_arguments
-from IPython.core.magic import line_magic, magics_class, no_var_expand
+from IPython.core.magic import line_magic, magics_class
+from IPython.core.magic_arguments import argument
 
 from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.waiting import wait_until
+from labhelpers.course import checks as course_checks
 from labhelpers.course.authoring.chapter_index import chapter_numbers
 from labhelpers.course.authoring.errors import UnknownChapterError
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.chapters.loader import load_chapter
 from labhelpers.course.chapters.start_state_checks import ALREADY_DONE
-from labhelpers.course.checks import (
-    Check,
-    CheckFailedError,
-    CheckResult,
-    check_in_order,
-    check_patiently,
-    checks_of,
-    find_check,
-    nothing_to_check,
-    start_results,
-)
+from labhelpers.course.checks import Check, CheckFailedError, CheckResult, checks_of, find_check, start_results
 from labhelpers.course.execution import start_states
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.incidents import auto_undo
 from labhelpers.jupyter.magics import check_results
-from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import WrongStateError
 from labhelpers.jupyter.widgets.output_display import GOOD, MUTED, WARN, NotebookCanvas, card, escape
@@ -45,15 +36,8 @@ from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
 SETTLE_SECONDS = 20.0
 """Seconds that a cluster which was just started gets to become healthy before ``%chapter`` reports it."""
-PERSISTENT_FINDINGS = (
-    "paused",
-    "member-name",
-    "rest-protected",
-    "etcd-full",
-    "etcd-auth",
-    "etcd-corrupt",
-    "postgres-hangs",
-)
+ETCD_FINDINGS = ("etcd-full", "etcd-auth", "etcd-corrupt")
+PERSISTENT_FINDINGS = ("paused", "member-name", "rest-protected", "postgres-hangs", *ETCD_FINDINGS)
 """Findings that waiting does not repair and that need no ``%goto``: they are reported at once, with the command."""
 
 
@@ -94,59 +78,51 @@ def wrong_state(chapter: str, results: Sequence[CheckResult]) -> WrongStateError
     Returns:
         The error for the first finding, or None if there is no finding.
     """
-    findings = [finding for result in results for finding in result.findings]
-    if not findings:
+    first = next((finding for result in results for finding in result.findings), None)
+    if first is None:
         return None
-    first = findings[0]
+    node, problem = first.node, first.observed
     if first.key == ALREADY_DONE:
-        return WrongStateError(
-            tr(
-                "This chapter's work is already done: {found}. To do it again: %goto {chapter}. To continue, run "
-                "the cell where you stopped.",
-                found=first.observed,
-                chapter=chapter,
-            )
+        message = tr(
+            "This chapter's work is already done: {found}. To do it again: %goto {chapter}. To continue, run "
+            "the cell where you stopped.",
+            found=problem,
+            chapter=chapter,
         )
-    if first.key in PERSISTENT_FINDINGS:
-        command = first.command.partition("\n")[2]
-        return WrongStateError(
-            tr(
-                "Chapter {chapter} can't start: {found}. Type this on {node}, then run this cell again: {typed}",
-                chapter=chapter,
-                found=first.observed,
-                node=first.node,
-                typed=command,
-            )
+    elif first.key in PERSISTENT_FINDINGS:
+        message = tr(
+            "Chapter {chapter} can't start: {found}. Type this on {node}, then run this cell again: {typed}",
+            chapter=chapter,
+            found=problem,
+            node=node,
+            typed=first.command.partition("\n")[2],
         )
-    if first.key in NODE_AWAY and first.command:
-        return WrongStateError(
-            tr(
-                "Chapter {chapter} needs all its nodes. {node}: {found}. Bring it back, then run this cell again: "
-                "{command}",
-                chapter=chapter,
-                node=first.node,
-                found=first.observed,
-                command=first.command,
-            )
+    elif first.key in NODE_AWAY and first.command:
+        message = tr(
+            "Chapter {chapter} needs all its nodes. {node}: {found}. Bring it back, then run this cell again: "
+            "{command}",
+            chapter=chapter,
+            node=node,
+            found=problem,
+            command=first.command,
         )
-    return WrongStateError(
-        tr(
+    else:
+        message = tr(
             "The lab is not in the state that chapter {chapter} starts from. {node}: {found}. To get there: %goto "
             "{chapter}, or do the chapters before it.",
             chapter=chapter,
-            node=first.node,
-            found=first.observed,
+            node=node,
+            found=problem,
         )
-    )
+    return WrongStateError(message)
 
 
 @magics_class
 class CourseMagics(WorkshopMagics):
     """The magics that lead through the course."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("number", metavar="NN", help="the chapter's number, such as 05")
+    @with_arguments
+    @argument("number", metavar="NN", help="the chapter's number, such as 05")
     @line_magic
     def chapter(self, line: str) -> None:
         """Open the lab for a chapter (it is then the variable lab) and say whether it can start from here.
@@ -154,8 +130,8 @@ class CourseMagics(WorkshopMagics):
         Where it can't, the cell fails after the lab is open, so that "run all" stops before it does harm while a
         trainee who resumes in the middle can continue with the next cell.
         """
-        argument = parse(self.chapter, line).number
-        number = f"{argument:0>2}" if argument else argument
+        typed_number = parse(self.chapter, line).number
+        number = typed_number and f"{typed_number:0>2}"
         numbers = chapter_numbers()
         if numbers and number not in numbers:
             raise UnknownChapterError(number, numbers)
@@ -165,23 +141,17 @@ class CourseMagics(WorkshopMagics):
             progress_log.begin(number)
         self.names["lab"] = lab
         auto_undo.ensure(lab, os.getpid())
-        interruption = unfinished_text(lab.name)
-        if interruption:
+        if interruption := unfinished_text(lab.name):
             print(interruption)
         require_no_challenge(lab)
         results = start_state(lab, number)
         error = wrong_state(number, results)
         node_states = list(lab.containers.states().values())
-        running_count = node_states.count("running")
+        running, total = node_states.count("running"), len(node_states)
         name = tr("Chapter {number}", number=number)
-        nodes = tr(
-            "lab {lab}, {running} of {total} nodes running",
-            lab=lab.topology.lab,
-            running=running_count,
-            total=len(node_states),
-        )
+        nodes = tr("lab {lab}, {running} of {total} nodes running", lab=lab.topology.lab, running=running, total=total)
         start = start_text(number, results, wrong=error is not None)
-        colour = WARN if error or running_count < len(node_states) else GOOD
+        colour = WARN if error or running < total else GOOD
         body = f'<b>{escape(name)}</b> <span style="{MUTED}">· {escape(nodes)}</span> · {escape(start)}'
         plain = f"{name} · {nodes} · {start}"
         if numbers and error is None and (other_start := start_states.other_start(lab, number)):
@@ -190,9 +160,8 @@ class CourseMagics(WorkshopMagics):
         if error:
             raise error
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument(
+    @with_arguments
+    @argument(
         "name",
         nargs="?",
         metavar="NAME",
@@ -209,7 +178,7 @@ class CourseMagics(WorkshopMagics):
         results: list[CheckResult] = []
         html, plain = "", []
         canvas = NotebookCanvas()
-        for result in check_in_order(lab, [check.name for check in checks], self.session.answers):
+        for result in course_checks.check_in_order(lab, [check.name for check in checks], self.session.answers):
             first_failure = not result.passed and all(earlier.passed for earlier in results)
             results.append(result)
             self.log_progress(result.to_progress_entry())
@@ -220,19 +189,15 @@ class CourseMagics(WorkshopMagics):
                 html += check_results.failed_html(result, passed_count, total, hints=1)
             else:  # most often a consequence: repair the first, then check again
                 html += check_results.not_yet_html(result)
-            plain.append(
-                check_results.result_text(
-                    result, 1, done=passed_count, total=total, brief=not (result.passed or first_failure)
-                )
-            )
+            brief = not (result.passed or first_failure)
+            plain.append(check_results.result_text(result, 1, done=passed_count, total=total, brief=brief))
             report = [check_results.report_of(item) for item in results]
             canvas.draw_bundle({"text/html": html, "text/plain": "\n".join(plain)}, report=report)
         if any(not result.passed for result in results):
             raise CheckFailedError(results)
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument(
+    @with_arguments
+    @argument(
         "name",
         nargs="?",
         metavar="NAME",
@@ -246,7 +211,7 @@ class CourseMagics(WorkshopMagics):
             return
         lab = self.session.lab()
         require_no_challenge(lab)
-        results = (check_patiently(lab, check.name, self.session.answers) for check in checks)
+        results = (course_checks.check_patiently(lab, check.name, self.session.answers) for check in checks)
         failed_result = next((result for result in results if not result.passed), None)
         if failed_result is None:
             message = tr("No hint is needed: the check passes.")
@@ -259,9 +224,8 @@ class CourseMagics(WorkshopMagics):
         html = check_results.hints_html(failed_result.findings, level)
         NotebookCanvas().draw(html, check_results.result_text(failed_result, level))
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("target", metavar="CHAPTER|SNAPSHOT", help="a chapter's number, or a snapshot's name")
+    @with_arguments
+    @argument("target", metavar="CHAPTER|SNAPSHOT", help="a chapter's number, or a snapshot's name")
     @line_magic
     def goto(self, line: str) -> None:
         """Put the lab in the state that a chapter starts from, or back to a snapshot.
@@ -269,15 +233,10 @@ class CourseMagics(WorkshopMagics):
         The present state is saved first.
         """
         target = parse(self.goto, line).target
-        canvas = NotebookCanvas()
-
-        def progress(step: str, nodes: Mapping[str, str]) -> None:
-            canvas.draw(card(escape(step)), step)
-
-        lab = self.session.lab()
-        text = str(start_states.goto(lab, target, progress=progress))
+        canvas, lab = NotebookCanvas(), self.session.lab()
+        result = start_states.goto(lab, target, progress=lambda step, _: canvas.draw_card(step))
         lab.nodes.close()  # the connections are to nodes that no longer exist
-        canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(text)}', GOOD), f"✓ {text}")
+        canvas.draw_success(str(result))
         self.session.passed.clear()
 
     def _checks(self, name: str | None) -> list[Check]:
@@ -303,8 +262,7 @@ class CourseMagics(WorkshopMagics):
         if not checks and chapter not in chapter_numbers():
             return [find_check(f"{chapter}.")]
         if not checks:
-            message = nothing_to_check(chapter)
-            NotebookCanvas().draw(card(escape(message)), message)
+            NotebookCanvas().draw_card(course_checks.nothing_to_check(chapter))
         return checks
 
     def _progress(self, result: CheckResult) -> tuple[int, int]:

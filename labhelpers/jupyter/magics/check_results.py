@@ -40,17 +40,16 @@ def merged(findings: Sequence[Finding]) -> list[Finding]:
     return merged_findings
 
 
-def so_far(done: int, total: int) -> str:
-    """Describe the progress in words. It counts the checks passed in this notebook, not the state of the lab.
-
-    Args:
-        done: The number of the chapter's checks that have passed.
-        total: The number of all its checks.
-
-    Returns:
-        A text such as ``1/4 passed in this notebook``.
-    """
+def _so_far(done: int, total: int) -> str:
+    """Describe the progress. It counts the checks passed in this notebook, not the state of the lab."""
     return tr("{done}/{total} passed in this notebook", done=done, total=total)
+
+
+def _name_and_progress(result: CheckResult, done: int, total: int) -> str:
+    return (
+        f' <span style="{MUTED};{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
+        f'<span style="float:right">{bar(done, total)} <span style="{MUTED}">{_so_far(done, total)}</span></span>'
+    )
 
 
 def passed_html(result: CheckResult, done: int, total: int) -> str:
@@ -64,12 +63,8 @@ def passed_html(result: CheckResult, done: int, total: int) -> str:
     Returns:
         The HTML of a one-line card with a progress bar.
     """
-    return card(
-        f'<span style="color:{GOOD};font-weight:600">✓</span> {escape(str(result.check.title))}'
-        f' <span style="{MUTED};{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
-        f'<span style="float:right">{bar(done, total)} <span style="{MUTED}">{so_far(done, total)}</span></span>',
-        GOOD,
-    )
+    title = f'<span style="color:{GOOD};font-weight:600">✓</span> {escape(result.check.title)}'
+    return card(title + _name_and_progress(result, done, total), GOOD)
 
 
 def failed_html(result: CheckResult, done: int, total: int, hints: int) -> str:
@@ -84,14 +79,14 @@ def failed_html(result: CheckResult, done: int, total: int, hints: int) -> str:
     Returns:
         The HTML of a card with a progress bar and the first findings.
     """
-    head = (
-        f'<div style="margin:0 0 4px 0"><span style="color:{BAD};font-weight:600">✗</span> '
-        f"<b>{escape(str(result.check.title))}</b>"
-        f' <span style="{MUTED};{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
-        f'<span style="float:right">{bar(done, total)} <span style="{MUTED}">{so_far(done, total)}</span></span></div>'
-    )
-    findings_html = "".join(finding_html(finding, hints) for finding in merged(result.findings)[:SHOWN_FINDINGS])
-    return card(head + findings_html + more_html(result), BAD)
+    title = f'<span style="color:{BAD};font-weight:600">✗</span> <b>{escape(result.check.title)}</b>'
+    findings = merged(result.findings)
+    html = f'<div style="margin:0 0 4px 0">{title}{_name_and_progress(result, done, total)}</div>'
+    html += "".join(finding_html(finding, hints) for finding in findings[:SHOWN_FINDINGS])
+    if len(findings) > SHOWN_FINDINGS:
+        text = tr("… and {more} more; begin with the first.", more=len(findings) - SHOWN_FINDINGS)
+        html += f'<div style="{MUTED}">{text}</div>'
+    return card(html, BAD)
 
 
 def not_yet_html(result: CheckResult) -> str:
@@ -103,26 +98,8 @@ def not_yet_html(result: CheckResult) -> str:
     Returns:
         The HTML of a one-line card without findings.
     """
-    return card(
-        f'<span style="{MUTED}">✗ {escape(str(result.check.title))}'
-        f' <span style="{MONO};font-size:0.9em">{escape(result.check.name)}</span></span>'
-    )
-
-
-def more_html(result: CheckResult) -> str:
-    """Render the note that a check has more findings than are shown.
-
-    Args:
-        result: The check's result.
-
-    Returns:
-        The HTML, or "" if all findings are shown.
-    """
-    hidden_count = len(merged(result.findings)) - SHOWN_FINDINGS
-    if hidden_count <= 0:
-        return ""
-    text = tr("… and {more} more; begin with the first.", more=hidden_count)
-    return f'<div style="{MUTED}">{text}</div>'
+    name = f'<span style="{MONO};font-size:0.9em">{escape(result.check.name)}</span>'
+    return card(f'<span style="{MUTED}">✗ {escape(result.check.title)} {name}</span>')
 
 
 def finding_html(finding: Finding, hints: int) -> str:
@@ -167,7 +144,7 @@ def result_text(
     Returns:
         A line for the check, followed by its first findings.
     """
-    progress = f"  {plain_bar(done, total)} {so_far(done, total)}" if done is not None and total is not None else ""
+    progress = f"  {plain_bar(done, total)} {_so_far(done, total)}" if done is not None and total is not None else ""
     mark = "✓" if result.passed else "✗"
     lines = [f"{mark} {result.check.name}  {result.check.title}{progress}"]
     if brief:

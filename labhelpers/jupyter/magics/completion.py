@@ -5,6 +5,7 @@ An IPython matcher of its second API: https://ipython.readthedocs.io/en/stable/a
 
 from __future__ import annotations
 
+from argparse import SUPPRESS
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -16,7 +17,8 @@ from labhelpers.jupyter.magics.arguments import HOST
 from labhelpers.lab.nodes.topology import ROLES, load_topology
 
 ON_NODES = ("on", "file", "sql", "watch")
-CONDITIONS = ("leader", "healthy", "no-leader", "streaming=2", "failed", "leader=", "leader!=", "member-gone=")
+CONDITIONS = ("leader", "healthy", "no-leader", "streaming=2", "failed")
+NODE_CONDITIONS = ("leader=", "leader!=", "member-gone=")
 USERS = ("postgres", "root")
 
 
@@ -34,18 +36,11 @@ def words_for(magic: str, before: str, options: Iterable[str]) -> list[str]:
     Returns:
         The candidates, not yet filtered by the word that is being typed.
     """
-    previous_word = (before.split() or [""])[-1]
-    if before and not before.endswith(" "):
-        previous_word = (before.split()[:-1] or [""])[-1]
+    previous_word = (before.rpartition(" ")[0].split() or [""])[-1]
     if previous_word == "--user":
         return list(USERS)
     if previous_word == "--until":
-        nodes = load_topology().postgres
-        return [
-            word + (node if word.endswith("=") else "")
-            for word in CONDITIONS
-            for node in (nodes if word.endswith("=") else ("",))
-        ]
+        return [*CONDITIONS, *(prefix + node for prefix in NODE_CONDITIONS for node in load_topology().postgres)]
     if magic in ON_NODES:
         extra = [HOST] if magic == "watch" else []
         return [*load_topology().names, *ROLES, "all", "leader", "replicas", *extra, *options]
@@ -68,15 +63,13 @@ def make_matcher(magics: dict[str, Callable[..., Any]]) -> Callable[[CompletionC
 
     @context_matcher(identifier="workshop", priority=1000)
     def matcher(context: CompletionContext) -> SimpleMatcherResult:
-        no_match: SimpleMatcherResult = {"completions": [], "suppress": False}
         line = context.text_until_cursor.lstrip()
-        if not line.startswith("%"):
-            return no_match
         name, space, before = line.lstrip("%").partition(" ")
-        if not space or name not in magics:
-            return no_match
+        if not line.startswith("%") or not space or name not in magics:
+            return {"completions": [], "suppress": False}
         parser = getattr(magics[name], "parser", None)
-        options = [option for action in parser._actions for option in action.option_strings] if parser else []
+        actions = [action for action in parser._actions if action.help != SUPPRESS] if parser else []
+        options = [option for action in actions for option in action.option_strings]
         fragment = "" if before.endswith(" ") or not before else before.split()[-1]
         candidates = [word for word in words_for(name, before, options) if word.startswith(fragment)]
         return {

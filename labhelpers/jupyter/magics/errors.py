@@ -19,12 +19,12 @@ class CellInterruptedError(LabError):
 
     def __init__(self, nodes: Iterable[str]) -> None:
         self.nodes = tuple(nodes)
-        node_list = ", ".join(self.nodes)
+
         super().__init__(
             tr(
                 "Interrupted: the command was stopped on {listed}. The nodes and the notebook still work; run "
                 "the cell again when you like.",
-                listed=node_list,
+                listed=", ".join(self.nodes),
             )
         )
 

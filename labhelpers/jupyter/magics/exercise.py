@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from IPython.core import magic_arguments
-from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
+from IPython.core.magic import cell_magic, line_magic, magics_class
+from IPython.core.magic_arguments import argument
 
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckFailedError, CheckResult, find_check, run_check
 from labhelpers.course.toolkit.task_checks import QuestionCheck
-from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.check_results import task_html, task_text
-from labhelpers.jupyter.widgets.output_display import GOOD, MUTED, NotebookCanvas, card, draw_widget, escape
+from labhelpers.jupyter.widgets.output_display import MUTED, NotebookCanvas, card, draw_widget, escape
 from labhelpers.lab import progress_log
 
 if TYPE_CHECKING:
@@ -34,9 +34,8 @@ class ExerciseMagics(WorkshopMagics):
 
     _card: TaskCard | None = None
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("name", metavar="CHECK", help="the check that tells whether the task is done")
+    @with_arguments
+    @argument("name", metavar="CHECK", help="the check that tells whether the task is done")
     @line_magic
     def task(self, line: str) -> None:
         """Show a card that notices by itself when that check passes, and gives hints until then."""
@@ -55,9 +54,8 @@ class ExerciseMagics(WorkshopMagics):
         self._card = TaskCard(result, lambda: Lab(lab.topology), self.log_progress, self.session.answers)
         draw_widget(NotebookCanvas(), self._card.widget, task_html(result), task_text(result))
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("words", nargs="+", metavar="ANSWER", help="what you have found out")
+    @with_arguments
+    @argument("words", nargs="+", metavar="ANSWER", help="what you have found out")
     @line_magic
     def answer(self, line: str) -> None:
         """Answer the question of the present task, as in the field on its card."""
@@ -65,14 +63,10 @@ class ExerciseMagics(WorkshopMagics):
         if name is None or not isinstance(find_check(name), QuestionCheck):
             raise UsageError(tr("No question is open. Run the cell %task below the question first."))
         self.session.answers[name] = text
-        result = self._check(name, 0.0)
-        if not result.passed:
-            raise CheckFailedError([result])
-        NotebookCanvas().draw(task_html(result), task_text(result))
+        self._require_done(name, 0.0)
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("name", metavar="CHECK", help="the check that tells whether the task is done")
+    @with_arguments
+    @argument("name", metavar="CHECK", help="the check that tells whether the task is done")
     @cell_magic
     def solution(self, line: str, cell: str) -> None:
         """Run the cell only while that check fails, then wait until it passes: a trainee's own work stays.
@@ -94,15 +88,17 @@ class ExerciseMagics(WorkshopMagics):
                 canvas, tr("Looking for up to {seconds:g} s whether it is done …", seconds=TRAINEE_TIMEOUT_SECONDS)
             )
         if self._check(name, 0.0 if in_batch() else TRAINEE_TIMEOUT_SECONDS).passed:
-            message = tr("Already done: the solution is not needed.")
-            canvas.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(message)}', GOOD), f"✓ {message}")
+            canvas.draw_success(tr("Already done: the solution is not needed."))
             return
         _show_note(canvas, tr("{name} does not pass yet: running the solution.", name=name))
         self.log_progress(progress_log.SolutionEntry(name))
         if self._card:
             self._card.close()
         self._run(name, cell)
-        result = self._check(name, SOLUTION_TIMEOUT_SECONDS)
+        self._require_done(name, SOLUTION_TIMEOUT_SECONDS)
+
+    def _require_done(self, name: str, timeout: float) -> None:
+        result = self._check(name, timeout)
         if not result.passed:
             raise CheckFailedError([result])
         NotebookCanvas().draw(task_html(result), task_text(result))

@@ -8,15 +8,15 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from IPython.core import magic_arguments
-from IPython.core.magic import cell_magic, magics_class, no_var_expand
+from IPython.core.magic import cell_magic, magics_class
+from IPython.core.magic_arguments import argument
 
 from labhelpers.common.errors import CommandFailedError, LabError, UsageError
 from labhelpers.common.i18n import plural, tr
-from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse
+from labhelpers.jupyter.magics.arguments import interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.jupyter.magics.node_output import FOLD_ABOVE
+from labhelpers.jupyter.magics.node_output import FOLD_ABOVE, pre
 from labhelpers.jupyter.widgets.output_display import BAD, GOOD, MONO, MUTED, NotebookCanvas, colour_of, escape
 
 _FIELD = re.compile(r"\{\{\s*([A-Za-z_][\w.-]*)\s*\}\}")
@@ -32,19 +32,14 @@ def fields_of(topology: Any, node: str) -> dict[str, str]:
     Returns:
         By field name: the node's name and address, all addresses, and the names of the lab and the cluster.
     """
-    fields = {f"addresses.{spec.name}": spec.address for spec in topology.nodes}
-    fields.update(
-        node=node,
-        address=topology.node(node).address,
-        network=topology.network,
-        subnet=str(topology.subnet),
-        gateway=topology.gateway,
-        scope=topology.scope,
-        version=topology.postgres_version,
-        lab=topology.lab,
-        client=topology.client_address,
-    )
-    return fields
+    return {
+        **{f"addresses.{spec.name}": spec.address for spec in topology.nodes},
+        **{name: str(getattr(topology, name)) for name in ("network", "subnet", "gateway", "scope", "lab")},
+        "node": node,
+        "address": topology.node(node).address,
+        "version": topology.postgres_version,
+        "client": topology.client_address,
+    }
 
 
 def render(body: str, fields: Mapping[str, str]) -> str:
@@ -124,13 +119,7 @@ def diff_html(nodes: Sequence[str], change: str, path: str, colour: str, *, fold
     for line in change.splitlines():
         style = {"+": f"color:{GOOD}", "-": f"color:{BAD}"}.get(line[:1], MUTED)
         lines.append(f'<span style="{style}">{escape(line)}</span>')
-    body = (
-        f'<pre style="margin:0;padding:0;background-color:transparent;white-space:pre;{MONO};line-height:1.35">'
-        + "\n".join(lines)
-        + "</pre>"
-        if lines
-        else f'<div style="{heading_style}">{tr("no change")}</div>'
-    )
+    body = pre("\n".join(lines)) if lines else f'<div style="{heading_style}">{tr("no change")}</div>'
     if folded and lines:
         count = plural("{count} changed line", "{count} changed lines", len(lines))
         summary = f'<summary style="{heading_style};cursor:pointer">{escape(path)} · {count}</summary>'
@@ -214,13 +203,12 @@ def present(node: Any, path: str) -> str:
 class FileMagics(WorkshopMagics):
     """The magic ``%%file``."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("path", metavar="PATH", help="where, from the root")
-    @magic_arguments.argument("nodes", nargs="+", metavar="NODE", help="nodes or groups")
-    @magic_arguments.argument("--owner", default="root:root", help="user:group (default: root:root)")
-    @magic_arguments.argument("--mode", default="644", help="in octal (default: 644)")
-    @magic_arguments.argument("--append", action="store_true", help="add to the file's end what is not in it yet")
+    @with_arguments
+    @argument("path", metavar="PATH", help="where, from the root")
+    @argument("nodes", nargs="+", metavar="NODE", help="nodes or groups")
+    @argument("--owner", default="root:root", help="user:group (default: root:root)")
+    @argument("--mode", default="644", help="in octal (default: 644)")
+    @argument("--append", action="store_true", help="add to the file's end what is not in it yet")
     @cell_magic
     def file(self, line: str, cell: str) -> None:
         """Write the cell to a file on nodes, and show the change.
@@ -245,7 +233,6 @@ class FileMagics(WorkshopMagics):
             plain.append(f"{' '.join(nodes)}  {args.path}\n{change or tr('no change')}")
         if html:
             NotebookCanvas().draw(html, "\n".join(plain))
-        if details := "; ".join(
-            f"{name}: {result}" for name, result in results.items() if isinstance(result, LabError)
-        ):
+        failures = [f"{name}: {result}" for name, result in results.items() if isinstance(result, LabError)]
+        if details := "; ".join(failures):
             raise LabError(tr("{path} could not be written. {details}", path=args.path, details=details))

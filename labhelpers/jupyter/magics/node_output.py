@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import chain, repeat
 from typing import Literal
 
 from labhelpers.common.i18n import in_seconds, tr
@@ -164,7 +165,7 @@ class Block:
             The node's name, its output and the remark.
         """
         parts = []
-        texts = self.lines
+        texts, is_error = self.lines, self.failed and not self.failure_expected
         longest = max((len(text) for text, _ in texts), default=0)
         size = _font_size(longest)
         if self.state != "done":
@@ -172,23 +173,19 @@ class Block:
         elif count := self.hidden_lines(most):
             fold_index = count - self.dropped
             folded_lines, texts = texts[:fold_index], texts[fold_index:]
-            dropped_note = tr(" (the first {dropped} are not kept)", dropped=self.dropped)
-            parts.append(
-                f'<details><summary style="{MUTED};cursor:pointer">'
-                + tr("{count} lines before these", count=count)
-                + (dropped_note if self.dropped else "")
-                + f"</summary>{_pre(folded_lines, self.failed and not self.failure_expected, size)}</details>"
-            )
+            summary = tr("{count} lines before these", count=count)
+            summary += tr(" (the first {dropped} are not kept)", dropped=self.dropped) if self.dropped else ""
+            folded = _lines_html(folded_lines, is_error, size)
+            parts.append(f'<details><summary style="{MUTED};cursor:pointer">{summary}</summary>{folded}</details>')
         if texts:
-            parts.append(_pre(texts, self.failed and not self.failure_expected, size))
+            parts.append(_lines_html(texts, is_error, size))
         remark, colour = self.remark(now_seconds)
         if remark:
             style = f"color:{colour}" if colour else MUTED
             parts.append(f'<div style="font-size:0.9em;{style}">{escape(remark)}</div>')
         if not parts:
-            quiet = tr("done, no output")
-            parts.append(f'<div style="font-size:0.9em;{MUTED}">{quiet}</div>')
-        edge = BAD if self.failed and not self.failure_expected else self.colour
+            parts.append(f'<div style="font-size:0.9em;{MUTED}">{tr("done, no output")}</div>')
+        edge = BAD if is_error else self.colour
         return (
             f'<div style="display:flex;flex-wrap:wrap;border-left:3px solid {edge};margin:0 0 5px 0">'
             f'<div style="min-width:4.6em;padding:1px 10px;font-weight:600;{MONO};font-size:0.95em">'
@@ -214,11 +211,8 @@ class Block:
         remark, _ = self.remark()
         if remark:
             texts.append(f"[{remark}]")
-        texts = texts or [""]
-        first, *rest = texts
-        return "\n".join(
-            [f"{self.name:<{width}} {first}".rstrip(), *(f"{'':<{width}} {text_line}".rstrip() for text_line in rest)]
-        )
+        names = chain([self.name], repeat(""))
+        return "\n".join(f"{name:<{width}} {text}".rstrip() for name, text in zip(names, texts or [""], strict=False))
 
 
 def _needed_pixels(longest: int) -> int:
@@ -235,17 +229,24 @@ def _font_size(longest: int) -> str:
     return f"font-size:clamp({SMALLEST_PIXELS}px,calc(100cqi / {ems:.1f}),var(--jp-code-font-size,1em));"
 
 
-def _pre(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
-    """Render lines as selectable text; if the command failed, the lines from stderr are highlighted."""
-    html_lines = []
-    for text, stderr in lines:
-        line = escape(text)
-        html_lines.append(f'<span style="color:{BAD}">{line}</span>' if stderr and failed else line)
-    body = "\n".join(html_lines)
-    return (
-        f'<pre style="margin:0;padding:0;background-color:transparent;white-space:pre;{MONO};{size}line-height:1.35">'
-        f"{body}</pre>"
-    )
+def pre(html: str, size: str = "") -> str:
+    """Render lines as selectable text that is not wrapped.
+
+    Args:
+        html: The lines, already escaped.
+        size: A CSS declaration of the font size, with its semicolon; by default JupyterLab's size.
+
+    Returns:
+        The ``<pre>`` element.
+    """
+    style = f"margin:0;padding:0;background-color:transparent;white-space:pre;{MONO};{size}line-height:1.35"
+    return f'<pre style="{style}">{html}</pre>'
+
+
+def _lines_html(lines: Sequence[tuple[str, bool]], failed: bool, size: str) -> str:
+    """Render lines; if the command failed, those from stderr are highlighted."""
+    highlight = f'<span style="color:{BAD}">{{}}</span>' if failed else "{}"
+    return pre("\n".join(highlight.format(escape(text)) if stderr else escape(text) for text, stderr in lines), size)
 
 
 def note(text: str, colour: str) -> str:
@@ -346,12 +347,11 @@ class BlocksView:
     def draw(self) -> None:
         """Draw all blocks on the canvas."""
         with self._lock:
-            visible_blocks = [
-                block
-                for block in self._blocks.values()
-                if not (self._quiet and block.state == "done" and not block.failed and not block.failure_expected)
+            blocks = self._blocks.values()
+            quiet_blocks = [
+                block for block in blocks if self._quiet and block.exited == 0 and not block.failure_expected
             ]
-            quiet_blocks = [block for block in self._blocks.values() if block not in visible_blocks]
+            visible_blocks = [block for block in blocks if block not in quiet_blocks]
             elapsed_seconds = time.monotonic() - self._started_at
             width = max((len(name) for name in self._blocks), default=0)
             line_limit = lines_each(block.length for block in visible_blocks)

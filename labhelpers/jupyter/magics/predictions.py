@@ -6,12 +6,12 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
-from IPython.core import magic_arguments
 from IPython.core.magic import cell_magic, line_magic, magics_class, no_var_expand
+from IPython.core.magic_arguments import argument
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.magics.arguments import parse
+from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.widgets import prediction_question as questions
 from labhelpers.jupyter.widgets.output_display import NotebookCanvas
@@ -21,9 +21,8 @@ from labhelpers.jupyter.widgets.output_display import NotebookCanvas
 class PredictionMagics(WorkshopMagics):
     """The magics for predictions and their outcomes."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("key", metavar="KEY", help="the name by which %%outcome finds the prediction")
+    @with_arguments
+    @argument("key", metavar="KEY", help="the name by which %%outcome finds the prediction")
     @cell_magic
     def predict(self, line: str, cell: str) -> None:
         """Ask for a prediction. The cell is YAML: question, answers, default."""

@@ -6,13 +6,13 @@ import uuid
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from IPython.core import magic_arguments
-from IPython.core.magic import cell_magic, magics_class, no_var_expand
+from IPython.core.magic import cell_magic, magics_class
+from IPython.core.magic_arguments import argument
 
 from labhelpers.common.errors import CommandFailedError, CommandSucceededError, UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import CommandResult
-from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse
+from labhelpers.jupyter.magics.arguments import answers_of, duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
@@ -26,6 +26,11 @@ if TYPE_CHECKING:
 ON_TIMEOUT_SECONDS = 120.0
 HOST_TIMEOUT_SECONDS = 600.0
 CONCEALED = "••••••••"
+INPUT = argument(
+    "--input", type=answers_of, metavar="TEXT", help=r"what you would type at the prompts; \n is the return key"
+)
+EXPECT_FAILURE = argument("--expect-failure", action="store_true", help="the failure is the lesson")
+QUIET = argument("--quiet", action="store_true", help="show only what fails")
 
 
 def host_name() -> str:
@@ -104,44 +109,6 @@ def run_on_nodes(
     _raise_on_unexpected_result(results, failure_expected)
 
 
-def run_on_this_machine(
-    script: str,
-    canvas: Canvas,
-    *,
-    lab: str,
-    timeout: float = HOST_TIMEOUT_SECONDS,
-    answers: Sequence[str] | None = None,
-    failure_expected: bool = False,
-    quiet: bool = False,
-) -> None:
-    """Run a script on this machine, and show its output as one block.
-
-    Args:
-        script: The shell script.
-        canvas: The output to draw on.
-        lab: The name of the lab that the script's commands use.
-        timeout: Seconds that the script has.
-        answers: Lines to type at the script's prompts. With them, the script gets a terminal.
-        failure_expected: The script must fail.
-        quiet: Reduce the output to one line if the script succeeds.
-
-    Raises:
-        CommandFailedError: The script failed.
-        CommandSucceededError: The script succeeded although a failure was expected.
-        CellInterruptedError: A person stopped the cell.
-    """
-    name = host_name()
-    command = typed(script, answers) if answers is not None else script
-    block = Block(name, colour_of(name, None), failure_expected=failure_expected)
-    with BlocksView(canvas, [block], quiet=quiet) as view:
-        try:
-            result = run_on_host(command, name=name, lab=lab, timeout=timeout, on_line=view.add)
-        except KeyboardInterrupt:
-            raise CellInterruptedError(view.interrupt()) from None
-        view.finish(name, result.exited, result.error, result.seconds)
-    _raise_on_unexpected_result([result], failure_expected)
-
-
 def end_marked(mark: str) -> str:
     """Return a script that terminates all processes of one run of ``%%on``.
 
@@ -165,8 +132,7 @@ def end_marked(mark: str) -> str:
 
 def _raise_on_unexpected_result(results: Sequence[CommandResult], failure_expected: bool) -> None:
     if failure_expected:
-        succeeded = [result.node for result in results if result.ok]
-        if succeeded:
+        if succeeded := [result.node for result in results if result.ok]:
             raise CommandSucceededError(succeeded)
     elif any(result.failed for result in results):
         raise CommandFailedError(results)
@@ -176,76 +142,62 @@ def _raise_on_unexpected_result(results: Sequence[CommandResult], failure_expect
 class CommandMagics(WorkshopMagics):
     """The magics ``%%on`` and ``%%host``."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument(
+    @with_arguments
+    @argument(
         "nodes",
         nargs="*",
         metavar="NODE",
         help="nodes or groups (etcd postgres backup all), leader, replicas, or $variable",
     )
-    @magic_arguments.argument("--user", help="run as this user, as after a login (default: root)")
-    @magic_arguments.argument(
+    @argument("--user", help="run as this user, as after a login (default: root)")
+    @argument(
         "--timeout",
         type=duration,
         default=ON_TIMEOUT_SECONDS,
         metavar="S",
         help="seconds that each node has (default: 120)",
     )
-    @magic_arguments.argument(
-        "--input", metavar="TEXT", help=r"what you would type at the prompts; \n is the return key"
-    )
-    @magic_arguments.argument("--expect-failure", action="store_true", help="the failure is the lesson")
-    @magic_arguments.argument(
+    @INPUT
+    @EXPECT_FAILURE
+    @argument(
         "--secret",
         action="append",
         default=[],
         metavar="VAR=NAME",
         help="give the script a secret of the lab as $VAR; it is never shown",
     )
-    @magic_arguments.argument("--quiet", action="store_true", help="show only what fails")
+    @QUIET
     @cell_magic
     def on(self, line: str, cell: str) -> None:
         """Run the cell's shell script on nodes, side by side, one block of output a node."""
         args = parse(self.on, line)
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
+        options = {"user": args.user, "timeout": args.timeout, "answers": args.input, "quiet": args.quiet}
+        secrets = secrets_of(args.secret, lab)
         run_on_nodes(
-            lab,
-            names,
-            cell,
-            NotebookCanvas(),
-            user=args.user,
-            timeout=args.timeout,
-            answers=answers_of(args.input) if args.input is not None else None,
-            secrets=secrets_of(args.secret, lab),
-            failure_expected=args.expect_failure,
-            quiet=args.quiet,
+            lab, names, cell, NotebookCanvas(), secrets=secrets, failure_expected=args.expect_failure, **options
         )
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument(
-        "--timeout", type=duration, default=HOST_TIMEOUT_SECONDS, metavar="S", help="seconds (default: 600)"
-    )
-    @magic_arguments.argument(
-        "--input", metavar="TEXT", help=r"what you would type at the prompts; \n is the return key"
-    )
-    @magic_arguments.argument("--expect-failure", action="store_true", help="the failure is the lesson")
-    @magic_arguments.argument("--quiet", action="store_true", help="show only what fails")
+    @with_arguments
+    @argument("--timeout", type=duration, default=HOST_TIMEOUT_SECONDS, metavar="S", help="seconds (default: 600)")
+    @INPUT
+    @EXPECT_FAILURE
+    @QUIET
     @cell_magic
     def host(self, line: str, cell: str) -> None:
         """Run the cell's shell script on this machine, the VM beneath the nodes."""
         args = parse(self.host, line)
-        run_on_this_machine(
-            cell,
-            NotebookCanvas(),
-            lab=self.session.lab_name(),
-            timeout=args.timeout,
-            answers=answers_of(args.input) if args.input is not None else None,
-            failure_expected=args.expect_failure,
-            quiet=args.quiet,
-        )
+        name, lab = host_name(), self.session.lab_name()
+        command = cell if args.input is None else typed(cell, args.input)
+        block = Block(name, colour_of(name, None), failure_expected=args.expect_failure)
+        with BlocksView(NotebookCanvas(), [block], quiet=args.quiet) as view:
+            try:
+                result = run_on_host(command, name=name, lab=lab, timeout=args.timeout, on_line=view.add)
+            except KeyboardInterrupt:
+                raise CellInterruptedError(view.interrupt()) from None
+            view.finish(name, result.exited, result.error, result.seconds)
+        _raise_on_unexpected_result([result], args.expect_failure)
 
 
 def secrets_of(words: Sequence[str], lab: Lab) -> dict[str, str]:

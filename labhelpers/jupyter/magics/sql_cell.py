@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from IPython.core import magic_arguments
-from IPython.core.magic import cell_magic, magics_class, no_var_expand
+from IPython.core.magic import cell_magic, magics_class
+from IPython.core.magic_arguments import argument
 from IPython.display import display
 
 from labhelpers.common.errors import LONGEST_QUOTE, CommandSucceededError, LabError
 from labhelpers.common.i18n import tr
 from labhelpers.common.output_buffer import shortened
-from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse
+from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of, parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 
 if TYPE_CHECKING:
@@ -22,17 +22,14 @@ if TYPE_CHECKING:
 class SqlMagics(WorkshopMagics):
     """The magic ``%%sql``."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("nodes", nargs="+", metavar="NODE", help="nodes, postgres, leader or replicas")
-    @magic_arguments.argument("--user", default="app", help="the role that connects (default: app)")
-    @magic_arguments.argument("--database", help="default: app, and postgres with --as-postgres")
-    @magic_arguments.argument("--as-postgres", action="store_true", help="through psql on the node, as postgres")
-    @magic_arguments.argument(
-        "--timeout", type=duration, default=60.0, metavar="S", help="seconds that each node has (default: 60)"
-    )
-    @magic_arguments.argument("--expect-failure", action="store_true", help="the refusal is the lesson")
-    @magic_arguments.argument("--into", metavar="NAME", help="also keep the DataFrame in this variable")
+    @with_arguments
+    @argument("nodes", nargs="+", metavar="NODE", help="nodes, postgres, leader or replicas")
+    @argument("--user", default="app", help="the role that connects (default: app)")
+    @argument("--database", help="default: app, and postgres with --as-postgres")
+    @argument("--as-postgres", action="store_true", help="through psql on the node, as postgres")
+    @argument("--timeout", type=duration, default=60.0, metavar="S", help="seconds that each node has (default: 60)")
+    @argument("--expect-failure", action="store_true", help="the refusal is the lesson")
+    @argument("--into", metavar="NAME", help="also keep the DataFrame in this variable")
     @cell_magic
     def sql(self, line: str, cell: str) -> NodeFrame | None:
         """Execute the cell's SQL on nodes; the last result of each in one DataFrame with a column for the node."""

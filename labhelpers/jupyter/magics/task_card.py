@@ -42,8 +42,7 @@ class TaskCard:
         answers: dict[str, str],
     ) -> None:
         self._result, self._open_lab, self._log_progress = result, open_lab, log_progress
-        self._name, self._hints = result.check.name, 0
-        self._answers = answers
+        self._name, self._hints, self._answers = result.check.name, 0, answers
         self._closed = threading.Event()
         self._text = ipywidgets.HTML()
         self._hint = ipywidgets.Button(description=tr("Hint"))

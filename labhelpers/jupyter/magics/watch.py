@@ -3,22 +3,31 @@
 from __future__ import annotations
 
 import time
+from argparse import SUPPRESS
 from typing import Any
 
-from IPython.core import magic_arguments
-from IPython.core.magic import line_magic, magics_class, no_var_expand
+from IPython.core.magic import line_magic, magics_class
+from IPython.core.magic_arguments import argument
 
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import WaitTimeoutError
 from labhelpers.common.i18n import in_seconds, tr
 from labhelpers.common.waiting import timeout_factor
-from labhelpers.jupyter.magics.arguments import HOST, duration, interpolate, nodes_of, parse, split_command
+from labhelpers.jupyter.magics.arguments import (
+    HOST,
+    duration,
+    interpolate,
+    nodes_of,
+    parse,
+    split_command,
+    with_arguments,
+)
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import CellInterruptedError
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.node_output import Block, note
 from labhelpers.jupyter.magics.shell_cells import host_name
-from labhelpers.jupyter.magics.watch_conditions import condition, describe, observe
+from labhelpers.jupyter.magics.watch_conditions import condition, observe
 from labhelpers.jupyter.widgets.output_display import GOOD, WARN, Canvas, NotebookCanvas, colour_of
 
 COMMAND_TIMEOUT_SECONDS = 15.0
@@ -88,13 +97,9 @@ def watch(
                 if not (until and observation):
                     _draw(canvas, block, tr("watched for {elapsed}", elapsed=in_seconds(elapsed, 0)))
                     return elapsed
-                _draw(
-                    canvas,
-                    block,
-                    tr("✗ not {until} within {bound}", until=until, bound=in_seconds(limit_seconds, 0)),
-                    WARN,
-                )
-                raise WaitTimeoutError(until, limit_seconds, describe(observation))
+                bound = in_seconds(limit_seconds, 0)
+                _draw(canvas, block, tr("✗ not {until} within {bound}", until=until, bound=bound), WARN)
+                raise WaitTimeoutError(until, limit_seconds, str(observation.cluster or observation.reason))
             frame_seconds = time.monotonic() - frame_started_at
             # The refresh interval, not a wait. A slow command pauses as long as it ran, so that watching causes little
             # load.
@@ -120,9 +125,8 @@ def _frame(lab: Any, node: str, command: str, user: str | None) -> Block:
 
 
 def _progress(elapsed: float, limit_seconds: float, until: str | None) -> str:
-    text = tr(
-        "watching, {elapsed} of {bound} at most", elapsed=in_seconds(elapsed, 0), bound=in_seconds(limit_seconds, 0)
-    )
+    elapsed_text, bound = in_seconds(elapsed, 0), in_seconds(limit_seconds, 0)
+    text = tr("watching, {elapsed} of {bound} at most", elapsed=elapsed_text, bound=bound)
     return text + (tr("; until: {until}", until=until) if until else "")
 
 
@@ -134,22 +138,18 @@ def _draw(canvas: Canvas, block: Block, text: str, colour: str | None = None) ->
 class WatchMagics(WorkshopMagics):
     """The magic ``%watch``."""
 
-    @no_var_expand
-    @magic_arguments.magic_arguments()
-    @magic_arguments.argument("node", metavar="NODE", help="the node that runs the command, or host for this machine")
-    @magic_arguments.argument("--user", help="run as this user (default: root)")
-    @magic_arguments.argument(
+    @with_arguments
+    @argument("node", metavar="NODE", help="the node that runs the command, or host for this machine")
+    @argument("--user", help="run as this user (default: root)")
+    @argument(
         "--until",
         metavar="CONDITION",
         help="leader, leader=NODE, leader!=NODE, healthy, "
         "streaming=N, no-leader, member-gone=NODE, failed; several with commas",
     )
-    @magic_arguments.argument(
-        "--within", type=duration, metavar="S", help="seconds at most (default: 60; without --until 10)"
-    )
-    @magic_arguments.argument(
-        "--every", type=duration, default=1.0, metavar="S", help="seconds between two looks (default: 1)"
-    )
+    @argument("--timeout", type=duration, metavar="S", help="seconds at most (default: 60; without --until 10)")
+    @argument("--within", type=duration, dest="timeout", help=SUPPRESS)  # its former name
+    @argument("--every", type=duration, default=1.0, metavar="S", help="seconds between two runs (default: 1)")
     @line_magic
     def watch(self, line: str) -> None:
         """Show a command's output in place, each second, until a condition holds.
@@ -159,9 +159,6 @@ class WatchMagics(WorkshopMagics):
         options, command = split_command(line)
         args = parse(self.watch, options)
         lab = self.session.lab()
-        if args.node == HOST:
-            node = host_name()
-        else:
-            (node,) = nodes_of(lab, interpolate([args.node], self.names))[:1]
-        timeout = args.within if args.within is not None else (60.0 if args.until else 10.0)
+        node = host_name() if args.node == HOST else nodes_of(lab, interpolate([args.node], self.names))[0]
+        timeout = args.timeout if args.timeout is not None else (60.0 if args.until else 10.0)
         watch(lab, node, command, NotebookCanvas(), user=args.user, until=args.until, timeout=timeout, every=args.every)

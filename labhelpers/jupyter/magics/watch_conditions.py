@@ -62,18 +62,6 @@ def observe(lab: Any, *, command_failed: bool) -> Observation:
         return Observation(None, str(error), command_failed, lab)
 
 
-def describe(observation: Observation) -> str:
-    """Describe an observation in one line, for the message of a timeout.
-
-    Args:
-        observation: The last poll.
-
-    Returns:
-        The cluster's state, or why Patroni did not answer.
-    """
-    return str(observation.cluster or observation.reason)
-
-
 Condition = Callable[[Observation], bool]
 
 
@@ -87,30 +75,6 @@ def leads(observation: Observation) -> str | None:
         The leader's name, or None if there is no running leader.
     """
     return observation.lab.patroni.running_leader(observation.cluster) if observation.cluster else None
-
-
-def streaming(observation: Observation) -> int:
-    """Count the replicas that stream on the leader's timeline.
-
-    Args:
-        observation: The latest poll.
-
-    Returns:
-        Their number; 0 if Patroni did not answer.
-    """
-    return len(health(observation.cluster, ()).streaming) if observation.cluster else 0
-
-
-def is_healthy(observation: Observation) -> bool:
-    """Return whether every member whose Patroni runs this cluster is the leader or streams.
-
-    Args:
-        observation: The latest poll.
-
-    Returns:
-        False also if Patroni did not answer.
-    """
-    return observation.cluster is not None and bool(observation.lab.patroni.is_healthy(observation.cluster))
 
 
 def nobody_leads(observation: Observation) -> bool:
@@ -149,7 +113,9 @@ def _parse_condition(text: str, nodes: tuple[str, ...]) -> Condition:
     if name == "member-gone" and sign == "=":
         return lambda observation: observation.cluster is not None and observation.cluster.on(value or "") is None
     if name == "streaming" and sign == "=" and value and value.isdigit():
-        return lambda observation: streaming(observation) >= int(value)
+        return lambda observation: (
+            len(health(observation.cluster, ()).streaming if observation.cluster else ()) >= int(value)
+        )
     if sign is None and name in _PLAIN:
         return _PLAIN[name]
     raise UsageError(
@@ -163,7 +129,9 @@ def _parse_condition(text: str, nodes: tuple[str, ...]) -> Condition:
 
 _PLAIN: dict[str, Condition] = {
     "leader": lambda observation: leads(observation) is not None,
-    "healthy": is_healthy,
+    "healthy": lambda observation: bool(
+        observation.cluster and observation.lab.patroni.is_healthy(observation.cluster)
+    ),
     "no-leader": nobody_leads,
     "failed": lambda observation: observation.command_failed,
 }

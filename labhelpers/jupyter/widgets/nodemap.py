@@ -12,17 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.i18n import tr
-from labhelpers.jupyter.widgets.output_display import (
-    BAD,
-    FAINT,
-    GOOD,
-    LINE,
-    MONO,
-    MUTED,
-    NotebookCanvas,
-    colour_of,
-    escape,
-)
+from labhelpers.common.logs import suppress_and_log
+from labhelpers.jupyter.widgets import output_display
+from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.lifecycle.status import LabStatus, NodeStatus, lab_status
 
@@ -70,18 +62,10 @@ def _leader(status: LabStatus) -> str | None:
     return status.cluster.leader.name if status.cluster and status.cluster.leader else None
 
 
-def card_html(node: NodeStatus, words: str, colour: str, *, leads: bool) -> str:
-    """Render one node of the map.
-
-    Args:
-        node: The node's name, address and container state.
-        words: Its role and state according to Patroni; may be empty.
-        colour: The node's colour, as CSS.
-        leads: True for the leader, which gets a coloured border.
-
-    Returns:
-        The HTML of the node's box.
-    """
+def _node_html(node: NodeStatus, status: LabStatus, topology: Topology) -> str:
+    """Render one node of the map. The leader gets a border in its colour."""
+    words, leads = _member_words(status, node.name), node.name == _leader(status)
+    colour = output_display.colour_of(node.name, topology)
     mark, state, mark_colour = state_words()[node.state]
     is_running = node.state == "running"
     border = colour if leads else LINE
@@ -108,28 +92,20 @@ def map_html(status: LabStatus, topology: Topology) -> str:
     """
     groups = ""
     for role, (title, purpose) in group_titles().items():
-        nodes = [node for node in status.nodes if node.role == role]
-        cards = "".join(
-            card_html(
-                node,
-                _member_words(status, node.name),
-                colour_of(node.name, topology),
-                leads=node.name == _leader(status),
-            )
-            for node in nodes
-        )
+        cards = "".join(_node_html(node, status, topology) for node in status.nodes if node.role == role)
         groups += (
             f'<div style="background-color:{FAINT};border-radius:8px;padding:8px 3px 2px 10px;margin:0 9px 9px 0">'
             f'<div style="margin:0 0 6px 0"><b>{escape(title)}</b> <span style="{MUTED};font-size:0.9em">'
             f'{escape(purpose)}</span></div><div style="display:flex;flex-wrap:wrap">{cards}</div></div>'
         )
     running = sum(node.state == "running" for node in status.nodes)
+    lab, subnet, total = status.lab, status.subnet, len(status.nodes)
     foot = tr(
         "lab {lab} · {subnet} · {running} of {total} nodes running",
-        lab=status.lab,
-        subnet=status.subnet,
+        lab=lab,
+        subnet=subnet,
         running=running,
-        total=len(status.nodes),
+        total=total,
     )
     return (
         f'<div style="display:flex;flex-wrap:wrap">{groups}</div>'
@@ -171,7 +147,7 @@ def show(lab: Lab) -> None:
     global _follower
     if _follower is not None:
         _follower.set()
-    canvas = NotebookCanvas()
+    canvas = output_display.NotebookCanvas()
 
     def draw() -> None:
         status = lab_status(lab.topology, find_problems=False)
@@ -188,7 +164,5 @@ def _follow(draw: Any, stop: threading.Event) -> None:
     """Draw the map every two seconds, and retry if the lab does not answer."""
     deadline = time.monotonic() + FOLLOW_FOR_SECONDS
     while not stop.wait(FOLLOW_EVERY_SECONDS) and time.monotonic() < deadline:
-        try:
+        with suppress_and_log(Exception):
             draw()
-        except Exception:
-            continue

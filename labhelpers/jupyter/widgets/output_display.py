@@ -145,6 +145,14 @@ class NotebookCanvas:
         """Replace the output with this HTML and its plain text form."""
         self.draw_bundle({"text/html": html, "text/plain": plain})
 
+    def draw_card(self, text: str) -> None:
+        """Replace the output with a card that shows a plain text."""
+        self.draw(card(escape(text)), text)
+
+    def draw_success(self, text: str) -> None:
+        """Replace the output with a card that shows a plain text after a green tick."""
+        self.draw(card(f'<span style="color:{GOOD}">✓</span> {escape(text)}', GOOD), f"✓ {text}")
+
     def draw_bundle(self, bundle: Mapping[str, Any], *, report: object = None) -> None:
         """Replace the output with a MIME bundle; nothing is sent if it has not changed.
 

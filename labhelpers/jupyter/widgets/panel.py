@@ -128,11 +128,8 @@ class Panel:
         try:
             self._message = ""
             return work()
-        except LabError as error:
-            self._message = escape(error)
-            raise
         except Exception as error:
-            self._message = escape(f"{type(error).__name__}: {error}")
+            self._message = escape(error if isinstance(error, LabError) else f"{type(error).__name__}: {error}")
             raise
         finally:
             self._try_refresh()  # so that a further click finds the card's present state
@@ -144,9 +141,8 @@ class Panel:
 
     def _running_id(self, key: str) -> str | None:
         """Return the id of the card's running incident, if any."""
-        return next(
-            (incident.id for incident in incidents.active(self.lab) if key in (incident.kind, incident.id)), None
-        )
+        running_incidents = incidents.active(self.lab)
+        return next((incident.id for incident in running_incidents if key in (incident.kind, incident.id)), None)
 
     def _undo(self, incident_id: str) -> None:
         incidents.heal(self.lab, incident_id)

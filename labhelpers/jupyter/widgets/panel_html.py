@@ -87,8 +87,7 @@ def tiles_html(state: PanelState, topology: Topology) -> str:
         The HTML of a list with one tile for each node.
     """
     tiles = "".join(_tile_html(tile, colour_of(tile.node, topology)) for tile in state.tiles)
-    label = tr("The nodes now")
-    return f'<div class="workshop-tiles" role="list" aria-label="{label}">{tiles}</div>'
+    return f'<div class="workshop-tiles" role="list" aria-label="{tr("The nodes now")}">{tiles}</div>'
 
 
 def _tile_html(tile: Tile, colour: str) -> str:
@@ -131,8 +130,7 @@ def source_link(url: str) -> str:
     Returns:
         The HTML of a link that opens in a new tab.
     """
-    tooltip = tr("The line in Patroni's source")
-    label = tr("source")
+    tooltip, label = tr("The line in Patroni's source"), tr("source")
     return f'<a href="{escape(url)}" target="_blank" rel="noopener" title="{tooltip}">{label}</a>'
 
 
@@ -175,10 +173,8 @@ def log_html(lines: Sequence[str]) -> str:
     Returns:
         The HTML, with a placeholder if there are no lines.
     """
-    empty = tr("Nothing has happened yet.")
-    body = "\n".join(escape(line) for line in lines) or empty
-    label = tr("Last events")
-    return f'<div class="workshop-log" role="log" aria-label="{label}">{body}</div>'
+    body = "\n".join(escape(line) for line in lines) or tr("Nothing has happened yet.")
+    return f'<div class="workshop-log" role="log" aria-label="{tr("Last events")}">{body}</div>'
 
 
 def summary_html(state: PanelState, topology: Topology, lines: Sequence[str]) -> str:
@@ -200,11 +196,9 @@ def summary_html(state: PanelState, topology: Topology, lines: Sequence[str]) ->
     )
     running_cards = [card for card in state.cards if card.runs]
     items = "".join(f"<li>{escape(card.title)} — {escape(card.text)}</li>" for card in running_cards)
-    status = (
-        f'<ul style="margin:4px 0">{items}</ul>'
-        if items
-        else f'<div style="{MUTED};margin:4px 0">{_quiet(state)}</div>'
-    )
+    status = f'<div style="{MUTED};margin:4px 0">{_quiet(state)}</div>'
+    if items:
+        status = f'<ul style="margin:4px 0">{items}</ul>'
     log = "<br>".join(escape(line) for line in lines)
     events = f'<div style="{MONO};font-size:0.9em;background-color:{FAINT};padding:6px 10px">{log}</div>' if log else ""
     return f'<table style="border-collapse:collapse;margin:0"><tr>{cells}</tr></table>{status}{events}'

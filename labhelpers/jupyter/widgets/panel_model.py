@@ -154,12 +154,10 @@ def _tile(node: str, lab_state: LabState) -> Tile:
         since = f" {_duration(entry.age_seconds)}" if entry else ""
         return Tile(node, tr("frozen") + since, "frozen")
     if state != "running":
-        word = tr("stopped") if state == "stopped" else tr("absent")
-        return Tile(node, word, "stopped")
+        return Tile(node, tr("stopped") if state == "stopped" else tr("absent"), "stopped")
     role = lab_state.topology.node(node).role
     if role == "etcd":
-        leads = node == lab_state.etcd_leader
-        return Tile(node, tr("etcd leader") if leads else "etcd", "running")
+        return Tile(node, tr("etcd leader") if node == lab_state.etcd_leader else "etcd", "running")
     if role == "postgres":
         return _member_tile(node, lab_state)
     return Tile(node, tr("ready"), "running")
@@ -168,8 +166,7 @@ def _tile(node: str, lab_state: LabState) -> Tile:
 def _member_tile(node: str, lab_state: LabState) -> Tile:
     member = lab_state.cluster.on(node) if lab_state.cluster else None
     if member is None:
-        word = tr("role unknown") if lab_state.cluster is None else tr("not a member")
-        return Tile(node, word, "unknown")
+        return Tile(node, tr("role unknown") if lab_state.cluster is None else tr("not a member"), "unknown")
     timeline = f" · TL {member.timeline}" if member.timeline is not None else ""
     if member.is_leader:
         return Tile(node, f"leader{timeline}", "leader")
@@ -193,35 +190,20 @@ def _card(kind: IncidentSpec, lab_state: LabState, busy: str, answer: Answer) ->
     text = kind.explanation.translate(nodes=node_names)
     question = kind.question(lab_state, *groups)
     prediction = answer(question)
-    prediction_text = predicted(prediction) or tr("Simulating …")
-    return Card(
-        kind.id,
-        str(kind.title),
-        text,
-        prediction_text,
-        kind.button.translate(nodes=node_names),
-        busy or f"{text} {prediction_text}",
-        enabled=not busy,
-        source=prediction.url if prediction else "",
-        question=question,
-    )
+    note = predicted(prediction) or tr("Simulating …")
+    button, tooltip = kind.button.translate(nodes=node_names), busy or f"{text} {note}"
+    card = Card(kind.id, str(kind.title), text, note, button, tooltip, enabled=not busy, question=question)
+    return replace(card, source=prediction.url) if prediction else card
 
 
 def _running_card(entry: Incident, busy: str, *, is_further: bool = False) -> Card:
     """Return the card of a running incident, whose kind need not be in the catalogue."""
     kind, nodes = CATALOGUE.get(entry.kind), " ".join(entry.nodes)
-    return Card(
-        entry.id if is_further else entry.kind,
-        str(kind.title) if kind else title_of(entry.kind).capitalize(),
-        _since(entry),
-        _until(entry),
-        kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw ") + nodes,
-        busy or tr("Undo this one"),
-        enabled=not busy,
-        incident_id=entry.id,
-        is_further=is_further,
-        question=entry.question,
-    )
+    key = entry.id if is_further else entry.kind
+    title = str(kind.title) if kind else title_of(entry.kind).capitalize()
+    button = kind.undo_button.translate(nodes=nodes) if kind else tr("Thaw ") + nodes
+    card = Card(key, title, _since(entry), _until(entry), button, busy or tr("Undo this one"), enabled=not busy)
+    return replace(card, incident_id=entry.id, is_further=is_further, question=entry.question)
 
 
 def _incidents_without_card(lab_state: LabState) -> list[Incident]:
@@ -270,17 +252,11 @@ def clock(lab_state: LabState, leaders: Sequence[tuple[float, str]], outage: Out
     if entry is None:
         return None
     old_leaders = [name for at, name in leaders if at <= entry.since_monotonic][-1:] or entry.nodes
-    takeover = next(
-        ((at, name) for at, name in leaders if at > entry.since_monotonic and name not in old_leaders), None
-    )
-    estimate = Clock(
-        entry.id,
-        title_of(entry.kind),
-        entry.age_seconds,
-        cached_prediction(entry.question),
-        new_leader=takeover[1] if takeover else None,
-        new_leader_after_seconds=takeover[0] - entry.since_monotonic if takeover else None,
-    )
+    estimate = Clock(entry.id, title_of(entry.kind), entry.age_seconds, cached_prediction(entry.question))
+    for at, name in leaders:
+        if at > entry.since_monotonic and name not in old_leaders:
+            estimate = replace(estimate, new_leader=name, new_leader_after_seconds=at - entry.since_monotonic)
+            break
     return with_outage(estimate, outage)
 
 
@@ -337,17 +313,13 @@ def clock_sentence(clock: Clock) -> str:
     """
     title, elapsed = escape(clock.title), _duration(clock.elapsed_seconds)
     if clock.waited_seconds is not None:
-        waited = f"<b>{in_seconds(clock.waited_seconds)}</b>"
-        sentence = tr("Clients waited {waited}", waited=waited)
+        sentence = tr("Clients waited {waited}", waited=f"<b>{in_seconds(clock.waited_seconds)}</b>")
         if clock.new_leader:
-            leader = f"<b>{escape(clock.new_leader)}</b>"
-            sentence += tr(", now served by {leader}", leader=leader)
+            sentence += tr(", now served by {leader}", leader=f"<b>{escape(clock.new_leader)}</b>")
         sentence += "."
     elif clock.new_leader and clock.new_leader_after_seconds is not None:
-        after = f"{clock.new_leader_after_seconds:.0f} s"
-        sentence = tr(
-            "<b>{new_leader}</b> leads after <b>{after}</b>.", new_leader=escape(clock.new_leader), after=after
-        )
+        leader, after = escape(clock.new_leader), f"{clock.new_leader_after_seconds:.0f} s"
+        sentence = tr("<b>{new_leader}</b> leads after <b>{after}</b>.", new_leader=leader, after=after)
     elif clock.over and clock.undisturbed:
         sentence = tr("{title}: clients noticed nothing.", title=title)
     elif clock.over:

@@ -79,5 +79,8 @@ class LatestOutage:
         if outage is None or outage.client_seconds is None or self._logged_id == incident_id:
             return
         self._logged_id = incident_id
-        waited = in_seconds(outage.client_seconds)
-        say(self._lab.paths.log, tr("first commit acknowledged, after {waited}", waited=waited))
+
+        say(
+            self._lab.paths.log,
+            tr("first commit acknowledged, after {waited}", waited=in_seconds(outage.client_seconds)),
+        )

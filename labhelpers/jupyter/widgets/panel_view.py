@@ -30,12 +30,10 @@ class CardView:
 
     def __init__(self, key: str, on_click: Callable[[str], Any], on_more: Callable[[str], Any]) -> None:
         self.text = w.HTML()
-        self.button = w.Button(description="…")
-        self.button.add_class("workshop-go")
+        self.button = w.Button(description="…").add_class("workshop-go")
         self.more = w.Button(description=tr("+5 min"), tooltip=tr("Give it five minutes more"))
         self.more.layout.display = "none"
-        self.widget = w.VBox([self.text, w.HBox([self.button, self.more])])
-        self.widget.add_class("workshop-card")
+        self.widget = w.VBox([self.text, w.HBox([self.button, self.more])]).add_class("workshop-card")
         self.button.on_click(lambda _: on_click(key))
         self.more.on_click(lambda _: on_more(key))
 
@@ -51,9 +49,7 @@ class CardView:
         self.text.value = card_html(card)
         self.button.description = card.button
         self.button.tooltip = card.tooltip
-        is_disabled = not pressed and (busy or not card.enabled)
-        self.button.disabled = is_disabled
-        self.more.disabled = is_disabled
+        self.button.disabled = self.more.disabled = not pressed and (busy or not card.enabled)
         _mark_busy(self.button, busy or not card.enabled)
         (self.widget.add_class if card.runs else self.widget.remove_class)("runs")
         self.more.layout.display = None if card.runs else "none"
@@ -83,8 +79,8 @@ class PanelView:
         self._lock = threading.Lock()
         self._cards: dict[str, CardView] = {}
         self._tiles = w.HTML()
-        self._first = _grid()
-        self._rest = _grid()
+        self._first = w.Box().add_class("workshop-cards")
+        self._rest = w.Box().add_class("workshop-cards")
         self._folded = w.Accordion(children=[self._rest], titles=(tr("More incidents"),), selected_index=None)
         self._clock = w.HTML(layout=w.Layout(flex="1 1 160px", min_width="0"))
         self._heal = w.Button(
@@ -92,15 +88,14 @@ class PanelView:
         )
         self._heal.add_class("workshop-heal")
         self._heal.on_click(lambda _: on_heal())
-        foot = w.HBox([self._clock, self._heal])
-        foot.add_class("workshop-foot")
+        foot = w.HBox([self._clock, self._heal]).add_class("workshop-foot")
         self._chart = w.VBox()
-        bottom = w.VBox([foot, self._chart])
-        bottom.add_class("workshop-bottom")
+        bottom = w.VBox([foot, self._chart]).add_class("workshop-bottom")
         self._log = w.HTML()
         style = w.HTML(STYLE, layout=w.Layout(height="0", margin="0"))
-        self.widget = w.VBox([style, self._tiles, self._first, self._folded, bottom, self._log])
-        self.widget.add_class("workshop-panel")
+        self.widget = w.VBox([style, self._tiles, self._first, self._folded, bottom, self._log]).add_class(
+            "workshop-panel"
+        )
 
     def show_figure(self, figure: Any) -> None:
         """Show a chart below the buttons, and close the previous one.
@@ -195,16 +190,9 @@ class PanelView:
 
     def close(self) -> None:
         """Close the panel's widget and its chart."""
-        figure = self.take_figure()
-        if figure is not None:
+        if (figure := self.take_figure()) is not None:
             figure.close()
         self.widget.close()
-
-
-def _grid() -> w.Box:
-    grid = w.Box()
-    grid.add_class("workshop-cards")
-    return grid
 
 
 def _mark_busy(button: w.Button, busy: bool) -> None:

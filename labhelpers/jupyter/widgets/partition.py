@@ -16,9 +16,9 @@ from __future__ import annotations
 
 import contextvars
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from labhelpers import incidents
 from labhelpers.common.errors import LabError, UsageError
@@ -28,19 +28,9 @@ from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.incidents.journal import Group
 from labhelpers.incidents.lab_state import LabState
 from labhelpers.incidents.prediction import Prediction, Timing, predict
+from labhelpers.jupyter.widgets import output_display
 from labhelpers.jupyter.widgets.nodemap import group_titles
-from labhelpers.jupyter.widgets.output_display import (
-    BAD,
-    FAINT,
-    GOOD,
-    LINE,
-    MONO,
-    MUTED,
-    NotebookCanvas,
-    card,
-    draw_widget,
-    escape,
-)
+from labhelpers.jupyter.widgets.output_display import BAD, FAINT, GOOD, LINE, MONO, MUTED, escape
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.recording import experiment
@@ -79,9 +69,8 @@ class PartitionOutcome:
 
     def __str__(self) -> str:
         leader = {"same": tr("same leader"), "another": tr("another leader"), "nobody": tr("no leader")}
-        return f"{leader[self.leadership]}, " + (
-            tr("clients can write") if self.is_writable else tr("clients can't write")
-        )
+        writes = tr("clients can write") if self.is_writable else tr("clients can't write")
+        return f"{leader[self.leadership]}, {writes}"
 
     @classmethod
     def predicted(cls, prediction: Prediction, leader: str) -> PartitionOutcome | None:
@@ -155,12 +144,11 @@ class PartitionRun:
     def row(self) -> dict[str, str]:
         """Return this partition's row of the explorer's table, by translated column title."""
         outage = self.session.outage()
+        leader = {"same": tr("the same"), "another": tr("another"), "nobody": tr("nobody")}
         return {
             tr("partition"): self.where,
             tr("replication"): self.setting,
-            "leader": {"same": tr("the same"), "another": tr("another"), "nobody": tr("nobody")}[
-                self.measured.leadership
-            ],
+            "leader": leader[self.measured.leadership],
             tr("clients can write"): tr("yes") if self.is_writable else tr("no"),
             tr("as predicted"): NOTHING if self.predicted is None else "✓" if self.predicted == self.measured else "✗",
             tr("no commit for"): (outage.waited_words if outage else None) or NOTHING,
@@ -220,9 +208,7 @@ def in_roles(topology: Topology, leader: str | None, groups: Sequence[Group], *,
         others = [node for node in group if node not in (*topology.postgres, *topology.etcd)]
         parts = [tr("leader")] if leader in group else []
         parts += [plural("{count} replica", "{count} replicas", replicas)] if replicas else []
-        parts += (
-            ["etcd" if len(etcd_members) == len(topology.etcd) else " + ".join(etcd_members)] if etcd_members else []
-        )
+        parts += ["etcd"] if len(etcd_members) == len(topology.etcd) else etcd_members
         return " + ".join(parts or others)
 
     return (" → " if one_way else " | ").join(words(group) for group in groups)
@@ -242,10 +228,8 @@ def watch_seconds(prediction: Prediction, timing: Timing) -> float:
         The duration in seconds.
     """
     leader_stays = prediction.leaders == (prediction.old_leader,)
-    latest = (
-        max(alternative.high_seconds for alternative in (prediction, *prediction.otherwise))
-        + PAUSE_SECONDS * timeout_factor()
-    )
+    latest = max(alternative.high_seconds for alternative in (prediction, *prediction.otherwise))
+    latest += PAUSE_SECONDS * timeout_factor()
     return max(timing.given_up_seconds if leader_stays else timing.taken_over_seconds, latest)
 
 
@@ -317,7 +301,7 @@ class Explorer:
         kind, groups = _incident(initial_state, sides, one_way=one_way)
         where = in_roles(initial_state.topology, initial_state.leader, groups, one_way=one_way)
         where = where or f"{tr('clients')} | {tr('leader')}"
-        canvas = NotebookCanvas()
+        canvas = output_display.NotebookCanvas()
         with experiment.start(self.lab, f"cut-{len(self.runs) + 1}") as session:
             with incidents.incident(self.lab, kind, *groups) as incident:
                 canvas.draw(*_picture(initial_state, groups, incident.prediction))
@@ -345,7 +329,9 @@ class Explorer:
     def show(self) -> None:
         """Show the map with its buttons; without a kernel, the nodes and their roles."""
         lab_state = self._engine.lab_state()
-        draw_widget(NotebookCanvas(), _Map(self, lab_state.topology).widget, *_picture(lab_state, ()))
+        output_display.draw_widget(
+            output_display.NotebookCanvas(), _Map(self, lab_state.topology).widget, *_picture(lab_state, ())
+        )
 
 
 def _incident(lab_state: LabState, sides: Sequence[str], *, one_way: bool) -> tuple[str, tuple[Group, ...]]:
@@ -423,7 +409,9 @@ def _picture(
         mark = tr("✓ as predicted") if verdict else tr("✗ not as predicted")
         rows += f'<div style="color:{colour}">{mark}</div>'
         lines.append(mark)
-    html = f'<div style="display:flex;flex-wrap:wrap">{blocks}</div>' + (card(rows, colour) if rows else "")
+    html = f'<div style="display:flex;flex-wrap:wrap">{blocks}</div>' + (
+        output_display.card(rows, colour) if rows else ""
+    )
     return html, "\n".join(lines)
 
 
@@ -448,22 +436,16 @@ class _Map:
         import ipywidgets as w
 
         self._explorer, self._side = explorer, dict.fromkeys((*topology.etcd, *topology.postgres), 0)
-        self._cell_context = (
-            contextvars.copy_context()
-        )  # a click has a context of its own, whose output JupyterLab drops
+        # A click has a context of its own, whose output JupyterLab drops.
+        self._cell_context = contextvars.copy_context()
         self._buttons = {node: w.Button(layout=w.Layout(width="6.5em")) for node in self._side}
         self._one_way = w.Checkbox(description=tr("only from A to B"), indent=False, layout=w.Layout(width="auto"))
         self._run_button = w.Button(description=tr("Partition and compare"), button_style="primary", disabled=True)
         self._message, self._leader = w.HTML(), w.HTML()
-        rows = [
-            w.HBox(
-                [
-                    w.HTML(f"<b>{group_titles()[role][0]}</b>", layout=w.Layout(width="7em")),
-                    *(self._buttons[node] for node in nodes),
-                ]
-            )
-            for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres))
-        ]
+        rows = []
+        for role, nodes in (("etcd", topology.etcd), ("postgres", topology.postgres)):
+            title = w.HTML(f"<b>{group_titles()[role][0]}</b>", layout=w.Layout(width="7em"))
+            rows.append(w.HBox([title, *(self._buttons[node] for node in nodes)]))
         rows[-1].children += (self._leader,)
         self.widget = w.VBox([*rows, w.HBox([self._run_button, self._one_way]), self._message])
         for node, button in self._buttons.items():
@@ -502,8 +484,11 @@ class _Map:
             self._show_message(tr("A network partition needs two sides."))
             return
         self._show_message(tr("Simulating …"))
-        run = self._cell_context.copy().run
-        threading.Thread(target=run, args=(self._predict, self.sides, self._one_way.value), daemon=True).start()
+        self._in_thread(self._predict)
+
+    def _in_thread(self, work: Callable[[Sequence[str], bool], None]) -> None:
+        arguments = (work, self.sides, self._one_way.value)
+        threading.Thread(target=self._cell_context.copy().run, args=arguments, name="partition", daemon=True).start()
 
     def _predict(self, sides: Sequence[str], one_way: bool) -> None:
         """Show the prediction; runs in a thread, so that the next click need not wait."""
@@ -517,9 +502,7 @@ class _Map:
     def _start(self) -> None:
         """Run the partition in a thread, so that the kernel stays free; its output appears below the map."""
         self._run_button.disabled = True
-        arguments: Mapping[str, Any] = {"sides": self.sides, "one_way": self._one_way.value}
-        run = self._cell_context.copy().run
-        threading.Thread(target=run, args=(self._run,), kwargs=arguments, name="partition", daemon=True).start()
+        self._in_thread(self._run)
 
     def _run(self, sides: Sequence[str], one_way: bool) -> None:
         try:

@@ -217,29 +217,10 @@ def condition_of(where: str, holds: str, label: str = "") -> Choice:
     return Choice(label.strip(), holds, is_expression)
 
 
-_ALLOWED = (
-    ast.Expression,
-    ast.Compare,
-    ast.BoolOp,
-    ast.UnaryOp,
-    ast.And,
-    ast.Or,
-    ast.Not,
-    ast.USub,
-    ast.Name,
-    ast.Constant,
-    ast.Load,
-    ast.Lt,
-    ast.LtE,
-    ast.Gt,
-    ast.GtE,
-    ast.Eq,
-    ast.NotEq,
-    ast.In,
-    ast.NotIn,
-    ast.Tuple,
-    ast.List,
-)
+_COMPARISONS = (ast.Compare, ast.Lt, ast.LtE, ast.Gt, ast.GtE, ast.Eq, ast.NotEq, ast.In, ast.NotIn)
+_OPERATORS = (ast.BoolOp, ast.And, ast.Or, ast.UnaryOp, ast.Not, ast.USub)
+_OPERANDS = (ast.Name, ast.Load, ast.Constant, ast.Tuple, ast.List)
+_ALLOWED = (ast.Expression, *_COMPARISONS, *_OPERATORS, *_OPERANDS)
 
 
 def _check_expression(where: str, text: str) -> None:
@@ -277,8 +258,7 @@ def question_html(quiz: Quiz) -> str:
         mark = "●" if is_chosen else "○"
         tail = ""
         if is_chosen and not quiz.touched:
-            nobody = tr("not chosen by anyone yet")
-            tail = f' <span style="{MUTED};font-size:0.9em">{nobody}</span>'
+            tail = f' <span style="{MUTED};font-size:0.9em">{tr("not chosen by anyone yet")}</span>'
         weight = "font-weight:600" if is_chosen and quiz.touched else ("" if is_chosen else MUTED)
         rows.append(f'<div style="padding:1px 0;{weight}">{mark} {escape(answer.label)}{tail}</div>')
     title = f'<div style="font-weight:600;margin:0 0 4px 0">{escape(quiz.text)}</div>'
@@ -312,24 +292,20 @@ def outcome_html(quiz: Quiz | None, measured: Any, unit: str = "", *, known: boo
     """
     prediction = escape(quiz.label) if quiz else tr("no prediction was made")
     if quiz and not quiz.touched:
-        nobody = tr("the default; nobody chose")
-        prediction = f'<span style="{MUTED}">{prediction} ({nobody})</span>'
+        prediction = f'<span style="{MUTED}">{prediction} ({tr("the default; nobody chose")})</span>'
     verdict, colour = verdict_of(quiz, measured)
+    heading = tr("answer") if known else tr("measured")
     cell = "padding:2px 22px 2px 0;text-align:left;vertical-align:top;border:none;background-color:transparent"
     head = f"{cell};{MUTED};font-weight:400;font-size:0.9em"
     question = f'<div style="{MUTED};margin:0 0 4px 0">{escape(quiz.text)}</div>' if quiz else ""
     table = (
         f'<table style="border:none;margin:0"><tr style="background-color:transparent">'
-        f'<th style="{head}">{tr("predicted")}</th><th style="{head}">{_result_heading(known)}</th>'
+        f'<th style="{head}">{tr("predicted")}</th><th style="{head}">{heading}</th>'
         f'<th style="{head}"></th></tr><tr style="background-color:transparent"><td style="{cell}">{prediction}</td>'
         f'<td style="{cell};font-weight:600">{escape(measured_text(measured, unit))}</td>'
         f'<td style="{cell};color:{colour}">{escape(verdict)}</td></tr></table>'
     )
     return card(question + table, colour if colour != "inherit" else LINE)
-
-
-def _result_heading(known: bool) -> str:
-    return tr("answer") if known else tr("measured")
 
 
 def measured_text(measured: Any, unit: str = "") -> str:
@@ -383,11 +359,10 @@ def outcome_text(quiz: Quiz | None, measured: Any, unit: str = "", *, known: boo
     Returns:
         One line with the prediction, the value and the verdict.
     """
-    prediction = quiz.label if quiz else "—"
+    prediction, heading = quiz.label if quiz else "—", tr("answer") if known else tr("measured")
     verdict, _ = verdict_of(quiz, measured)
-    return f"{tr('predicted')}: {prediction} | {_result_heading(known)}: {measured_text(measured, unit)}" + (
-        f" | {verdict}" if verdict else ""
-    )
+    text = f"{tr('predicted')}: {prediction} | {heading}: {measured_text(measured, unit)}"
+    return f"{text} | {verdict}" if verdict else text
 
 
 def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
@@ -416,11 +391,9 @@ def ask(quiz: Quiz) -> None:
     """
     import ipywidgets as w
 
-    choices = w.RadioButtons(
-        options=[(answer.label, place) for place, answer in enumerate(quiz.answers)],
-        value=quiz.chosen if quiz.touched else None,
-        layout=w.Layout(width="max-content"),
-    )
+    options = [(answer.label, place) for place, answer in enumerate(quiz.answers)]
+    selection = quiz.chosen if quiz.touched else None
+    choices = w.RadioButtons(options=options, value=selection, layout=w.Layout(width="max-content"))
     title = w.HTML(f'<div style="font-weight:600;line-height:1.4">{escape(quiz.text)}</div>')
     status = w.HTML()
     box = w.VBox([title, choices, status], layout=w.Layout(padding="4px 12px", border_left=f"3px solid {LINE}"))
@@ -429,8 +402,8 @@ def ask(quiz: Quiz) -> None:
         if change["new"] is None or quiz.closed:
             return
         quiz.chosen, quiz.touched = int(change["new"]), True
-        confirmation = tr("Noted. The chapter comes back to it.")
-        status.value = f'<span style="{MUTED};font-size:0.9em">{confirmation}</span>'
+
+        status.value = f'<span style="{MUTED};font-size:0.9em">{tr("Noted. The chapter comes back to it.")}</span>'
 
     choices.observe(choose, names="value")
     quiz.widget = box

@@ -52,32 +52,25 @@ class Quorum:
 
     def sentence(self) -> str:
         """Return a sentence that says whether the cluster has a quorum, and how many more members may fail."""
-        counts = tr(
-            "{alive} of {members} answer, {needed} must agree",
-            alive=self.alive,
-            members=self.members,
-            needed=self.needed,
-        )
+        alive, members, needed = self.alive, self.members, self.needed
+        counts = tr("{alive} of {members} answer, {needed} must agree", alive=alive, members=members, needed=needed)
         if not self.decides:
             return counts + tr(": no decision is possible. The PostgreSQL nodes become read-only.")
-        spare_members = self.alive - self.needed
-        return counts + (
-            tr(": the group decides. {left} more may fail.", left=spare_members)
-            if spare_members
-            else tr(": the group decides. None may fail now.")
-        )
+        if alive == needed:
+            return counts + tr(": the group decides. None may fail now.")
+        return counts + tr(": the group decides. {left} more may fail.", left=alive - needed)
 
     def comparison(self) -> str:
         """Return a sentence that compares an even size with one member fewer; "" for an odd size."""
         if self.members % 2 or self.members < 2:
             return ""
-        smaller = Quorum(self.members - 1)
+
         return tr(
             "{members} members tolerate {tolerated}, as {fewer} do: one more machine that can fail, and one more "
             "answer to wait for at each write.",
             members=self.members,
             tolerated=self.tolerated,
-            fewer=smaller.members,
+            fewer=self.members - 1,
         )
 
 
@@ -144,13 +137,8 @@ def table_html(chosen: Quorum) -> str:
     body = ""
     for members in STATIC_SIZES:
         quorum = Quorum(members)
-        words = (
-            tr("as safe as") + f" {members - 1}"
-            if members % 2 == 0 and members > 2
-            else tr("worse than 1: any loss stops it")
-            if members == 2
-            else ""
-        )
+        words = tr("worse than 1: any loss stops it") if members == 2 else tr("as safe as") + f" {members - 1}"
+        remark = "" if members % 2 else words
         weight = "font-weight:600" if chosen.members == members else ""
         dots = "●" * quorum.needed + "○" * quorum.tolerated
         body += (
@@ -158,7 +146,7 @@ def table_html(chosen: Quorum) -> str:
             f'<td style="{cell}">{quorum.needed}</td>'
             f'<td style="{cell}">{quorum.tolerated}</td>'
             f'<td style="{cell}"><span style="letter-spacing:2px">{dots}</span> '
-            f'<span style="{MUTED};font-size:0.9em">{words}</span></td></tr>'
+            f'<span style="{MUTED};font-size:0.9em">{remark}</span></td></tr>'
         )
     return (
         f'<table style="border:none;margin:6px 0"><thead><tr style="background-color:transparent">{rows}</tr></thead>'
@@ -168,11 +156,8 @@ def table_html(chosen: Quorum) -> str:
 
 def table_text() -> str:
     """Return the table of all sizes as plain text."""
-    lines = [
-        tr("members | must agree | may fail"),
-        *(f"{size} | {Quorum(size).needed} | {Quorum(size).tolerated}" for size in STATIC_SIZES),
-    ]
-    return "\n".join(lines)
+    rows = [f"{size} | {Quorum(size).needed} | {Quorum(size).tolerated}" for size in STATIC_SIZES]
+    return "\n".join([tr("members | must agree | may fail"), *rows])
 
 
 def explorer(members: int = 3, failed: int = 0) -> None:
@@ -186,28 +171,23 @@ def explorer(members: int = 3, failed: int = 0) -> None:
         UsageError: One of the numbers is out of range, or not an integer.
     """
     if not isinstance(members, int) or members not in SIZES:
-        raise UsageError(
-            tr(
-                "A group of {members!r} members can't be shown: {lowest} to {highest}.",
-                members=members,
-                lowest=SIZES[0],
-                highest=SIZES[-1],
-            )
+        lowest, highest = SIZES[0], SIZES[-1]
+        message = tr(
+            "A group of {members!r} members can't be shown: {lowest} to {highest}.",
+            members=members,
+            lowest=lowest,
+            highest=highest,
         )
+        raise UsageError(message)
     if not isinstance(failed, int) or failed < 0:
         raise UsageError(tr("{failed!r} is not a number of failed members: 0 or more.", failed=failed))
     canvas = NotebookCanvas()
     start = Quorum(members, min(failed, members))
     import ipywidgets as w
 
-    style = {"description_width": "9em"}
-    slider_layout = w.Layout(width="24em")
-    size_slider = w.IntSlider(
-        start.members, SIZES[0], SIZES[-1], description=tr("members"), style=style, layout=slider_layout
-    )
-    failed_slider = w.IntSlider(
-        start.failed, 0, members, description=tr("failed members"), style=style, layout=slider_layout
-    )
+    style = {"style": {"description_width": "9em"}, "layout": w.Layout(width="24em")}
+    size_slider = w.IntSlider(start.members, SIZES[0], SIZES[-1], description=tr("members"), **style)
+    failed_slider = w.IntSlider(start.failed, 0, members, description=tr("failed members"), **style)
     picture, table = w.HTML(), w.HTML(table_html(start))
 
     def show(_: object = None) -> None:
