@@ -182,9 +182,13 @@ def start(lab: str, log: Path) -> None:
     """
     log.mkdir(parents=True, exist_ok=True)
     with (log / LOG).open("ab") as output:
-        argv, options = python_argv("labhelpers.incidents", "auto_undo", "--lab", lab), as_child(for_python())
         process = subprocess.Popen(
-            argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True, **options
+            python_argv("labhelpers.incidents", "auto_undo", "--lab", lab),
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            **as_child(for_python()),
         )
     _children[:] = [child for child in (*_children, process) if child.poll() is None]
 
