@@ -15,6 +15,7 @@ from labhelpers.lifecycle.provision import ProgressCallback, no_progress, report
 from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.operations import resume
 from labhelpers.lifecycle.snapshots.restore import STOP_SECONDS
+from labhelpers.lifecycle.unlogged_tables import warn_of_unlogged_tables
 from labhelpers.recording.recording_lock import end_recording
 
 
@@ -37,6 +38,7 @@ def stop(lab: Lab, progress: ProgressCallback = no_progress) -> bool:
         if "running" not in states.values() and "frozen" not in states.values():
             return False
         end_recording(lab.paths.recordings, "stop")
+        warn_of_unlogged_tables(lab)
         incidents.engine(lab).forget(keep_data=True)
         lab.containers.unfreeze(*(node for node, state in states.items() if state == "frozen"))
         step = tr("Stopping the nodes")

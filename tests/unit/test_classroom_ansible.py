@@ -15,6 +15,7 @@ from click.testing import CliRunner
 
 from labhelpers.cli.class_options import hosts_argument
 from labhelpers.common.errors import HostError, UsageError
+from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
 from labhelpers.trainer.classroom import preflight
 from labhelpers.trainer.classroom.ansible import HostResult, answer_of, play, task_count
 from labhelpers.trainer.classroom.inventory import Classroom, TraineeHost, read_class
@@ -135,6 +136,16 @@ def test_what_ansible_did_not_finish_is_no_success(tmp_path: Path) -> None:
     classroom = read_class(inventory(tmp_path, "all: {hosts: {there: {ansible_connection: local}}}"))
     with pytest.raises(HostError, match=r"did not finish .*killed\.yml"):
         play(classroom, str(playbook))
+
+
+@pytest.mark.slow
+def test_the_warning_of_a_step_that_succeeds_is_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    playbook = tmp_path / "warns.yml"
+    tasks = [{"raw": f"printf 'Starting\\n{WARNING_MARK}Rows are lost.\\n' >&2"}, {"raw": "true"}]
+    playbook.write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
+    classroom = read_class(inventory(tmp_path, "all: {hosts: {there: {ansible_connection: local}}}"))
+    assert play(classroom, str(playbook))["there"].ok
+    assert capsys.readouterr().err == f"there: {WARNING_MARK}Rows are lost.\n"
 
 
 def test_a_failed_command_gives_its_own_sentence() -> None:

@@ -47,6 +47,7 @@ from labhelpers.lifecycle.snapshots.disks import call
 from labhelpers.lifecycle.snapshots.node_starter import POLL_SECONDS, READY_SECONDS, NodeStarter
 from labhelpers.lifecycle.snapshots.records import FRESH, Expected, Position, Snapshot, read_position, write_position
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, naming_left_state, notify
+from labhelpers.lifecycle.unlogged_tables import warn_of_unlogged_tables
 from labhelpers.recording.recording_lock import end_recording
 
 LONGEST_CHAIN = 30
@@ -128,6 +129,7 @@ class Transition:
         with locked(lab.name, say_waiting):
             self.resume()
             require_room(lab, self._free)
+            warn_of_unlogged_tables(lab)
             snapshot = new_snapshot(lab, name, kind, expectations(lab), state=state)
             step = tr("Taking the snapshot {name}", name=name)
             self._stop(command, snapshot.expected, partial(self._shut_down, step))

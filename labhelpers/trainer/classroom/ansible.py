@@ -11,6 +11,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,11 +19,12 @@ from typing import Any
 
 import yaml
 
-from labhelpers.common.errors import HostError
+from labhelpers.common.errors import HostError, printable
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
 from labhelpers.trainer.classroom.ssh_login import ssh_line
@@ -42,6 +44,8 @@ be that of an earlier step.
 HUNG_UP = re.compile(r"(Shared c|C)onnection to \S+ closed\.")
 """The line that SSH adds to the errors of a step that runs in a terminal, as ``raw`` steps do."""
 
+WARNING = re.compile(f"{WARNING_MARK}.*")
+"""A warning in the errors of a step, which the trainer must see even if the step succeeds."""
 PLAYBOOK_TIMEOUT_SECONDS = 4 * 3600.0
 EXIT_TIMEOUT_SECONDS = 20.0
 
@@ -142,6 +146,8 @@ def play(
         if event["event"] == "start":
             report(name, event["task"])
         else:
+            for warning in WARNING.findall(str(event.get("stderr", ""))):
+                print(printable(f"{name}: {warning}"), file=sys.stderr, flush=True)
             results[name] = answer_of(hosts[name], event)
             if not results[name].ok:
                 report(name, "")
