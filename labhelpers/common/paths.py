@@ -50,14 +50,13 @@ def validate_lab_name(name: str) -> str:
         UsageError: The name is not valid.
     """
     if not is_lab_name(name):
-        raise UsageError(
-            tr(
-                "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
-                " at most {longest} characters, such as 'scratch'.",
-                name=name,
-                longest=LONGEST_LAB_NAME,
-            )
+        message = tr(
+            "{name!r} is not a lab's name: a lower-case letter, then lower-case letters, digits or hyphens,"
+            " at most {longest} characters, such as 'scratch'.",
+            name=name,
+            longest=LONGEST_LAB_NAME,
         )
+        raise UsageError(message)
     return name
 
 
@@ -135,7 +134,7 @@ class LabPaths:
         return self.root / "log"
 
     @property
-    def ledger(self) -> Path:
+    def progress_log(self) -> Path:
         """The trainee's progress log of answers, checks and measurements (see ``labhelpers.lab.progress_log``)."""
         return self.root / "ledger.jsonl"
 

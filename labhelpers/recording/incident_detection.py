@@ -30,16 +30,13 @@ class IncidentFollower:
         began: Callable[[Any], None],
         ended: Callable[[str], None],
     ) -> None:
-        self._directory = directory
-        self._read = read
-        self._began = began
-        self._ended = ended
+        self._directory, self._read, self._began, self._ended = directory, read, began, ended
         self._changed_at: int | None = None
         self._change_noticed_at = 0.0
         self._running: dict[str, float | None] = {}
         """The time at which each entry's action completed, by id; None while it has not."""
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Poll the journal once, and call ``began`` and ``ended`` for its changes."""
         try:
             changed_at: int | None = os.stat(self._directory).st_mtime_ns  # noqa: PTH116 - twenty times a second

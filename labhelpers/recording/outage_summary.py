@@ -66,7 +66,7 @@ def outage_finding(session: EndedSession) -> dict[str, Any] | None:
         "title": title_of_fault(fault) if fault else session.name,
         "seconds": outage.waited_seconds,
         # A list, because a notebook's file sorts dictionaries.
-        "layers": [[layer.title, layer.seconds] for layer in outage.layers],
+        "layers": [[phase.title, phase.seconds] for phase in outage.phases],
         "predicted": interval,
         "measured": outage.measured_seconds,
         "as_predicted": outage.within_prediction,
@@ -88,10 +88,10 @@ def note_outage(session: EndedSession) -> None:
         return
     outage, fault = session.outage(), find_fault(session.recording)
     if outage is not None and outage.wrote_before and fault is not None:
-        lost = lost_commits(session.accounts)
-        progress_log.write(
-            session.lab.paths, progress_log.OutageEntry(session.name, fault.what, outage.waited_seconds, lost)
+        entry = progress_log.OutageEntry(
+            session.name, fault.what, outage.waited_seconds, lost_commits(session.accounts)
         )
+        progress_log.write(session.lab.paths, entry)
 
 
 def without_commit(recording: Recording) -> str | None:

@@ -21,7 +21,7 @@ COMPLETION = "%%on pg-"
 STREAMING = f"%%on pg-2\necho the first line; until test -e {GATE}; do sleep 0.1; done; rm {GATE}; echo the last line"
 LONG = "%%on pg-2\necho it runs; sleep 4711"
 SHORT = "%%on pg-2\nhostname"
-WATCH = "%watch pg-2 --within 8 -- date +%s.%N"
+WATCH = "%watch pg-2 --timeout 8 -- date +%s.%N"
 QUORUM = "from labhelpers.widgets import quorum\nquorum.explorer()"
 CHECK = "%check 00.nodes"
 TASK, QUESTION = "%task task.arbiters-run", "%task task.debian-name"
@@ -83,7 +83,7 @@ def test_live_view_changes_in_place(page: Page) -> None:
     expect(cell.locator(".jp-OutputArea-output")).to_have_count(1)
 
 
-def test_what_a_person_checks_here_is_in_the_ledger(page: Page, lab: Lab) -> None:
+def test_what_a_person_checks_here_is_in_the_progress_log(page: Page, lab: Lab) -> None:
     ran(run_cell(page, CHECK))
     assert [line.name for line in progress_log.read(lab.paths) if isinstance(line, progress_log.CheckEntry)][-1:] == [
         "00.nodes"

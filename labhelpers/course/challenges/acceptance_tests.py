@@ -6,7 +6,6 @@ import secrets
 import statistics
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from labhelpers import incidents, recording
 from labhelpers.common.command_hints import command_hint
@@ -18,6 +17,7 @@ from labhelpers.course.challenges.case_studies import CASE_STUDIES, find
 from labhelpers.course.challenges.state import require_no_challenge
 from labhelpers.course.checks import CheckFailedError, check_in_order
 from labhelpers.course.toolkit.case_study_spec import TRIALS, AcceptanceTest, CaseStudy
+from labhelpers.lab.lab import Lab
 from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, set_lease
 from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.record_types import Attempt
@@ -25,13 +25,10 @@ from labhelpers.recording.session import Session
 from labhelpers.recording.workload_process import Client
 from labhelpers.simulation.patroni_settings import Settings
 
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
 Say = Callable[[str], None]
 
 READY_TIMEOUT_SECONDS = 90.0
-FOR_EVER_SECONDS = 3600.0
+NO_TIMEOUT_SECONDS = 3600.0
 CHOICES = (
     "synchronous_mode",
     "synchronous_mode_strict",
@@ -63,7 +60,7 @@ def answer(
         LabError: The chapter has no case study, or the lab is not fit for the request.
     """
     if reset:
-        back_to_the_course(open_lab())
+        reset_settings(open_lab())
         say(tr("Patroni has the course's settings again."))
         return True
     if chapter is None:
@@ -135,7 +132,7 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
         lambda: _roles(lab), goal=tr("the settings to take effect"), timeout=READY_TIMEOUT_SECONDS, every=1.0
     )
     proxy = (lab.topology.backup[0], case_study.proxy_port) if case_study.proxy_port else None
-    client = Client(lab, proxy=proxy, statement_timeout_seconds=FOR_EVER_SECONDS) if proxy else Client(lab)
+    client = Client(lab, proxy=proxy, statement_timeout_seconds=NO_TIMEOUT_SECONDS) if proxy else Client(lab)
     with recording.Session(lab, "commission", [client]).start() as session:
         await_commit(session)
         _await_renewal(lab)
@@ -150,7 +147,7 @@ def judge(lab: Lab, case_study: CaseStudy, trial: AcceptanceTest) -> Verdict:
     return Verdict(trial, outage, lost_commits, commit_seconds, case_study.may_lose)
 
 
-def back_to_the_course(lab: Lab) -> None:
+def reset_settings(lab: Lab) -> None:
     """Undo the trainee's choices in the dynamic configuration.
 
     Args:

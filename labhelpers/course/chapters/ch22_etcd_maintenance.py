@@ -2,46 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
-from labhelpers.course.chapters.shared_faults import ETCD, ETCD_MEMBERS
-from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, changed
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
+from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_file
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
+from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
 from labhelpers.course.toolkit.task_checks import on, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 
 @check("22.members", title=LazyText("etcd has no member besides the three etcd nodes"))
-def members(lab: Lab) -> Iterator[Finding]:
+def members(lab: Lab) -> Findings:
     """Check that every etcd member is one of the three etcd nodes."""
     node = lab.topology.etcd[0]
     for member in lab.etcd.members():
         if member.name not in lab.topology.etcd:
-            yield Finding(
-                "member-too-many",
-                node,
-                tr("the member {id} is none of the etcd nodes", id=member.id),
-                ", ".join(lab.topology.etcd),
-                tr("How many members does etcd list, and how many are a majority?"),
-                tr("Remove the member that never came."),
-                on_cell(node, f"etcdctl member remove {member.id}"),
-            )
+            observed = tr("the member {id} is none of the etcd nodes", id=member.id)
+            hint = tr("How many members does etcd list, and how many are a majority?")
+            remedy = tr("Remove the member that never came.")
+            command = on_cell(node, f"etcdctl member remove {member.id}")
+            yield Finding("member-too-many", node, observed, ", ".join(lab.topology.etcd), hint, remedy, command)
 
 
 FOURTH_ETCD_MEMBER = RepairableFault(
     cause="etcd",
     draws={"port": ("2380", "2382", "12380")},
-    wrong=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
+    injection=(Script("e1", "until etcdctl member add e4 --peer-urls=http://backup:$port; do sleep 1; done"),),
     repair=(Script("e1", "etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)"),),
 )
 """A fourth etcd member was added but never started, so a majority needs all three others."""
@@ -49,11 +38,8 @@ FOURTH_ETCD_MEMBER = RepairableFault(
 NO_COMPACTION = RepairableFault(
     cause="etcd",
     draws={"node": ETCD_MEMBERS},
-    wrong=(changed("node", ETCD, "sed -i '/^ETCD_AUTO_COMPACTION/d' $f"), Script("node", "systemctl restart etcd")),
-    repair=(
-        changed("node", ETCD, "echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
-        Script("node", "systemctl restart etcd"),
-    ),
+    injection=change_etcd_file("sed -i '/^ETCD_AUTO_COMPACTION/d' $f"),
+    repair=change_etcd_file("echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
 )
 
 CHAPTER = ChapterSpec(

@@ -13,30 +13,25 @@ import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.batch_detection import in_batch
 from labhelpers.common.errors import LabError, PatroniUnreachableError, UsageError, did_you_mean
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.state_files import write_text
+from labhelpers.course.authoring import start_state_cells
 from labhelpers.course.authoring.chapter_index import chapter_files, chapter_names, chapter_numbers, choose
 from labhelpers.course.authoring.errors import NotebooksMissingError, UnknownChapterError
-from labhelpers.course.authoring.start_state_cells import (
-    ChapterCode,
-    all_chapter_code,
-    digest,
-    left_out,
-    required_chapters,
-)
+from labhelpers.course.authoring.start_state_cells import ChapterCode, all_chapter_code, digest, required_chapters
 from labhelpers.lab.exam_mode import refuse_in_exam
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.lock import locked, say_waiting
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
 from labhelpers.lifecycle.snapshots.change_detection import expectations, fingerprint, is_unchanged
 from labhelpers.lifecycle.snapshots.compatibility import fresh, packages_of, present_image, why_unusable
 from labhelpers.lifecycle.snapshots.errors import UnknownSnapshotError
-from labhelpers.lifecycle.snapshots.interrupted import is_cut_off
+from labhelpers.lifecycle.snapshots.interrupted import is_interrupted
 from labhelpers.lifecycle.snapshots.records import (
     FRESH,
     Position,
@@ -47,10 +42,7 @@ from labhelpers.lifecycle.snapshots.records import (
     write_position,
 )
 from labhelpers.lifecycle.snapshots.restore import Transition
-from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, tell
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, notify
 
 
 def goto(lab: Lab, target: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:
@@ -169,7 +161,8 @@ def other_start(lab: Lab, chapter: str) -> str | None:
     """
     course = all_chapter_code()
     chapter_code = _find_chapter(chapter, course)
-    chain, omitted = required_chapters(chapter_code.number, course), left_out(chapter_code.number, course)
+    chain = required_chapters(chapter_code.number, course)
+    omitted = start_state_cells.left_out(chapter_code.number, course)
     position = read_position(lab.paths)
     if chapter_code.needs_nothing or not chain or not omitted or position is None or position.state != digest(chain):
         return None
@@ -264,7 +257,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
     if not missing_chapters:
         return Transition(lab, progress).goto(nearest, keep=keep)
     refuse_in_exam(lab.paths)
-    tell(not_there_yet(chapter_code.number, [entry.number for entry in missing_chapters]))
+    notify(not_there_yet(chapter_code.number, [entry.number for entry in missing_chapters]))
     result = RestoreResult(nearest, None, 0.0, {})
     if not _can_build_here(lab, chain[:length]):
         result = Transition(lab, progress).goto(nearest, keep=keep)
@@ -277,7 +270,7 @@ def goto_start(lab: Lab, chapter: str, *, progress: ProgressCallback = no_progre
 def _can_build_here(lab: Lab, chain: Sequence[ChapterCode]) -> bool:
     """Return whether the lab is already in the state that these chapters build, as it is just after its first start."""
     with locked(lab.name, say_waiting):
-        return not is_cut_off(lab.paths) and not _has_incident(lab) and _is_at(lab, chain)
+        return not is_interrupted(lab.paths) and not _has_incident(lab) and _is_at(lab, chain)
 
 
 def not_there_yet(chapter: str, missing: Sequence[str]) -> str:
@@ -305,14 +298,9 @@ def find_state(lab: Lab, chain: Sequence[ChapterCode]) -> Snapshot | None:
     if not chain:
         return fresh(lab)
     key = (digest(chain), fresh(lab).packages)
-    for snapshot in reversed(read_snapshots(lab.paths)):
-        if (
-            snapshot.kind == "state"
-            and (snapshot.state, snapshot.packages) == key
-            and why_unusable(lab, snapshot) is None
-        ):
-            return snapshot
-    return None
+    states = (snapshot for snapshot in reversed(read_snapshots(lab.paths)) if snapshot.kind == "state")
+    matches = (snapshot for snapshot in states if (snapshot.state, snapshot.packages) == key)
+    return next((snapshot for snapshot in matches if why_unusable(lab, snapshot) is None), None)
 
 
 def _find_chapter(chapter: str, course: Sequence[ChapterCode] | None = None) -> ChapterCode:
@@ -346,11 +334,8 @@ class _ShortLoopWait:
         """Shorten ``loop_wait`` once a cluster with a configuration exists; until then, do nothing."""
         # A new leader holds the leader key a moment before it writes the configuration.
         with suppress_and_log(PatroniUnreachableError):
-            if (
-                not self._original
-                and self._patroni.known_leader()
-                and (wait := self._patroni.config().get("loop_wait"))
-            ):
+            can_begin = not self._original and self._patroni.known_leader()
+            if can_begin and (wait := self._patroni.config().get("loop_wait")):
                 self._original = {"loop_wait": wait}
                 self._patroni.patch_config({"loop_wait": 1})
 
@@ -397,16 +382,15 @@ def _build(lab: Lab, chapters: Sequence[ChapterCode], target: str, progress: Pro
         if record.outcome == "interrupted":
             raise KeyboardInterrupt
         failed_index = sum(cell.outcome == "passed" for cell in record.cells)
-        raise LabError(
-            tr(
-                "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
-                " notebook: {notebook}",
-                chapter=target,
-                of=cells[failed_index][0],
-                reason=record.reason or record.outcome,
-                notebook=path,
-            )
+        message = tr(
+            "The state for chapter {chapter} could not be made: chapter {of} did not pass ({reason}). Its executed"
+            " notebook: {notebook}",
+            chapter=target,
+            of=cells[failed_index][0],
+            reason=record.reason or record.outcome,
+            notebook=path,
         )
+        raise LabError(message)
     short_loop_wait.end()
 
 
@@ -415,12 +399,10 @@ def _unknown_target(
 ) -> UsageError:
     numbers = ", ".join(chapters)
     names = ", ".join(snapshots) or tr("none")
-    return UsageError(
-        tr(
-            "There is no chapter and no snapshot {name!r}. Chapters: {numbers}. Snapshots: {names}.",
-            name=name,
-            numbers=numbers,
-            names=names,
-        )
-        + did_you_mean(name, (*snapshots, *titles))
-    )
+    message = tr(
+        "There is no chapter and no snapshot {name!r}. Chapters: {numbers}. Snapshots: {names}.",
+        name=name,
+        numbers=numbers,
+        names=names,
+    ) + did_you_mean(name, (*snapshots, *titles))
+    return UsageError(message)

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import MAIN, command_hint
 from labhelpers.common.errors import (
@@ -17,9 +16,7 @@ from labhelpers.common.errors import (
 from labhelpers.common.i18n import tr
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab.diagnosis import Problem, without_answer
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 PROBE_SECONDS = 15.0
 _MARK = "=====workshop:"
@@ -71,10 +68,29 @@ def run_probes(lab: Lab, nodes: Iterable[str], probes: Mapping[str, str]) -> tup
     findings: list[Finding] = []
     for result in lab.nodes.try_run(list(nodes), script, timeout=PROBE_SECONDS):
         if result.exited is None:
-            findings.append(why_silent(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
+            findings.append(why_unreachable(lab, result.node) or _no_ssh_finding(lab, result.node, result.error or ""))
         else:
             facts[result.node] = _read(result.stdout)
     return facts, findings
+
+
+def probe(lab: Lab, nodes: Iterable[str], /, **commands: str) -> Generator[Finding, None, dict[str, Facts]]:
+    """Run shell commands on several nodes. A check calls this with ``yield from``.
+
+    Args:
+        lab: The lab to inspect.
+        nodes: The names of the nodes.
+        **commands: The shell commands, by a name of the caller's choice.
+
+    Yields:
+        A finding for each node that did not answer.
+
+    Returns:
+        The facts of the nodes that answered, by node.
+    """
+    facts, unreachable = run_probes(lab, nodes, commands)
+    yield from unreachable
+    return facts
 
 
 def _read(output: str) -> Facts:
@@ -95,7 +111,7 @@ def _read(output: str) -> Facts:
     return Facts(texts, statuses)
 
 
-def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
+def output_lines(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None) -> Iterator[tuple[str, str]]:
     """Run a script on several nodes, and iterate over the lines of its output.
 
     Args:
@@ -114,7 +130,7 @@ def printed(lab: Lab, nodes: Iterable[str], script: str, user: str | None = None
         yield from ((result.node, line) for line in result.stdout.splitlines())
 
 
-def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
+def query_rows(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, str]]:
     """Run a query as a superuser in the application's database, on several nodes.
 
     Args:
@@ -128,7 +144,7 @@ def selected(lab: Lab, nodes: Iterable[str], sql: str) -> Iterator[tuple[str, st
     Raises:
         CommandFailedError: The query failed on a node; raised during the iteration.
     """
-    return printed(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
+    return output_lines(lab, nodes, f"psql -XAtq -v ON_ERROR_STOP=1 -d app <<<{shlex.quote(sql)}", "postgres")
 
 
 NODE_AWAY = ("node-frozen", "node-stopped", "node-absent", "node-silent")
@@ -151,27 +167,17 @@ def node_finding(lab: Lab, node: str) -> Finding | None:
     if state == "running":
         return None
     path = lxc_option(lab)
-    remedy = {
-        "frozen": f"sudo lxc-unfreeze{path} {node}",
-        "stopped": f"sudo lxc-start{path} {node}",
-        "absent": command_hint("up", lab.topology.lab),
+    observed, remedy = {
+        "frozen": (tr("the node is frozen"), f"sudo lxc-unfreeze{path} {node}"),
+        "stopped": (tr("the node is stopped"), f"sudo lxc-start{path} {node}"),
+        "absent": (tr("the node does not exist"), command_hint("up", lab.topology.lab)),
     }[state]
-    return Finding(
-        f"node-{state}",
-        node,
-        {
-            "frozen": tr("the node is frozen"),
-            "stopped": tr("the node is stopped"),
-            "absent": tr("the node does not exist"),
-        }[state],
-        tr("the node runs"),
-        tr("Look at the state of the containers: sudo lxc-ls -f"),
-        tr("Bring the node back, then wait a few seconds."),
-        remedy,
-    )
+    hint = tr("Look at the state of the containers: sudo lxc-ls -f")
+    advice = tr("Bring the node back, then wait a few seconds.")
+    return Finding(f"node-{state}", node, observed, tr("the node runs"), hint, advice, remedy)
 
 
-def why_silent(lab: Lab, node: str) -> Finding | None:
+def why_unreachable(lab: Lab, node: str) -> Finding | None:
     """Explain why a service on a node did not answer.
 
     Args:
@@ -198,15 +204,10 @@ def hanging(problem: Problem) -> Finding:
         The finding, with the problem's remedy.
     """
     node = problem.node or ""
-    return Finding(
-        problem.kind,
-        node,
-        problem.text,
-        tr("{service} answers", service="PostgreSQL"),
-        tr("In which state are its processes? ps -C postgres -o pid,stat,args"),
-        tr("Let the process go on, or find out what it waits for."),
-        on_cell(node, problem.remedy),
-    )
+    expected = tr("{service} answers", service="PostgreSQL")
+    hint = tr("In which state are its processes? ps -C postgres -o pid,stat,args")
+    remedy = tr("Let the process go on, or find out what it waits for.")
+    return Finding(problem.kind, node, problem.text, expected, hint, remedy, on_cell(node, problem.remedy))
 
 
 def no_answer(error: ServiceUnreachableError) -> Finding:
@@ -219,37 +220,26 @@ def no_answer(error: ServiceUnreachableError) -> Finding:
         A finding with the key ``service-silent`` or ``rest-protected``.
     """
     if isinstance(error, PatroniRefusedError):
-        return Finding(
-            "rest-protected",
-            error.node,
-            tr("Patroni refuses the request ({reason})", reason=error.reason),
-            tr("Patroni answers this machine"),
-            tr("What does its file say below restapi?"),
-            rest_api_access_hint(),
-            on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml"),
-        )
+        observed = tr("Patroni refuses the request ({reason})", reason=error.reason)
+        expected = tr("Patroni answers this machine")
+        hint = tr("What does its file say below restapi?")
+        remedy = rest_api_access_hint()
+        command = on_cell(error.node, "grep -A12 '^restapi:' /etc/patroni/*.yml")
+        return Finding("rest-protected", error.node, observed, expected, hint, remedy, command)
     unit = {"etcd": "etcd", "Patroni": "'patroni@*'", "PostgreSQL": "'postgresql@*' 'patroni@*'"}[error.service]
-    return Finding(
-        "service-silent",
-        error.node,
-        tr("{service} does not answer ({reason})", service=error.service, reason=error.reason),
-        tr("{service} answers", service=error.service),
-        tr("Does the service run on {node}, and what does its log say?", node=error.node),
-        tr("Read the last lines of its log, correct the configuration, then start the service."),
-        f"systemctl status {unit} ; journalctl -n 30 -u {unit}",
-    )
+    observed = tr("{service} does not answer ({reason})", service=error.service, reason=error.reason)
+    expected = tr("{service} answers", service=error.service)
+    hint = tr("Does the service run on {node}, and what does its log say?", node=error.node)
+    remedy = tr("Read the last lines of its log, correct the configuration, then start the service.")
+    command = f"systemctl status {unit} ; journalctl -n 30 -u {unit}"
+    return Finding("service-silent", error.node, observed, expected, hint, remedy, command)
 
 
 def _no_ssh_finding(lab: Lab, node: str, reason: str) -> Finding:
-    return Finding(
-        "node-silent",
-        node,
-        reason or tr("no answer"),
-        tr("the node answers"),
-        tr("Does SSH answer on the node?"),
-        tr("Look at the lab's state."),
-        command_hint("status", lab.topology.lab),
-    )
+    hint = tr("Does SSH answer on the node?")
+    remedy = tr("Look at the lab's state.")
+    command = command_hint("status", lab.topology.lab)
+    return Finding("node-silent", node, reason or tr("no answer"), tr("the node answers"), hint, remedy, command)
 
 
 def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
@@ -262,10 +252,7 @@ def all_running(lab: Lab, nodes: Iterable[str]) -> Iterator[Finding]:
     Yields:
         A finding for each node that does not run.
     """
-    for node in nodes:
-        finding = node_finding(lab, node)
-        if finding:
-            yield finding
+    yield from filter(None, (node_finding(lab, node) for node in nodes))
 
 
 def leader_or_first(lab: Lab) -> str:
@@ -296,7 +283,7 @@ def accepts_writes(lab: Lab, node: str) -> bool:
         return False
 
 
-def installed(packages: Iterable[str]) -> str:
+def list_installed(packages: Iterable[str]) -> str:
     """Build a shell command that lists installed packages.
 
     Args:
@@ -309,7 +296,7 @@ def installed(packages: Iterable[str]) -> str:
     return "dpkg-query -W -f '${db:Status-Status} ${Package}\\n' " + names + " | sed -n 's/^installed //p'"
 
 
-def started(unit: str, enabled: str) -> str:
+def start_commands(unit: str, enabled: str) -> str:
     """Build the shell commands that enable and start a service.
 
     Args:
@@ -335,6 +322,20 @@ def on_cell(nodes: str, command: str, options: str = "") -> str:
         The magic's line and the command below it.
     """
     return f"%%on {nodes}{' ' + options if options else ''}\n{command}"
+
+
+def postgres_cell(nodes: str, command: str, options: str = "") -> str:
+    """Build the text of an ``%%on`` cell that runs as the user postgres.
+
+    Args:
+        nodes: The nodes or groups, as the magic takes them.
+        command: The cell's body.
+        options: Further options of the magic.
+
+    Returns:
+        The magic's line and the command below it.
+    """
+    return on_cell(nodes, command, f"--user postgres {options}".rstrip())
 
 
 def lxc_option(lab: Lab) -> str:

@@ -4,7 +4,7 @@ A check inspects the nodes, never the notebook, so it does not matter how the st
 :class:`Finding` for each problem, from cause to consequence, and nothing if it passes::
 
     @check("03.packages", title=LazyText("etcd is installed"))
-    def packages(lab: Lab) -> Iterator[Finding]:
+    def packages(lab: Lab) -> Findings:
         ...
 
 Declaring a check does not register it: its chapter lists it in ``CHAPTER``.
@@ -14,17 +14,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from labhelpers.common.command_hints import command_hint
 from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
-from labhelpers.course.toolkit.check_helpers import no_answer, why_silent
+from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.lab import progress_log
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
+from labhelpers.lab.lab import Lab
 
 Body = Callable[["Lab"], Iterable[Finding]]
 """A check's function."""
@@ -57,16 +54,17 @@ class Check:
         """The chapter's number, or None for a check that any chapter may use."""
         return None if self.chapter in (START, TASK) else self.chapter
 
-    def alias(self, name: str) -> Check:
+    def alias(self, name: str, title: LazyText | None = None) -> Check:
         """Copy the check under another name, for a later chapter that repeats it.
 
         Args:
             name: The name of the copy.
+            title: The title of the copy; by default the same.
 
         Returns:
-            A check with the same title and body.
+            A check with the same body.
         """
-        return replace(self, name=name)
+        return replace(self, name=name, title=title or self.title)
 
     def run(self, lab: Lab) -> CheckResult:
         """Run the check once. An unreachable node or service is a finding, never an exception.
@@ -97,7 +95,7 @@ class CheckResult:
         """True if there is no finding."""
         return not self.findings
 
-    def to_ledger(self) -> progress_log.CheckEntry:
+    def to_progress_entry(self) -> progress_log.CheckEntry:
         """Return the entry for the trainee's progress log."""
         keys = tuple(dict.fromkeys(finding.key for finding in self.findings))
         return progress_log.CheckEntry(self.check.name, self.passed, keys, chapter=self.check.own_chapter)
@@ -120,22 +118,16 @@ def _findings(lab: Lab, check: Check) -> Iterator[Finding]:
     try:
         yield from check.body(lab)
     except ServiceUnreachableError as error:
-        yield why_silent(lab, error.node) or no_answer(error)
+        yield why_unreachable(lab, error.node) or no_answer(error)
     except LabError as error:
         node = _node_of(error)
-        node_problem = why_silent(lab, node) if node else None
-        if node_problem:
+        if node and (node_problem := why_unreachable(lab, node)):
             yield node_problem
             return
-        yield Finding(
-            "unknown",
-            node or "—",
-            str(error),
-            str(check.title),
-            tr("The check could not reach the lab. Is it up?"),
-            tr("See what runs."),
-            command_hint("status", lab.topology.lab),
-        )
+        hint = tr("The check could not reach the lab. Is it up?")
+        remedy = tr("See what runs.")
+        command = command_hint("status", lab.topology.lab)
+        yield Finding("unknown", node or "—", str(error), str(check.title), hint, remedy, command)
 
 
 def _node_of(error: LabError) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 
@@ -12,7 +13,7 @@ class Finding:
     Attributes:
         key: The kind of problem. It is the same in every language, and tests and statistics rely on it.
         node: The node that has the problem.
-        found: The observed state.
+        observed: The observed state.
         expected: The correct state.
         hint: The first hint: where to look.
         second: The second hint: what to do.
@@ -21,8 +22,12 @@ class Finding:
 
     key: str
     node: str
-    found: str
+    observed: str
     expected: str
     hint: str
     second: str = ""
     command: str = ""
+
+
+Findings = Iterator[Finding]
+"""The problems that a check yields, from cause to consequence."""

@@ -85,7 +85,7 @@ class Panel:
         self.view = PanelView(
             lab.topology, on_card=self._button_clicked, on_more=self._more_clicked, on_heal=self._heal_clicked
         )
-        self.look()
+        self.refresh()
 
     # For buttons and batches. A click returns a future at once, or None if the work has already begun.
 
@@ -128,11 +128,8 @@ class Panel:
         try:
             self._message = ""
             return work()
-        except LabError as error:
-            self._message = escape(error)
-            raise
         except Exception as error:
-            self._message = escape(f"{type(error).__name__}: {error}")
+            self._message = escape(error if isinstance(error, LabError) else f"{type(error).__name__}: {error}")
             raise
         finally:
             self._try_refresh()  # so that a further click finds the card's present state
@@ -144,9 +141,8 @@ class Panel:
 
     def _running_id(self, key: str) -> str | None:
         """Return the id of the card's running incident, if any."""
-        return next(
-            (incident.id for incident in incidents.active(self.lab) if key in (incident.kind, incident.id)), None
-        )
+        running_incidents = incidents.active(self.lab)
+        return next((incident.id for incident in running_incidents if key in (incident.kind, incident.id)), None)
 
     def _undo(self, incident_id: str) -> None:
         incidents.heal(self.lab, incident_id)
@@ -207,7 +203,7 @@ class Panel:
 
     # Polling.
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         """Poll the lab once, and update the panel."""
         with self._refresh_lock:
             self._refresh()
@@ -230,11 +226,11 @@ class Panel:
             busy_keys = self._busy_keys | self._just_changed()
         clock = self._latest_outage.update(lab_state, self._leaders)
         lines = tail(self.lab.paths.log, LOG_LINES)
-        self.view.show(self._state, clock, self._message, lines, taken=busy_keys)
+        self.view.show(self._state, clock, self._message, lines, busy=busy_keys)
 
     def _try_refresh(self) -> None:
         try:
-            self.look()
+            self.refresh()
         except Exception as error:  # shown in the panel; the next poll tries again
             self.view.show_message(self._latest_outage.clock, escape(error))
 
@@ -251,7 +247,7 @@ class Panel:
                     return
                 if polls % 5 == 0:
                     incidents.auto_undo.ensure(self.lab, os.getpid())
-                self.look()
+                self.refresh()
             except Exception as error:  # a failed poll is reported, and the thread continues
                 self.view.show_message(self._latest_outage.clock, escape(error))
             polls += 1

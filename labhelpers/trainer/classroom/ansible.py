@@ -11,6 +11,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,11 +19,12 @@ from typing import Any
 
 import yaml
 
-from labhelpers.common.errors import HostError
+from labhelpers.common.errors import HostError, printable
 from labhelpers.common.i18n import language, tr
 from labhelpers.common.output_buffer import OutputStream
 from labhelpers.lab.nodes.local_commands import run_streaming
 from labhelpers.lifecycle.provision import ansible_playbook
+from labhelpers.lifecycle.unlogged_tables import WARNING_MARK
 from labhelpers.trainer.classroom.current_inventory import class_command
 from labhelpers.trainer.classroom.inventory import SSH_PORT, Classroom, TraineeHost
 from labhelpers.trainer.classroom.ssh_login import ssh_line
@@ -42,6 +44,8 @@ be that of an earlier step.
 HUNG_UP = re.compile(r"(Shared c|C)onnection to \S+ closed\.")
 """The line that SSH adds to the errors of a step that runs in a terminal, as ``raw`` steps do."""
 
+WARNING = re.compile(f"{WARNING_MARK}.*")
+"""A warning in the errors of a step, which the trainer must see even if the step succeeds."""
 PLAYBOOK_TIMEOUT_SECONDS = 4 * 3600.0
 EXIT_TIMEOUT_SECONDS = 20.0
 
@@ -135,29 +139,23 @@ def play(
     results: dict[str, HostResult] = {}
 
     def on_line(line: str) -> None:
-        event = _event(line)
-        if event is None:
+        if not line.startswith('{"event":'):  # one of Ansible's own lines, such as a warning
             return
-        name = event["seat"]
+        event = json.loads(line)
+        name = event["host"]
         if event["event"] == "start":
             report(name, event["task"])
         else:
+            for warning in WARNING.findall(str(event.get("stderr", ""))):
+                print(printable(f"{name}: {warning}"), file=sys.stderr, flush=True)
             results[name] = answer_of(hosts[name], event)
             if not results[name].ok:
                 report(name, "")
 
     output, errors = OutputStream(on_line), OutputStream()
-    argv = [
-        ansible_playbook(),
-        "-i",
-        str(classroom.file),
-        "--forks",
-        str(min(len(hosts), FORKS)),
-        *(["--limit", ",".join(hosts)] if only else []),
-        "-e",
-        json.dumps({**AS_THE_USER, "spoken": language(), **(variables or {})}),
-        str(PLAYBOOKS / playbook),
-    ]
+    extra_variables = json.dumps({**AS_THE_USER, "workshop_language": language(), **(variables or {})})
+    argv = [ansible_playbook(), "-i", str(classroom.file), "--forks", str(min(len(hosts), FORKS))]
+    argv += [*(["--limit", ",".join(hosts)] if only else []), "-e", extra_variables, str(PLAYBOOKS / playbook)]
     exited = run_streaming(
         argv,
         {"stdout": output, "stderr": errors},
@@ -168,9 +166,8 @@ def play(
         start_new_session=True,
     )
     if exited not in COMPLETED_STATUSES or set(hosts) != set(results):
-        reason = "; ".join((errors.text or output.text).strip().splitlines()[-3:]) or tr(
-            "exit status {exited}", exited=exited
-        )
+        last_lines = (errors.text or output.text).strip().splitlines()[-3:]
+        reason = "; ".join(last_lines) or tr("exit status {exited}", exited=exited)
         raise HostError(tr("Ansible did not finish {playbook}: {why}", playbook=playbook, why=reason))
     return {name: results[name] for name in hosts}
 
@@ -179,14 +176,6 @@ def _terminate(process: subprocess.Popen[bytes]) -> None:
     """Terminate Ansible's process group, because its workers ignore a signal that only their parent gets."""
     os.killpg(process.pid, signal.SIGTERM)
     process.wait(EXIT_TIMEOUT_SECONDS)
-
-
-def _event(line: str) -> dict[str, Any] | None:
-    """Parse the event on a line; return None for one of Ansible's own lines, such as a warning."""
-    if not line.startswith('{"event":'):
-        return None
-    event: dict[str, Any] = json.loads(line)
-    return event
 
 
 def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
@@ -208,10 +197,8 @@ def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
 
 
 def _json(text: str) -> Any:
-    if not text.startswith(("{", "[")):
-        return None
     try:
-        return json.loads(text)
+        return json.loads(text) if text.startswith(("{", "[")) else None
     except ValueError:
         return None
 
@@ -227,9 +214,9 @@ def why_unreachable(host: TraineeHost, message: str) -> str:
         The reason and what to do about it.
     """
     if "HOST IDENTIFICATION HAS CHANGED" in message or "Host key for server" in message:
+        address = host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'"
         return tr(
-            "it is another machine than last time. If you have replaced it: ssh-keygen -R {address}",
-            address=host.address if host.port == SSH_PORT else f"'[{host.address}]:{host.port}'",
+            "it is another machine than last time. If you have replaced it: ssh-keygen -R {address}", address=address
         )
     if "Permission denied" in message or "Authentication" in message:
         return tr("it refuses the user or the key. Try it by hand: {ssh}", ssh=ssh_line(host, key=True))

@@ -20,12 +20,12 @@ class PatroniFault:
 
     Attributes:
         key: The kind of mistake, such as ``config-scope``. It becomes the key of the finding.
-        found: The wrong setting, as written in the file.
+        observed: The wrong setting, as written in the file.
         expected: The correct setting, in the same notation.
     """
 
     key: str
-    found: str
+    observed: str
     expected: str
 
 
@@ -80,11 +80,8 @@ def dcs_faults(
         other_stores = [
             name for name in ("etcd", "consul", "zookeeper", "raft", "kubernetes", "exhibitor") if name in document
         ]
-        yield PatroniFault(
-            "dcs-v2" if other_stores == ["etcd"] else "dcs-none",
-            ", ".join(f"{name}:" for name in other_stores) or "—",
-            expected,
-        )
+        key = "dcs-v2" if other_stores == ["etcd"] else "dcs-none"
+        yield PatroniFault(key, ", ".join(f"{name}:" for name in other_stores) or "—", expected)
         return
     if not isinstance(document["etcd3"], Mapping):
         yield PatroniFault("dcs-hosts", f"etcd3: {document['etcd3']}", expected)
@@ -146,7 +143,7 @@ def config_faults(
     if document.get("name") != node:
         yield PatroniFault("config-name", f"name: {document.get('name', '—')}", f"name: {node}")
     for fault in dcs_faults(document, addresses, etcd):
-        yield PatroniFault("config-dcs", fault.found, fault.expected)
+        yield PatroniFault("config-dcs", fault.observed, fault.expected)
     for section, port in (("restapi", 8008), ("postgresql", 5432)):
         settings = document.get(section)
         connect_address = settings.get("connect_address") if isinstance(settings, Mapping) else None

@@ -2,84 +2,62 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch07_failover import home
-from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, changed, edit_config
-from labhelpers.course.toolkit.chapter_spec import ChapterSpec
-from labhelpers.course.toolkit.check_helpers import on_cell, selected
-from labhelpers.course.toolkit.check_spec import check
-from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.chapters.shared_faults import PATRONI as PATRONI
+from labhelpers.course.chapters.shared_faults import UNIT as UNIT
+from labhelpers.course.chapters.shared_faults import change_etcd_file as change_etcd_file
+from labhelpers.course.chapters.shared_faults import change_patroni_file
+from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, edit_config
+from labhelpers.course.toolkit.challenge_spec import Script as Script
+from labhelpers.course.toolkit.challenge_spec import change_file as change_file
+from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
-
-if TYPE_CHECKING:
-    from labhelpers.lab.lab import Lab
-
+from labhelpers.lab.lab import Lab
 
 _DELAY = "select current_setting(name) from pg_settings where name = 'recovery_min_apply_delay' and setting <> '0'"
 
 
 @check("23.candidates", title=LazyText("Every member may become leader"))
-def candidates(lab: Lab) -> Iterator[Finding]:
+def candidates(lab: Lab) -> Findings:
     """Check that no member has a tag that excludes it from failover."""
     for member in lab.patroni.cluster().members:
         if not member.may_lead:
-            yield Finding(
-                "never-leads",
-                member.node,
-                tr("a tag keeps it from taking over"),
-                "nofailover: false",
-                tr("Read every column of the list."),
-                tr("Remove the tag from the node's own file, and reload Patroni."),
-                on_cell(member.node, f"grep -A3 ^tags: {lab.topology.patroni_config}"),
-            )
+            observed = tr("a tag keeps it from taking over")
+            hint = tr("Read every column of the list.")
+            remedy = tr("Remove the tag from the node's own file, and reload Patroni.")
+            command = on_cell(member.node, f"grep -A3 ^tags: {lab.topology.patroni_config}")
+            yield Finding("never-leads", member.node, observed, "nofailover: false", hint, remedy, command)
 
 
 @check("23.replay", title=LazyText("No replica delays its replay"))
-def replay(lab: Lab) -> Iterator[Finding]:
+def replay(lab: Lab) -> Findings:
     """Check that ``recovery_min_apply_delay`` is 0 on every PostgreSQL node."""
-    for node, delay in selected(lab, lab.topology.postgres, _DELAY):
-        yield Finding(
-            "replay-delayed",
-            node,
-            f"recovery_min_apply_delay: {delay}",
-            "0",
-            tr("Compare what the replica has received with what it has replayed."),
-            tr("Remove the delay from the dynamic configuration."),
-            on_cell(
-                node,
-                "patronictl edit-config --force -s postgresql.recovery_conf.recovery_min_apply_delay=null",
-                "--user postgres",
-            ),
+    for node, delay in query_rows(lab, lab.topology.postgres, _DELAY):
+        hint = tr("Compare what the replica has received with what it has replayed.")
+        remedy = tr("Remove the delay from the dynamic configuration.")
+        command = postgres_cell(
+            node, "patronictl edit-config --force -s postgresql.recovery_conf.recovery_min_apply_delay=null"
         )
+        yield Finding("replay-delayed", node, f"recovery_min_apply_delay: {delay}", "0", hint, remedy, command)
 
 
 NEVER_LEADS = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA},
-    wrong=(
-        changed(
-            "node",
-            PATRONI,
-            "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f",
-        ),
-        Script("node", f"systemctl reload {UNIT}"),
+    injection=change_patroni_file(
+        "sed -i '/^tags:/,/^[^ ]/{/^tags:/d; /^ /d}' $f\nprintf 'tags:\\n  nofailover: true\\n' >>$f"
     ),
-    repair=(
-        changed("node", PATRONI, "sed -i '/^tags:/d; /^  nofailover:/d' $f"),
-        Script("node", f"systemctl reload {UNIT}"),
-    ),
+    repair=change_patroni_file("sed -i '/^tags:/d; /^  nofailover:/d' $f"),
 )
 
 DELAYED_REPLAY = RepairableFault(
     cause="configuration",
     draws={"delay": ("12h", "18h", "1d")},
-    wrong=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
+    injection=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=$delay"),),
     repair=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=null"),),
 )
 
