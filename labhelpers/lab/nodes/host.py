@@ -109,8 +109,16 @@ def require_root_without_terminal() -> None:
     """
     if os.geteuid() == 0:
         return
-    options = {"stdin": subprocess.DEVNULL, "start_new_session": True, **as_child()}
-    if subprocess.run(root_argv(["true"]), capture_output=True, timeout=30, check=False, **options).returncode != 0:
+    attempt = subprocess.run(
+        root_argv(["true"]),
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        timeout=30,
+        check=False,
+        start_new_session=True,
+        **as_child(),
+    )
+    if attempt.returncode != 0:
         raise RootNeedsPasswordError
 
 
