@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +10,7 @@ from click.shell_completion import CompletionItem
 
 from labhelpers.cli.help_format import workshop_command
 from labhelpers.cli.options import FILE, json_option
+from labhelpers.cli.simulate_options import cluster_options
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
@@ -30,27 +29,14 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     return [CompletionItem(scenario.name, help=scenario.title) for scenario in scenarios]
 
 
-def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[str]) -> dict[str, tuple[str, ...]]:
-    sites: dict[str, tuple[str, ...]] = {}
-    for value in values:
-        name, _, nodes = value.partition("=")
-        machines = tuple(filter(None, (node.strip() for node in nodes.split(","))))
-        if not name.isidentifier() or name in sites or not machines:
-            raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=value))
-        sites[name] = machines
-    site_counts = Counter(node for site in sites.values() for node in set(site))
-    if duplicates := [node for node, count in site_counts.items() if count > 1]:
-        raise UsageError(tr("A node is in one site only: {nodes}.", nodes=", ".join(sorted(duplicates))))
-    return sites
-
-
 @workshop_command(
     tr("Simulate how your own Patroni cluster reacts to faults."),
     tr(
         "Patroni's own code runs on virtual time, with your settings: there is no lab, and nothing is "
-        "touched. SOURCE is the configuration file of a member, or one for each; what `patronictl "
+        "touched. SOURCE is a member's configuration file or directory, or one for each member; a file of PATRONI_* "
+        "variables; a Compose file; a manifest of Zalando's or Crunchy Data's operator; what `patronictl "
         "show-config` prints; or the address of a member's REST API, which is only read. Passwords in them "
-        "are neither printed nor kept."
+        "are neither printed nor kept. What they do not say is assumed, and listed above the table."
     ),
     examples={
         "simulate patroni.yml": "",
@@ -70,23 +56,7 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
 @click.option(
     "--against", type=click.Path(), metavar="SOURCE", help=tr("A second configuration: show only the differences.")
 )
-@click.option("--members", type=click.IntRange(1, 9), help=tr("How many members there are."))
-@click.option("--etcd", type=click.IntRange(1, 9), help=tr("How many etcd members there are."))
-@click.option(
-    "--etcd-two-names",
-    "etcd_has_two_names",
-    is_flag=True,
-    help=tr("etcd advertises other names than Patroni's file has for it, as in the lab: Patroni tries each twice."),
-)
-@click.option("--leader", metavar="MEMBER", help=tr("The leader before the fault. Default: the first member."))
-@click.option(
-    "--site",
-    "sites",
-    multiple=True,
-    callback=_parse_sites,
-    metavar="NAME=NODES",
-    help=tr("The nodes of a site, such as paris=pg-1,e1. It can be lost or cut off; once for each site."),
-)
+@cluster_options
 @click.option(
     "--tell",
     metavar="FAULT",
@@ -115,12 +85,13 @@ def simulate(
     runs: int,
     page: Path | None,
     as_json: bool,
-    **cluster_options: Any,
+    **option_values: Any,
 ) -> None:
     from labhelpers.cli import simulate_output as printing
     from labhelpers.recording.charts.simulation_page import require_place, write_page
     from labhelpers.simulation.report.clamped_settings import effective_settings
-    from labhelpers.simulation.report.cluster_spec import ClusterOptions, describe, describe_other
+    from labhelpers.simulation.report.cluster_options import ClusterOptions
+    from labhelpers.simulation.report.cluster_spec import describe, describe_other
     from labhelpers.simulation.report.process_pool import SimulationJob, require_all, results
     from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
 
@@ -128,7 +99,7 @@ def simulate(
         raise UsageError(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
     if page:
         require_place(page)
-    options = ClusterOptions(**cluster_options)
+    options = ClusterOptions(**option_values)
     spec = describe(sources, options)
     specs = (spec, describe_other(against, options, spec)) if against else (spec,)
     scenarios = (scenario_named(spec, tell),) if tell else scenarios_for(spec)

@@ -12,7 +12,7 @@ from rich.text import Text
 from labhelpers.common import json_schemas
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
-from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult, differ, surprises
@@ -51,17 +51,19 @@ class Sheet:
         line.rstrip()
         self._console.print(line)
 
-    def paragraph(self, text: str, mark: str = "  ", style: str = "") -> None:
+    def paragraph(self, text: str, mark: str = "  ", style: str = "", mark_style: str = BAD_STYLE) -> None:
         """Print a wrapped paragraph with a hanging indent.
 
         Args:
             text: The paragraph.
-            mark: Two characters that precede the first line.
+            mark: The text before the first line, by whose width the other lines are indented.
             style: The Rich style of the text.
+            mark_style: The Rich style of the mark.
         """
-        lines = textwrap.wrap(printable(text), min(self.width, 100) - 2, break_long_words=False, break_on_hyphens=False)
+        width = max(min(self.width, 100) - len(mark), 20)
+        lines = textwrap.wrap(printable(text), width, break_long_words=False, break_on_hyphens=False)
         for number, line in enumerate(lines):
-            self.line((mark if not number else "  ", BAD_STYLE), (line, style))
+            self.line((" " * len(mark) if number else mark, mark_style), (line, style))
 
     def heading(self, prefix: str = "  ") -> None:
         """Print the table's column headings.
@@ -102,10 +104,44 @@ class Sheet:
             )
 
 
+def print_preamble(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
+    """Print what the results depend on: the settings, the assumptions with their options, and the warnings.
+
+    Args:
+        sheet: The printer.
+        spec: The simulated cluster.
+        settings: The cluster's settings as Patroni uses them.
+    """
+    for line in preamble.settings_lines(spec, settings):
+        sheet.paragraph(line, mark="")
+    option_width = max((len(assumption.option) for assumption in spec.assumptions), default=0)
+    for heading, assumptions in preamble.assumptions_by_origin(spec):
+        sheet.line()
+        sheet.line((heading, "bold"))
+        for assumption in assumptions:
+            sheet.paragraph(assumption.text, f"  {assumption.option:{option_width}}  ", mark_style="dim")
+    sheet.line()
+    print_warnings(sheet, spec, settings)
+    sheet.line()
+
+
+def print_warnings(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
+    """Print the warnings about a configuration, and what becomes of its keys.
+
+    Args:
+        sheet: The printer.
+        spec: The simulated cluster.
+        settings: The cluster's settings as Patroni uses them.
+    """
+    for sentence in preamble.warnings(spec, settings):
+        sheet.paragraph(sentence, "! ")
+    sheet.paragraph(preamble.key_counts(spec), style="dim")
+
+
 def print_table(
     spec: ClusterSpec, settings: EffectiveSettings, result_stream: Iterable[ScenarioResult]
 ) -> list[ScenarioResult]:
-    """Print the table of all scenarios, followed by surprises, corrected settings and the simulation's limits.
+    """Print the table of all scenarios, after the assumptions and before the surprises.
 
     Args:
         spec: The simulated cluster.
@@ -116,9 +152,7 @@ def print_table(
         The printed results.
     """
     sheet = Sheet(spec)
-    for line in formatting.cluster_text(spec, settings).splitlines():
-        sheet.line(line)
-    sheet.line()
+    print_preamble(sheet, spec, settings)
     sheet.heading()
     results = []
     for result in result_stream:
@@ -127,10 +161,6 @@ def print_table(
     sheet.line()
     for surprise in surprises(results, settings.synchronous):
         sheet.paragraph(f"{surprise.text} ({', '.join(surprise.faults)})", "! ")
-    for sentence in formatting.corrections_text(settings):
-        sheet.paragraph(sentence, "! ")
-    for sentence in formatting.limits_text(spec):
-        sheet.paragraph(sentence, style="dim")
     bad_results = (
         result for result in results if any(effect.is_bad(settings.synchronous) for effect in result.effects)
     )

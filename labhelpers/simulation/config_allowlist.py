@@ -1,14 +1,15 @@
 """Selects the settings that a simulation may take from a user's configuration.
 
-Everything else is dropped, so it is never printed, stored or sent.
+Everything else is dropped, so it is never printed, stored or sent. ``sources.keys`` tells the user what was
+dropped.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
-from labhelpers.common.i18n import tr
+from labhelpers.simulation.model import SIMULATED_PARAMETERS
 
 SETTINGS = (
     "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "synchronous_mode",
@@ -27,17 +28,14 @@ SHARED_PARAMETERS = (
     "max_replication_slots", "max_worker_processes", "wal_log_hints",
 )  # fmt: skip
 """PostgreSQL's parameters that Patroni takes from the dynamic configuration only."""
-PARAMETERS = ("synchronous_standby_names", *SHARED_PARAMETERS)
+PARAMETERS = (*SIMULATED_PARAMETERS, *SHARED_PARAMETERS)
 TAGS = (
     "nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream",
     "replicatefrom",
 )  # fmt: skip
 WATCHDOG = ("mode", "safety_margin")
-LONGEST_VALUE = 64
+LONGEST_VALUE = 256
 """The maximum length of a value in characters. No allowed setting needs more."""
-
-_OTHER_DCS = ("consul", "zookeeper", "kubernetes", "exhibitor", "raft")
-_SCRIPTS = ("callbacks", "pre_promote", "before_stop", "create_replica_methods", "recovery_conf")
 
 
 def section(document: object, *path: str) -> Mapping[Any, Any]:
@@ -59,15 +57,23 @@ def chosen(document: Mapping[Any, Any], names: tuple[str, ...]) -> dict[str, Any
         document: One section of a configuration.
         names: The allowed keys.
     """
-    return {name: document[name] for name in names if name in document and _is_plain(document[name])}
+    return {name: document[name] for name in names if name in document and is_plain(document[name])}
 
 
-def _is_plain(value: object) -> bool:
-    return value is None or isinstance(value, bool | int | float) or _is_short(value)
+def is_plain(value: object) -> bool:
+    """Return whether a value is None, a boolean, a number or a short string.
+
+    Args:
+        value: A setting's value.
+    """
+    return value is None or isinstance(value, int | float) or (isinstance(value, str) and len(value) <= LONGEST_VALUE)
 
 
-def _is_short(value: object) -> bool:
-    return isinstance(value, str) and len(value) <= LONGEST_VALUE
+def _postgresql_of(document: Mapping[Any, Any], parameter_names: tuple[str, ...]) -> dict[str, Any]:
+    postgresql = chosen(section(document, "postgresql"), OF_POSTGRESQL)
+    written = section(document, "postgresql", "parameters")
+    parameters = chosen({str(name).lower(): value for name, value in written.items()}, parameter_names)
+    return {**postgresql, "parameters": parameters} if parameters else postgresql
 
 
 def settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
@@ -77,13 +83,9 @@ def settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
         document: The whole dynamic configuration.
     """
     settings = chosen(document, SETTINGS)
-    postgresql = chosen(section(document, "postgresql"), OF_POSTGRESQL)
-    parameters = chosen(section(document, "postgresql", "parameters"), PARAMETERS)
-    if parameters:
-        postgresql["parameters"] = parameters
-    if postgresql:
+    if postgresql := _postgresql_of(document, PARAMETERS):
         settings["postgresql"] = postgresql
-    if section(document, "standby_cluster"):
+    if any(section(document, "standby_cluster").get(name) for name in ("host", "port", "restore_command")):
         settings["standby_cluster"] = True
     return settings
 
@@ -97,21 +99,8 @@ def own_settings_of(document: Mapping[Any, Any]) -> dict[str, Any]:
     sections = {
         "tags": chosen(section(document, "tags"), TAGS),
         "watchdog": chosen(section(document, "watchdog"), WATCHDOG),
-        "postgresql": chosen(section(document, "postgresql"), OF_POSTGRESQL),
+        "postgresql": _postgresql_of(document, SIMULATED_PARAMETERS),
     }
+    if section(document, "watchdog"):  # a section with only a device still shows that the member uses one
+        sections["watchdog"].setdefault("mode", "automatic")
     return {name: values for name, values in sections.items() if values}
-
-
-def not_simulated(document: Mapping[Any, Any], settings: Mapping[Any, Any]) -> Iterator[str]:
-    """Yield the name of each configured feature that the simulation leaves out.
-
-    Args:
-        document: A member's local configuration.
-        settings: The dynamic configuration.
-    """
-    for name in _OTHER_DCS:
-        if name in document:
-            yield tr("{dcs} (the simulated cluster has etcd)", dcs=name)
-    for config in (document, settings):
-        yield from (name for name in _SCRIPTS if section(config, "postgresql").get(name))
-        yield from (name for name in ("citus", "slots", "permanent_slots") if config.get(name))

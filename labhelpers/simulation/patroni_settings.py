@@ -183,6 +183,19 @@ def _tags(raw_tags: Mapping[str, Any]) -> Tags:
     return RawTags()
 
 
+def watchdog_mode(watchdog: Mapping[str, Any]) -> str:
+    """Return ``off``, ``automatic`` or ``required``.
+
+    Args:
+        watchdog: The ``watchdog`` section of a member's configuration, which may be empty.
+    """
+    _config_class()
+    from patroni.watchdog.base import parse_mode
+
+    with _silence("patroni.watchdog.base"):
+        return parse_mode(watchdog.get("mode", "automatic"))
+
+
 def is_on(value: Any) -> bool:
     """Return whether Patroni reads a value as true.
 
@@ -218,6 +231,95 @@ def dynamic_configuration(config: Mapping[str, Any]) -> Config | None:
     effective = _config_class()("", validator=None)
     with _silence("patroni.config"):
         return effective if not config or effective.set_dynamic_configuration(deepcopy(dict(config))) else None
+
+
+def local_configuration(config: Mapping[Any, Any]) -> dict[str, Any] | None:
+    """Load a member's local configuration as a Patroni without dynamic configuration would.
+
+    Args:
+        config: The contents of the member's file.
+
+    Returns:
+        The effective configuration without ``restapi`` and ``ctl``, whose passwords may come from elsewhere; or None
+        if Patroni fails on it.
+    """
+    local = {name: deepcopy(value) for name, value in config.items() if name not in ("restapi", "ctl")}
+    try:
+        return _config_class()("", validator=None)._build_effective_configuration({}, local)
+    except (AttributeError, TypeError):  # a value where Patroni expects a section
+        return None
+
+
+def environment_configuration(variables: Mapping[str, str]) -> tuple[dict[str, Any], list[str]]:
+    """Parse ``PATRONI_*`` variables. Patroni's code reads ``os.environ``, so they are put there for a moment.
+
+    Args:
+        variables: The variables of a member. Those of this process play no part.
+
+    Returns:
+        The configuration that they define, and the names of those that Patroni does not read.
+
+    Raises:
+        ValueError: A name or a value cannot be in an environment.
+    """
+
+    def take_variables() -> dict[str, str]:
+        return {name: os.environ.pop(name) for name in list(os.environ) if name.startswith("PATRONI_")}
+
+    _config_class()
+    from patroni.config import Config
+
+    own_variables = take_variables()
+    try:
+        os.environ.update(variables)
+        with _silence("patroni.config"):  # it would log a value that it cannot parse
+            config = dict(Config._build_environment_configuration())
+    finally:
+        unread = take_variables()
+        os.environ.update(own_variables)
+    return config, sorted(unread)
+
+
+@cache
+def schema_paths() -> frozenset[str]:
+    """Return every key in Patroni's schema of a member's file, such as ``bootstrap.dcs.ttl``."""
+    _config_class()
+    from patroni import validator
+
+    def paths(schema: object, parent: str) -> Iterator[str]:
+        for key, value in schema.items() if isinstance(schema, dict) else ():
+            if isinstance(value, validator.Case):
+                yield from paths(value._schema, parent)
+            else:
+                path = f"{parent}{getattr(key, 'name', key)}"
+                yield from (path, *paths(value, f"{path}."))
+
+    return frozenset(paths(validator.schema.validator, ""))
+
+
+@cache
+def parameter_names() -> tuple[frozenset[str], frozenset[str]]:
+    """Return the PostgreSQL parameters that Patroni knows, in lower case: the ordinary ones, and those for recovery."""
+    _config_class()
+    from patroni.postgresql.validator import parameters, recovery_parameters
+
+    return frozenset(map(str.lower, parameters)), frozenset(map(str.lower, recovery_parameters))
+
+
+@cache
+def dcs_sections() -> tuple[str, ...]:
+    """Return the names of the DCS sections. Of those that a configuration has, Patroni uses the first."""
+    _config_class()
+    from patroni.validator import available_dcs
+
+    return tuple(available_dcs)
+
+
+def patroni_version() -> str:
+    """Return the version of the installed Patroni, whose code is simulated."""
+    from patroni.version import __version__
+
+    return __version__
 
 
 @cache

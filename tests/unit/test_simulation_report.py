@@ -18,7 +18,8 @@ from labhelpers.cli.main import main
 from labhelpers.common import json_schemas
 from labhelpers.common.errors import LabError, UnknownNodeError, UsageError
 from labhelpers.simulation.report.clamped_settings import Correction, effective_settings
-from labhelpers.simulation.report.cluster_spec import ClusterOptions, ClusterSpec, describe, describe_other
+from labhelpers.simulation.report.cluster_options import ClusterOptions
+from labhelpers.simulation.report.cluster_spec import ClusterSpec, describe, describe_other
 from labhelpers.simulation.report.scenarios import scenarios_for
 from tests.support.documents import read_document
 
@@ -71,11 +72,11 @@ def test_one_members_file_tells_how_many_there_are_where_etcd_runs_on_them(tmp_p
     ("text", "members", "etcd"),
     [
         ("ttl: 30", "pg-1 pg-2 pg-3", "e1 e2 e3"),
-        ("{name: '@HOSTNAME@', etcd3: {host: '10.1.1.1:2379'}}", "pg-1 pg-2 pg-3", "e1 e2 e3"),
+        ("{scope: shop, etcd3: {host: '10.1.1.1:2379'}}", "pg-1 pg-2 pg-3", "10.1.1.1 e1 e2"),
         (
             "{name: node7, etcd: {hosts: [a:2379, b:2379, c:2379, d:2379, e:2379]}}",
             "node7 node1 node2",
-            "e1 e2 e3 e4 e5",
+            "a b c d e",
         ),
     ],
 )
@@ -146,7 +147,8 @@ def test_no_secret_leaves_the_file(tmp_path: Path, capfd: pytest.CaptureFixture[
     )
     exit_status, output = answer(capfd, file, *ONE_RUN, "--json")
     document: Any = read_document(output, json_schemas.SimulateJson)
-    assert (exit_status, SECRET in output, document["not_simulated"]) == (0, False, ["callbacks"])
+    assert (exit_status, SECRET in output) == (0, False)
+    assert document["not_simulated"] == ["postgresql.parameters.archive_command", "postgresql.callbacks"]
     assert answer(capfd, file, *ONE_RUN, "--json") == (0, output), "the same call gives another answer"
 
 
@@ -161,6 +163,7 @@ class Member(BaseHTTPRequestHandler):
 
     answers: ClassVar[dict[str, object]] = {
         "/config": {"ttl": 40, "synchronous_mode": True},
+        "/patroni": {"patroni": {"version": "3.3.2"}},
         "/cluster": {
             "members": [
                 {"name": "ada", "role": "replica", "tags": {"nosync": True}},
@@ -198,7 +201,8 @@ def test_a_living_cluster_is_only_read(living: str) -> None:
         40,
     )
     assert description.cluster.members["ada"] == {"tags": {"nosync": True}}
-    assert Member.asked == [("GET", "/config", None), ("GET", "/cluster", None)]
+    assert Member.asked == [("GET", "/config", None), ("GET", "/cluster", None), ("GET", "/patroni", None)]
+    assert "other-patroni" in [caveat.topic for caveat in description.caveats]
 
 
 def test_a_silent_address_is_named_without_its_password() -> None:

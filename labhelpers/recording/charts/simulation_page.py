@@ -14,7 +14,7 @@ from labhelpers.common.html_templates import environment
 from labhelpers.common.i18n import language, tr
 from labhelpers.recording.record_types import Attempt, Header, KeyEvent, Mark, MemberSample, NodeState, Record, Role
 from labhelpers.simulation import Trace
-from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
@@ -69,6 +69,7 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
         settings=settings,
         results=results,
         formatting=formatting,
+        preamble=preamble,
         strip_width=STRIP_WIDTH,
         surprises=list(surprises(results, settings.synchronous)),
         scale=STRIP_WIDTH / max(longest, 1.0),

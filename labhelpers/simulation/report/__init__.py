@@ -9,7 +9,8 @@ Start with ``cluster_spec``, which reads the configuration. The steps are::
             print(result.scenario.name, result.effects[0].kind, result.effects[0].writers)
 
 **Invariant.** Only the settings that ``labhelpers.simulation.config_allowlist`` names are taken from a user's
-configuration: no password, address or path can reach the screen, a file or a simulation.
+configuration, with the names of its keys and hosts: no password or command can reach the screen, a file or
+a simulation.
 """
 
 from __future__ import annotations

@@ -85,10 +85,14 @@ def effective_settings(spec: ClusterSpec) -> EffectiveSettings:
     configured_parameters = (configured.get("postgresql") or {}).get("parameters", {})
     corrections = [
         *_corrections(configured, effective),
-        *_corrections(spec.local_parameters, parameters),
+        *(
+            correction
+            for member in spec.deployment.members
+            for correction in _corrections(member.shared_parameters, parameters)
+        ),
         *_corrections(configured_parameters, parameters),
     ]
-    return EffectiveSettings(effective, tuple(corrections))
+    return EffectiveSettings(effective, tuple(dict.fromkeys(corrections)))
 
 
 def _corrections(configured: Mapping[str, Any], effective: Mapping[str, Any]) -> Iterator[Correction]:

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from labhelpers.common.i18n import plural, tr
+from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
-from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.summary import OutcomeSummary
 from labhelpers.simulation.survival import SurvivalLimit
@@ -94,47 +93,6 @@ def share_text(effect: OutcomeSummary, result: ScenarioResult) -> str:
     """
     runs = len(result.outcomes)
     return "" if effect.share == 1 else tr(" ({count} of {runs} runs)", count=round(effect.share * runs), runs=runs)
-
-
-def cluster_text(spec: ClusterSpec, effective: EffectiveSettings) -> str:
-    """Return two lines: the cluster's nodes and its main settings.
-
-    Args:
-        spec: The cluster and its leader.
-        effective: The settings that Patroni uses.
-    """
-    cluster = spec.cluster
-    colocated_count = sum(name in cluster.members for name in cluster.etcd)
-    parts = [
-        plural("{count} member", "{count} members", len(cluster.members)),
-        plural("{count} etcd node", "{count} etcd nodes", len(cluster.etcd))
-        + (tr(" on the same machines") if colocated_count == len(cluster.etcd) else ""),
-        tr("{leader} leads", leader=spec.leader),
-    ]
-    setting_names = ("ttl", "loop_wait", "retry_timeout", "synchronous_mode")
-    return ", ".join(parts) + "\n" + ", ".join(f"{name} {effective.settings[name]}" for name in setting_names)
-
-
-def corrections_text(effective: EffectiveSettings) -> Iterator[str]:
-    """Yield a sentence for each setting that Patroni does not use as configured.
-
-    Args:
-        effective: The settings that Patroni uses, with their corrections.
-    """
-    for correction in effective.corrections:
-        name, given, used = correction.name, correction.given, correction.used
-        yield tr("{name} is {given} here, and Patroni uses {used}.", name=name, given=given, used=used)
-
-
-def limits_text(spec: ClusterSpec) -> Iterator[str]:
-    """Yield sentences about what the simulation leaves out and what it assumes.
-
-    Args:
-        spec: The cluster that was simulated.
-    """
-    if spec.not_simulated:
-        yield tr("Not simulated: {listed}.", listed=", ".join(spec.not_simulated))
-    yield from spec.assumed
 
 
 def settings_that_differ(before: EffectiveSettings, after: EffectiveSettings) -> Iterator[str]:

@@ -1,0 +1,89 @@
+"""The command-line options that describe a user's cluster, and the record of what is assumed without them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Literal, TypeAlias
+
+from labhelpers.simulation.model import DcsKind, HealthCheck, RestartPolicy, Span
+
+Topic: TypeAlias = Literal[
+    "settings", "members", "leader", "dcs", "dcs_nodes", "dcs_placement", "etcd_two_names", "watchdog", "restart",
+    "clients", "health_check", "crash_recovery", "shutdown", "promotion", "patroni",
+]  # fmt: skip
+Origin: TypeAlias = Literal["assumed", "configuration", "option"]
+"""Whether a value is the simulator's guess, follows from the user's sources, or was given on the command line."""
+
+
+@dataclass(frozen=True, slots=True)
+class Assumption:
+    """One fact about the cluster on which the results depend, and that Patroni's settings do not give.
+
+    Attributes:
+        topic: A stable identifier. A cluster has at most one assumption for each.
+        value: The value that is simulated: a word, a flag, names, or numbers (times are in seconds).
+        origin: See ``Origin``.
+        option: The command-line option that changes it, or an empty string if ``text`` says how to.
+        text: A translated sentence.
+    """
+
+    topic: Topic
+    value: str | bool | tuple[str, ...] | tuple[float, ...]
+    origin: Origin
+    option: str
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterOptions:
+    """The user's command-line options, which take precedence over the configuration. None means not given.
+
+    Attributes:
+        members: The number of members, or their names.
+        etcd: The number of the DCS's servers, or their names. A member's name means that member's machine.
+        leader: The leader's name.
+        sites: The machines of each site.
+        etcd_has_two_names: See ``SimulatedCluster``.
+        dcs: The kind of DCS to simulate.
+        dcs_placement: Whether the DCS's servers share the members' machines.
+        watchdog: Whether the members' machines have a watchdog device.
+        restart: ``Restart=`` of Patroni's systemd unit.
+        clients: How clients find the leader.
+        health_check: HAProxy's health check. It implies that clients use HAProxy.
+        crash_recovery: See ``Durations``.
+        shutdown: See ``Durations``.
+        promotion: See ``Durations``.
+        cacert: See ``TlsFiles``.
+        cert: See ``TlsFiles``.
+        key: See ``TlsFiles``.
+    """
+
+    members: int | tuple[str, ...] | None = None
+    etcd: int | tuple[str, ...] | None = None
+    leader: str | None = None
+    sites: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    etcd_has_two_names: bool = False
+    dcs: DcsKind | None = None
+    dcs_placement: Literal["shared", "dedicated"] | None = None
+    watchdog: bool | None = None
+    restart: RestartPolicy | None = None
+    clients: Literal["libpq", "haproxy"] | None = None
+    health_check: HealthCheck | None = None
+    crash_recovery: Span | None = None
+    shutdown: Span | None = None
+    promotion: Span | None = None
+    cacert: Path | None = None
+    cert: Path | None = None
+    key: Path | None = None
+
+
+def origin_of(option: object, is_configured: bool = False) -> Origin:
+    """Return where a value comes from.
+
+    Args:
+        option: The value of its option, or None if that was not given.
+        is_configured: Whether the sources give the value.
+    """
+    return "option" if option is not None else "configuration" if is_configured else "assumed"

@@ -1,0 +1,146 @@
+"""Loads YAML and JSON files, and recognises unrendered templates. No error message quotes a file."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from labhelpers.common.errors import UsageError
+from labhelpers.common.i18n import bytes_text, tr
+
+LARGEST_BYTES = 1_000_000
+MOST_VALUES = 100_000
+"""The limit after aliases are expanded, with which a small file can describe a huge or endless document."""
+
+_TEMPLATE_SYNTAX = re.compile(r"\{\{|\{%|%\{|<%|\$\{|@[A-Z_]+@|__[A-Z][A-Z0-9_]*__")
+"""Jinja, Helm, Terraform, ERB, envsubst, Debian's ``config.yml.in``, and markers for sed."""
+_PLACEHOLDER = re.compile(_TEMPLATE_SYNTAX.pattern + r"|\$[A-Za-z_(]|<[\w .-]+>|\{\w+\}|%[A-Z_]+%")
+"""A wider pattern, for values that are never shell commands or passwords."""
+
+
+class UnusableSourceError(UsageError):
+    """A source cannot be simulated.
+
+    Args:
+        source: The file, with a line number or a service's name if one is known.
+        reason: One or more sentences that say why, and what to do.
+    """
+
+    def __init__(self, source: str | Path, reason: str) -> None:
+        super().__init__(tr("{source}: {reason}", source=source, reason=reason))
+
+
+class TemplateError(UnusableSourceError):
+    """A source is a template that has not been rendered.
+
+    Args:
+        source: The file, with the line or the key at which a placeholder stands.
+    """
+
+    def __init__(self, source: str | Path) -> None:
+        reason = tr(
+            "this is an unrendered template. Render it first (helm template, docker compose config, envsubst), or "
+            "take the file from a member's machine."
+        )
+        super().__init__(source, reason)
+
+
+def read_text(path: Path) -> str:
+    """Return the contents of a file.
+
+    Args:
+        path: A text file in UTF-8.
+
+    Raises:
+        UnusableSourceError: The file cannot be read, is too large or is not text.
+    """
+    try:
+        with path.open("rb") as file:
+            content = file.read(LARGEST_BYTES + 1)
+        if len(content) > LARGEST_BYTES:
+            raise UnusableSourceError(path, tr("it is larger than {size}.", size=bytes_text(LARGEST_BYTES)))
+        return content.decode("utf-8-sig").replace("\r\n", "\n")
+    except OSError as error:
+        raise UnusableSourceError(path, tr("it cannot be read ({why}).", why=error.strerror)) from None
+    except ValueError:
+        raise UnusableSourceError(path, tr("it is not text in UTF-8.")) from None
+
+
+def parse_yaml(text: str, source: str) -> list[Any]:
+    """Return the documents of a YAML or JSON text, without the empty ones.
+
+    Args:
+        text: The text.
+        source: Its name, for error messages.
+
+    Raises:
+        TemplateError: The text is not YAML, and contains a template's syntax.
+        UnusableSourceError: The text is not YAML, or has too many values.
+    """
+    try:
+        documents = [document for document in yaml.safe_load_all(text) if document is not None]
+    except (yaml.YAMLError, ValueError, RecursionError) as error:
+        for number, line in enumerate(text.splitlines(), start=1):
+            if _TEMPLATE_SYNTAX.search(line) and not line.lstrip().startswith("#") and "password" not in line.lower():
+                raise TemplateError(f"{source}:{number}") from None
+        mark = error.problem_mark or error.context_mark if isinstance(error, yaml.MarkedYAMLError) else None
+        location = f"{source}:{mark.line + 1}" if mark else source
+        raise UnusableSourceError(location, tr("it is not valid YAML ({why}).", why=_problem(error))) from None
+    pending: list[Any] = list(documents)
+    for _ in range(MOST_VALUES):
+        if not pending:
+            return documents
+        value = pending.pop()
+        pending += value.values() if isinstance(value, dict) else value if isinstance(value, list | tuple) else ()
+        if len(pending) > MOST_VALUES:
+            break
+    raise UnusableSourceError(source, tr("it has more than {count} values.", count=MOST_VALUES))
+
+
+def _problem(error: Exception) -> str:
+    """Return a YAML error's message without its quotations from the file, which may be part of a password."""
+    if not isinstance(error, yaml.MarkedYAMLError):
+        return type(error).__name__
+    message = " ".join(part for part in (error.context, error.problem) if part)
+    return re.sub(r"""(['"]).{2,}\1""", "…", message, flags=re.DOTALL)
+
+
+def repeated_keys(text: str) -> Iterator[tuple[str, int]]:
+    """Yield the name and line number of each key that YAML drops because its mapping repeats it later.
+
+    Args:
+        text: A text that ``parse_yaml`` accepts.
+    """
+    pending, visited = list(yaml.compose_all(text, yaml.SafeLoader)), set()
+    while pending:
+        node = pending.pop()
+        if isinstance(node, yaml.MappingNode) and id(node) not in visited:
+            visited.add(id(node))
+            pairs = [(key, value) for key, value in node.value if isinstance(key, yaml.ScalarNode)]
+            last_keys = {key.value: key for key, _ in pairs}
+            for key, value in pairs:
+                if last_keys[key.value] is key:
+                    pending.append(value)
+                elif key.value != "<<":
+                    yield key.value, key.start_mark.line + 1
+
+
+def refuse_placeholders(values: Mapping[str, Any], source: str) -> None:
+    """Check that no value is a placeholder, such as ``"{{ ttl }}"`` or ``${TTL}``, which is valid YAML.
+
+    Args:
+        values: The values that a simulation depends on, in nested mappings and lists.
+        source: The file's name, for the error message.
+
+    Raises:
+        TemplateError: A value contains a placeholder.
+    """
+    for name, value in values.items():
+        if isinstance(value, Mapping):
+            refuse_placeholders(value, source)
+        elif _PLACEHOLDER.search(str(value)):
+            raise TemplateError(f"{source} ({name})")
