@@ -23,6 +23,7 @@ nav:
       - In a container: container.md
       - Simulate your cluster: simulate.md
       - Surprises: surprises.md
+      - Patroni's behave suite: behave.md
   - Reference:
       - Commands: reference/commands.md
       - Magics: reference/magics.md
