@@ -24,6 +24,10 @@ nav:
       - Simulate your cluster: simulate.md
       - Surprises: surprises.md
       - Patroni's behave suite: behave.md
+  - Bugs in Patroni:
+      - A former leader recreates the key: patroni-bugs/stale-leader.md
+      - Exit without quorum: patroni-bugs/exit-without-quorum.md
+      - Lost commits in quorum mode: patroni-bugs/quorum-loss.md
   - Reference:
       - Commands: reference/commands.md
       - Magics: reference/magics.md
