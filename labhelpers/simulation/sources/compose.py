@@ -219,7 +219,8 @@ def _member_file(path: Path) -> Fragment | None:
 def _runs_file(name: str, service: Mapping[Any, Any], mounted_file: Fragment | None) -> bool:
     """Return whether a service runs Patroni with a mounted file, and does not just use it for ``patronictl``."""
     command = f"{name} {service.get('entrypoint')} {service.get('command')}"
-    return mounted_file is not None and "postgresql" in mounted_file.config and "patronictl" not in command
+    sections = set(mounted_file.config) if mounted_file else set()
+    return bool(sections & {"postgresql", "bootstrap"}) and "patronictl" not in command
 
 
 def _spilo_file(variables: Mapping[str, str], source: str) -> Fragment:
