@@ -109,7 +109,7 @@ def simulate(
         if as_json:
             scenario_results = printing.print_document(spec, settings, result_stream, with_trace=tell is not None)
         elif against:
-            printing.print_differences(spec, settings, printing.differing(result_stream), (*sources, against))
+            printing.print_differences(specs, settings, printing.differing(result_stream), (*sources, against))
             return
         elif tell:
             scenario_results = [next(result_stream)]

@@ -186,7 +186,7 @@ def differing(result_stream: Iterator[ScenarioResult]) -> Iterator[tuple[Scenari
 
 
 def print_differences(
-    spec: ClusterSpec,
+    specs: Sequence[ClusterSpec],
     settings: Sequence[EffectiveSettings],
     pairs: Iterable[tuple[ScenarioResult, ScenarioResult]],
     names: Sequence[str],
@@ -194,15 +194,20 @@ def print_differences(
     """Print the settings and the scenarios in which two configurations differ.
 
     Args:
-        spec: The cluster with the first configuration.
+        specs: The cluster with the first and with the second configuration.
         settings: The effective settings of the first and of the second configuration.
         pairs: The results that differ, from ``differing``.
         names: The sources of the first configuration, followed by the one source of the second.
     """
+    spec, other_spec = specs
     sheet = Sheet(spec)
     before, after = settings
     sheet.line(f"- {', '.join(names[:-1])}")
+    print_preamble(sheet, spec, before)
     sheet.line(f"+ {names[-1]}")
+    for line in preamble.settings_lines(other_spec, after):
+        sheet.paragraph(line, mark="")
+    print_warnings(sheet, other_spec, after)
     sheet.line()
     for line in formatting.settings_that_differ(before, after):
         sheet.line(line)
@@ -215,6 +220,8 @@ def print_differences(
         sheet.row(new_result, spec.leader, after.synchronous, "+ ", show_name=False)
     if not number:
         sheet.line(tr("Every fault ends as before."))
+        if spec.cluster != other_spec.cluster:
+            sheet.paragraph(tr("No fault exercises these settings. They may still matter in other situations."), "")
 
 
 def print_trace(spec: ClusterSpec, result: ScenarioResult) -> None:

@@ -13,7 +13,7 @@ from labhelpers.common.errors import UnknownNodeError, UsageError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.model import Durations, HealthCheck, RestartPolicy, SimulatedCluster, Span
-from labhelpers.simulation.patroni_settings import is_on, may_lead, patroni_version, watchdog_mode
+from labhelpers.simulation.patroni_settings import Settings, is_on, may_lead, patroni_version, watchdog_mode
 from labhelpers.simulation.report.cluster_options import Assumption, ClusterOptions, origin_of
 from labhelpers.simulation.report.topology import standby_names
 from labhelpers.simulation.sources.deployment import Caveat, Deployment
@@ -211,6 +211,7 @@ def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[C
     """
     if is_on(cluster.settings.get("pause")):
         yield Caveat("paused", tr("The cluster is paused: no failover until patronictl resume."))
+    yield from _replication_caveats(cluster)
     if deployment.patroni_version not in ("", patroni_version()):
         text = tr(
             "The cluster runs Patroni {real}, but {simulated} is simulated.",
@@ -242,3 +243,24 @@ def caveats_for(deployment: Deployment, cluster: SimulatedCluster) -> Iterator[C
             if tags.get(tag) and not is_on(tags[tag]):
                 text = tr("The tag {tag} is a text, which Patroni takes as true whatever it says.", tag=tag)
                 yield Caveat("tag-is-text", text)
+
+
+def _replication_caveats(cluster: SimulatedCluster) -> Iterator[Caveat]:
+    """Yield the PostgreSQL parameters that defeat synchronous replication, or that Patroni overwrites."""
+    is_synchronous = Settings.from_config(cluster.settings).synchronous != "off"
+    for config in cluster.members.values():
+        parameters = {
+            **section(cluster.settings, "postgresql", "parameters"),
+            **section(config, "postgresql", "parameters"),
+        }
+        level, names = str(parameters.get("synchronous_commit")).lower(), parameters.get("synchronous_standby_names")
+        if level in ("local", "off", "false", "no", "0") and (is_synchronous or names):
+            text = tr(
+                "With synchronous_commit {level}, commits wait for no standby: a failover can lose acknowledged "
+                "commits, although replication is configured as synchronous.",
+                level="local" if level == "local" else "off",
+            )
+            yield Caveat("commits-do-not-wait", text)
+        if is_synchronous and names:
+            text = tr("In synchronous mode, Patroni overwrites synchronous_standby_names.")
+            yield Caveat("standby-names-overwritten", text)
