@@ -1,0 +1,197 @@
+"""``workshop simulate`` reads each kind of source or refuses it, accounts for every key, and states what it assumes."""
+
+from __future__ import annotations
+
+import shlex
+from itertools import permutations
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from labhelpers.cli.simulate import simulate
+from labhelpers.common.errors import UsageError
+from labhelpers.simulation.model import Durations, HealthCheck
+from labhelpers.simulation.patroni_settings import schema_paths
+from labhelpers.simulation.report import preamble
+from labhelpers.simulation.report.clamped_settings import effective_settings
+from labhelpers.simulation.report.cluster_options import Assumption, ClusterOptions
+from labhelpers.simulation.report.cluster_spec import ClusterSpec, describe
+
+MEMBER = "scope: bank\nname: n1\n"
+ZALANDO = """
+apiVersion: acid.zalan.do/v1
+kind: postgresql
+metadata: {name: bank}
+spec: {numberOfInstances: 2, patroni: {ttl: 50, synchronous_mode: true}}
+"""
+CRUNCHY = """
+apiVersion: postgres-operator.crunchydata.com/v1beta1
+kind: PostgresCluster
+metadata: {name: bank}
+spec:
+  instances: [{replicas: 2}]
+  patroni: {leaderLeaseDurationSeconds: 50, dynamicConfiguration: {ttl: 99, synchronous_mode: true}}
+"""
+COMPOSE = """
+services:
+  store: {image: etcd}
+  a: &member {image: pg, restart: always, environment: {PATRONI_NAME: a, PATRONI_ETCD3_HOSTS: "store:2379"}}
+  b: {<<: *member, environment: [PATRONI_NAME=b, "PATRONI_ETCD3_HOSTS=store:2379"]}
+"""
+
+
+@pytest.fixture(autouse=True)
+def in_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def spec_of(*texts: str, **options: Any) -> ClusterSpec:
+    paths = [Path(f"{number}.yml") for number in range(len(texts))]
+    for path, text in zip(paths, texts, strict=True):
+        path.write_text(text, encoding="utf-8")
+    return describe(list(map(str, paths)), ClusterOptions(**options))
+
+
+def assumption(spec: ClusterSpec, topic: str) -> Assumption:
+    [match] = [candidate for candidate in spec.assumptions if candidate.topic == topic]
+    return match
+
+
+def warnings_of(spec: ClusterSpec) -> str:
+    return "\n".join(preamble.warnings(spec, effective_settings(spec)))
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("pets: [cat]", "no Patroni setting"),
+        ("- hosts: all", "no Patroni setting"),
+        ("name: my-app\nversion: 2\nlicense: MIT", "no Patroni setting"),
+        ("scope: bank\nname: @HOSTNAME@", "unrendered template"),
+        ("scope: bank\nbootstrap: {dcs: {ttl: '{{ ttl }}'}}", "unrendered template"),
+        ("patroni: {bootstrap: {dcs: {ttl: 30}}}", "Helm chart"),
+        ("{apiVersion: apps/v1, kind: StatefulSet}", "show-config"),
+        ("services: {web: {image: nginx}}", "no service"),
+        (MEMBER + "zookeeper: {hosts: [zk]}", "ZooKeeper.*--dcs etcd"),
+        (MEMBER + "raft: {self_addr: 'n1:2222'}", "Raft.*--dcs etcd"),
+    ],
+)
+def test_an_unusable_source_is_refused_with_the_reason(text: str, reason: str) -> None:
+    with pytest.raises(UsageError, match=reason):
+        spec_of(text)
+
+
+def test_etcd_in_place_of_zookeeper_is_announced() -> None:
+    assert "uses ZooKeeper, but etcd is simulated" in warnings_of(
+        spec_of(MEMBER + "zookeeper: {hosts: [zk]}", dcs="etcd")
+    )
+
+
+@pytest.mark.parametrize("manifest", [ZALANDO, CRUNCHY], ids=["zalando", "crunchy"])
+def test_an_operators_manifest_gives_members_settings_and_dcs(manifest: str) -> None:
+    cluster = spec_of(manifest).cluster
+    assert (len(cluster.members), cluster.dcs.kind) == (2, "kubernetes")
+    assert (cluster.settings["ttl"], cluster.settings["synchronous_mode"]) == (50, True)
+
+
+def test_a_compose_file_gives_the_nodes_and_asks_for_the_file_in_the_image() -> None:
+    spec = spec_of(COMPOSE)
+    assert (list(spec.cluster.members), spec.cluster.etcd, spec.cluster.restart) == (["a", "b"], ("store",), "always")
+    assert "give that file too" in warnings_of(spec)
+    spec = spec_of(COMPOSE, "bootstrap: {dcs: {ttl: 50}}")
+    assert spec.cluster.settings == {"ttl": 50} and not warnings_of(spec)
+
+
+def test_a_service_that_mounts_only_bootstrap_settings_is_a_member() -> None:
+    Path("patroni.yml").write_text("bootstrap: {dcs: {ttl: 50}}", encoding="utf-8")
+    service = "{image: pg, secrets: [config]}"
+    spec = spec_of(f"services: {{a: {service}, b: {service}}}\nsecrets: {{config: {{file: patroni.yml}}}}")
+    assert (list(spec.cluster.members), spec.cluster.settings) == (["a", "b"], {"ttl": 50})
+
+
+def test_variables_take_precedence_over_the_file() -> None:
+    spec = spec_of(MEMBER + "etcd3: {hosts: 'x,y,z'}", "PATRONI_NAME=m1\nPATRONI_ETCD3_HOSTS=u,v\nPATRONI_TTL=9\n")
+    assert (spec.leader, spec.cluster.etcd) == ("m1", ("u", "v")) and "PATRONI_TTL" in warnings_of(spec)
+
+
+def test_fragments_are_one_member_as_files_or_as_a_directory() -> None:
+    spec = spec_of(MEMBER, "bootstrap: {dcs: {synchronous_mode: true}}", "watchdog: {mode: required}")
+    assert spec.cluster.settings == {"synchronous_mode": True} and spec.cluster.watchdogs == {"n1", "n2", "n3"}
+    assert describe(["."], ClusterOptions()).cluster == spec.cluster
+
+
+def test_the_order_of_the_files_changes_nothing() -> None:
+    texts = (MEMBER + "bootstrap: {dcs: {ttl: 50}}", "{name: n2, tags: {nosync: true}}", "{name: n10, scope: bank}")
+    first, *others = (spec_of(*ordered) for ordered in permutations(texts))
+    assert list(first.cluster.members) == ["n1", "n2", "n10"]
+    assert all((other.cluster, other.assumptions) == (first.cluster, first.assumptions) for other in others)
+
+
+def test_every_key_is_accounted_for() -> None:
+    spec = spec_of(
+        MEMBER + "failsafe_mode: true\ntags: {no_sync: true}\npostgresql: {pre_promote: /bin/fence}\n"
+        "bootstrap: {loop_wait: 5, dcs: {ttl: 40, retry_timout: 5, postgresql: {synchronous_mode: true}}}"
+    )
+    assert {report.path: report.status for report in spec.keys} == {
+        "scope": "irrelevant",
+        "name": "simulated",
+        "failsafe_mode": "ignored",
+        "tags.no_sync": "ignored",
+        "postgresql.pre_promote": "not-simulated",
+        "bootstrap.loop_wait": "ignored",
+        "bootstrap.dcs.ttl": "simulated",
+        "bootstrap.dcs.retry_timout": "ignored",
+        "bootstrap.dcs.postgresql.synchronous_mode": "ignored",
+    }
+    assert "Patroni reads bootstrap.dcs.failsafe_mode" in warnings_of(spec) and spec.cluster.settings == {"ttl": 40}
+
+
+def test_a_tag_of_a_later_patroni_is_named() -> None:
+    warnings = warnings_of(spec_of(MEMBER + "tags: {sync_priority: 2}"))
+    assert ("does not know the tag" in warnings) == ("tags.sync_priority" not in schema_paths())
+
+
+@pytest.mark.parametrize(
+    ("text", "warning"),
+    [
+        ("pause: true", "paused: no failover"),
+        ("{synchronous_mode: true, postgresql: {parameters: {synchronous_commit: local}}}", "wait for no standby"),
+        ("{synchronous_mode: quorum, postgresql: {parameters: {synchronous_commit: off}}}", "wait for no standby"),
+        ("{synchronous_mode: true, postgresql: {parameters: {synchronous_standby_names: '*'}}}", "overwrites"),
+    ],
+)
+def test_a_setting_that_defeats_a_failover_is_warned_of(text: str, warning: str) -> None:
+    assert warning in warnings_of(spec_of(text))
+
+
+def test_etcd_on_localhost_does_not_mean_one_member() -> None:
+    members = assumption(spec_of(MEMBER + "etcd3: {host: 'localhost:2379'}"), "members")
+    assert (members.value, members.origin) == (("n1", "n2", "n3"), "assumed")
+
+
+def test_one_etcd_address_may_be_the_only_server() -> None:
+    servers = assumption(spec_of(MEMBER + "etcd3: {host: 'store:2379'}"), "dcs_nodes")
+    assert servers.origin == "assumed" and "its loss stops all writes" in servers.text
+
+
+def test_the_watchdog_device_is_an_assumption() -> None:
+    text = MEMBER + "watchdog: {mode: automatic}"
+    watchdog = assumption(spec_of(text), "watchdog")
+    assert (watchdog.value, watchdog.origin) == (("n1", "n2", "n3"), "assumed")
+    assert not spec_of(text, watchdog=False).cluster.watchdogs
+
+
+def test_each_assumption_is_changed_by_the_option_that_it_names() -> None:
+    words = shlex.split(
+        "x --members a,b --leader b --dcs etcd --dcs-nodes 5 --dcs-placement shared --watchdog --restart always "
+        "--clients haproxy --health-check 1,2,3 --recovery-time 10-30 --shutdown-time 4s --promotion-time 2 "
+        "--etcd-two-names"
+    )
+    values = simulate.make_context("simulate", list(words)).params
+    spec = spec_of("ttl: 30", **{name: values[name] for name in ClusterOptions.__dataclass_fields__})
+    assert {item.option for item in spec_of("ttl: 30").assumptions} - {""} <= set(words)
+    assert {item.origin for item in spec.assumptions if item.option} == {"option"}
+    cluster = spec.cluster
+    assert (cluster.etcd, cluster.watchdogs, cluster.restart) == (("a", "b", "e1", "e2", "e3"), {"a", "b"}, "always")
+    assert (cluster.health_check, cluster.durations) == (HealthCheck(1, 2, 3), Durations((10, 30), (4, 4), (2, 2)))
