@@ -20,7 +20,16 @@ from labhelpers.simulation.model import (
     validate,
 )
 from labhelpers.simulation.summary import SimulationSummary
-from labhelpers.simulation.trace import LeaderKeyChange, LogLine, MemberState, Outcome, Trace, outcome_of, source_of
+from labhelpers.simulation.trace import (
+    PAUSE_SECONDS,
+    LeaderKeyChange,
+    LogLine,
+    MemberState,
+    Outcome,
+    Trace,
+    outcome_of,
+    source_of,
+)
 
 ATTEMPTS = 20
 """The number of tries to reach the initial state, since past faults may by chance lead to another one."""
@@ -192,6 +201,7 @@ class _Run:
             if self._has_recovered() if self._active_faults.are_over else self._is_taken_over():
                 return
             if not world.dcs.majority and all(server.standby for server in world.servers.values()):
+                world.run(PAUSE_SECONDS)  # a leader that has just been demoted would still count as a writer
                 return  # nobody is promoted without the DCS
             if not world.writers and world.is_in_transition and world.seconds < last_event + LONGEST_SECONDS:
                 deadline = max(deadline, world.seconds + world.takeover_seconds)
