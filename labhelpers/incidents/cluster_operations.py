@@ -112,17 +112,34 @@ class LiveCluster:
                 self._settings, self._settings_at = Settings.from_config(self._lab.patroni.config(*running)), now
         return self._settings
 
-    def watchdogs(self, nodes: Sequence[str]) -> dict[str, Mapping[str, object]]:
-        """Read the ``watchdog`` section of Patroni's configuration file, which the REST API does not report.
+    def local_configs(self, nodes: Sequence[str]) -> dict[str, Mapping[str, object]]:
+        """Read Patroni's configuration file, whose watchdog and parameters the REST API does not report.
 
         Args:
             nodes: The nodes whose file is read.
 
         Returns:
-            The section by node; empty for a node that does not answer.
+            The configuration by node; empty for a node that does not answer.
         """
         files = self._nodes.try_run(nodes, f"cat {self._lab.topology.patroni_config}", timeout=READ_SECONDS)
-        return {file.node: section(yaml_document(file.stdout), "watchdog") for file in files}
+        return {file.node: section(yaml_document(file.stdout)) for file in files}
+
+    def senders(self, leader: str) -> tuple[str, ...]:
+        """Read the order of a primary's WAL senders. ``pg_stat_replication`` is a join, and does not keep it.
+
+        Args:
+            leader: The primary's node.
+
+        Returns:
+            The names of the connected standbys; empty if the primary does not answer.
+        """
+        query = (
+            "select application_name from pg_stat_get_wal_senders() with ordinality "
+            "join pg_stat_activity using (pid) order by ordinality"
+        )
+        command = f"cd / && runuser -u postgres -- psql -p {self._lab.topology.port} -XAtc '{query}'"
+        [result] = self._nodes.try_run([leader], command, timeout=READ_SECONDS)
+        return tuple(result.stdout.splitlines()) if result.ok else ()
 
     def problems(self) -> list[Problem]:
         """Return the present problems of the cluster."""

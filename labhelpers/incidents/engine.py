@@ -22,6 +22,7 @@ from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.lab_state import LabState
+from labhelpers.incidents.prediction import PredictionInput
 from labhelpers.incidents.target_selection import choose, groups_of
 
 DEFAULT_MINUTES = 5.0
@@ -126,12 +127,11 @@ class Engine:
             targets = choose(kind.id, kind.target, before, requested)
             action = kind.action(self.driver.topology, *targets)
             fault = action.fault_on(self.driver)
-            watchdogs = self.driver.cluster.watchdogs(before.free(before.topology.postgres))
             entry = replace(
                 new_incident(name, targets, action, minutes=minutes, owner=owner),
                 fault=fault,
                 before=before.cluster,
-                question=replace(before.as_predicted_from(), watchdogs=watchdogs).ask(fault),
+                question=self._prediction_input(before).ask(fault),
                 instance=(before.topology.instance, before.topology.port),
             )
             try:
@@ -147,6 +147,14 @@ class Engine:
                 raise LabError(self._failure_message(name, str(error), is_undone)) from error
         self.say(tr("{title}: {where}", title=kind.title, where=entry.where))
         return entry
+
+    def _prediction_input(self, lab_state: LabState) -> PredictionInput:
+        """Add what only the nodes themselves can tell, which is too slow to read each time the state is shown."""
+        cluster, nodes = self.driver.cluster, lab_state.free(lab_state.topology.postgres)
+        state = replace(lab_state.as_predicted_from(), local_configs=cluster.local_configs(nodes))
+        if lab_state.leader and lab_state.leader in nodes and state.depends_on_senders:
+            return replace(state, senders=cluster.senders(lab_state.leader))
+        return state
 
     def _failure_message(self, kind: str, reason: str, is_undone: bool) -> str:
         undo = tr("Undo the part that took effect: {heal}", heal=command_hint("heal", self.driver.topology.lab))

@@ -219,6 +219,8 @@ class InitialState:
         stuck: The timeline of each replica that has diverged and cannot be rewound.
         led_before: The holder of the leader key before the past faults, if it was another member.
         etcd_leader: The leader of etcd. If empty, it depends on the seed.
+        senders: The replicas in the order of the first leader's WAL senders, which is their priority if
+            ``synchronous_standby_names`` has ``*``. Other replicas follow, in an order that depends on the seed.
     """
 
     leader: str | None
@@ -228,6 +230,7 @@ class InitialState:
     stuck: Mapping[str, int] = field(default_factory=dict)
     led_before: str = ""
     etcd_leader: str = ""
+    senders: tuple[str, ...] = ()
 
     @property
     def first_leader(self) -> str | None:
@@ -298,6 +301,7 @@ def validate(cluster: SimulatedCluster, state: InitialState, faults: Sequence[Fa
     only_members = [name for fault in faults if fault.kind not in _FOR_ANY_NODE for name in fault.nodes]
     only_members = [name for name in only_members if name not in roles]
     state_members = [state.leader, state.first_leader, *state.synchronous, *state.lag_bytes, *state.stuck]
+    state_members += state.senders
     _require_among((*only_members, *(name for name in state_members if name)), cluster.members)
     if cluster.dcs.kind != "etcd" and any(fault.kind == "leaderless-etcd" for fault in faults):
         raise NotSimulatedError(tr("The fault leaderless-etcd is simulated for etcd only."))

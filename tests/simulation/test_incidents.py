@@ -120,8 +120,28 @@ def test_no_time_is_promised_where_commits_wait_for_a_stopped_replica(
 
 
 def test_who_needs_a_watchdog_and_has_none_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
-    driver.cluster.watchdog_of["pg-3"] = {"mode": "required"}
+    driver.cluster.config_of["pg-3"] = {"watchdog": {"mode": "required"}}
     assert engine.inject("primary-frozen").prediction.leaders == ("pg-2",)
+
+
+@pytest.mark.parametrize(("senders", "measured_seconds"), [(("pg-2", "pg-3"), 61), (("pg-3", "pg-2"), 39)])
+def test_the_order_of_the_wal_senders_decides_how_long_strict_mode_waits(
+    senders: tuple[str, ...], measured_seconds: int, engine: Engine, driver: ScriptedDriver
+) -> None:
+    leader, second, third = HEALTHY.members
+    members = (leader, replace(second, role="sync_standby"), replace(third, tags={"nosync": True}))
+    driver.cluster.seen, driver.cluster.set_to = Cluster("17-main", members), Settings(synchronous="on", strict=True)
+    driver.cluster.sender_order = senders
+    prediction = engine.inject("replica-frozen", ["pg-2"]).prediction
+    assert prediction.contains(measured_seconds) and not prediction.contains(50)
+
+
+def test_a_parameter_of_the_leaders_own_file_counts(engine: Engine, driver: ScriptedDriver) -> None:
+    leader, second, third = HEALTHY.members
+    driver.cluster.seen = Cluster("17-main", (leader, replace(second, role="sync_standby"), third))
+    driver.cluster.set_to = Settings(synchronous="on")
+    driver.cluster.config_of["pg-1"] = {"postgresql": {"parameters": {"synchronous_commit": "local"}}}
+    assert engine.inject("replica-frozen", ["pg-2"]).prediction.mechanism == "none"
 
 
 def test_a_quoted_ttl_counts(engine: Engine, driver: ScriptedDriver) -> None:

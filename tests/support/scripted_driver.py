@@ -151,7 +151,8 @@ class ScriptedCluster:
     def __init__(self) -> None:
         self.seen: Cluster | None = HEALTHY
         self.set_to = DEBIANS
-        self.watchdog_of: dict[str, dict[str, object]] = {}
+        self.config_of: dict[str, dict[str, object]] = {}
+        self.sender_order: tuple[str, ...] = ()
         self.etcd_leads: str | None = "e1"
         self.confirmed_after = 0
         """The number of health checks in which the members still contradict the DCS."""
@@ -185,8 +186,11 @@ class ScriptedCluster:
     def settings(self) -> Settings:
         return self.set_to
 
-    def watchdogs(self, nodes: Sequence[str]) -> Mapping[str, Mapping[str, object]]:
-        return self.watchdog_of
+    def local_configs(self, nodes: Sequence[str]) -> Mapping[str, Mapping[str, object]]:
+        return self.config_of
+
+    def senders(self, leader: str) -> tuple[str, ...]:
+        return self.sender_order
 
     def etcd_leader(self) -> str | None:
         return self.etcd_leads

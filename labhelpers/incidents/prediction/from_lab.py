@@ -39,7 +39,8 @@ class PredictionInput:
         etcd_leader: The leader of etcd; None if it is unknown.
         present: The faults that are already active, each with a time before now.
         earlier: The cluster before the first of those faults.
-        watchdogs: The ``watchdog`` section of each member's own configuration file, by node.
+        local_configs: Each member's own configuration file, by node, as far as it was read.
+        senders: The nodes that stream from the leader, in the order of its WAL senders; empty if it is unknown.
     """
 
     cluster: Cluster
@@ -48,7 +49,18 @@ class PredictionInput:
     etcd_leader: str | None = None
     present: tuple[Fault, ...] = ()
     earlier: Cluster | None = None
-    watchdogs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    local_configs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    senders: tuple[str, ...] = ()
+
+    @property
+    def depends_on_senders(self) -> bool:
+        """Whether ``synchronous_standby_names`` has or may get a ``*``, which ranks replicas by their WAL senders.
+
+        In strict mode, Patroni sets ``*`` when no replica may be synchronous.
+        """
+        configs = (self.settings.written, *self.local_configs.values())
+        has_star = any("*" in str(_parameters(config).get("synchronous_standby_names")) for config in configs)
+        return has_star or (self.settings.strict and any(member.tags for member in self.cluster.replicas))
 
     def ask(self, fault: Fault) -> SimQuery | None:
         """Return the query that predicts the effect of a further fault.
@@ -66,10 +78,7 @@ class PredictionInput:
         members = {member.node: member for member in (*original.members, *self.cluster.members)}
         machines = {*members, *self.etcd_members, CLIENT}
         faults = [_among(machines, any_fault) for any_fault in (*self.present, *self._unexplained_faults(), fault)]
-        member_settings = {
-            node: own_settings_of({"tags": member.tags, "watchdog": self.watchdogs.get(node)})
-            for node, member in members.items()
-        }
+        member_settings = {node: self._own_settings(member) for node, member in members.items()}
         # The course gives Patroni the etcd members' names, and they advertise their addresses.
         cluster = simulation.SimulatedCluster(
             member_settings, self.etcd_members, _dynamic(self.settings), etcd_has_two_names=True
@@ -85,8 +94,15 @@ class PredictionInput:
             stuck=stuck,
             led_before=original.leader.node if has_changed else "",
             etcd_leader=self._etcd_leader(faults),
+            senders=() if has_changed else tuple(node for node in self.senders if node in members),
         )
         return SimQuery.of(cluster, faults, initial_state)
+
+    def _own_settings(self, member: Member) -> dict[str, Any]:
+        config = self.local_configs.get(member.node, {})
+        settings = own_settings_of({"tags": member.tags, "watchdog": config.get("watchdog")})
+        parameters = _parameters(config)
+        return {**settings, "postgresql": {"parameters": parameters}} if parameters else settings
 
     @property
     def _faulty_nodes(self) -> set[str]:
@@ -147,11 +163,15 @@ def _among(machines: set[str], fault: Fault) -> Fault:
     return replace(fault, nodes=nodes, groups=tuple(groups))
 
 
+def _parameters(config: Mapping[str, Any]) -> dict[str, Any]:
+    return chosen(section(config, "postgresql", "parameters"), SIMULATED_PARAMETERS)
+
+
 def _dynamic(settings: Settings) -> dict[str, Any]:
     """Return the dynamic configuration, with one spelling for each value that Patroni has read already."""
     config, timing = settings_of(settings.written), settings.timing
     postgresql = {name: value for name, value in config.get("postgresql", {}).items() if name in OF_POSTGRESQL}
-    parameters = chosen(section(settings.written, "postgresql", "parameters"), SIMULATED_PARAMETERS)
+    parameters = _parameters(settings.written)
     return {
         **config,
         "postgresql": {**postgresql, "parameters": parameters} if parameters else postgresql,

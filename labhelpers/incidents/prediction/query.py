@@ -62,13 +62,16 @@ class SimQuery:
         for name in ("dcs", "durations", "health_check", "restart"):  # stored predictions have keys without them
             if getattr(cluster, name) == getattr(SimulatedCluster(cluster.members), name):
                 del cluster_fields[name]
+        state_fields = asdict(replace(initial_state, synchronous=in_order(initial_state.synchronous)))
+        if not initial_state.senders:
+            del state_fields["senders"]
         document = [
             cluster_fields,
             [
                 asdict(replace(fault, nodes=in_order(fault.nodes), groups=tuple(map(in_order, fault.groups))))
                 for fault in faults
             ],
-            asdict(replace(initial_state, synchronous=in_order(initial_state.synchronous))),
+            state_fields,
         ]
         quoted_name = r'(?<=")[\w.-]+(?=\\?")'  # the quotes are escaped inside synchronous_standby_names
         renamed = re.sub(quoted_name, lambda name: alias.get(name[0], name[0]), json.dumps(document))

@@ -100,8 +100,10 @@ class World:
         for name in self.nodes:
             self.dcs.put(self._key(f"members/{name}"), json.dumps(member_data(name, name == first_leader)))
         replicas = [name for name in self.nodes if name != first_leader]
-        first_sender = seed % (len(replicas) or 1)  # nobody knows which replica has connected first
-        self.servers[first_leader].replicate(replicas[first_sender:] + replicas[:first_sender])
+        first_sender = seed % (len(replicas) or 1)  # unless it is known which replica has connected first
+        self.servers[first_leader].replicate(
+            [*self.initial_state.senders, *replicas[first_sender:], *replicas[:first_sender]]
+        )
         self.nodes[first_leader].start()
         self._write()
         self.run(1)
