@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import inspect
 from dataclasses import replace
 from unittest.mock import Mock
 
 import pytest
+from patroni import ha
 
 from labhelpers.incidents.prediction import Timing, healthy
 from labhelpers.incidents.prediction.from_lab import DEBIANS
 from labhelpers.recording import experiment
 from labhelpers.simulation import Fault
+from labhelpers.simulation.trace import source_of
 
 MEMBERS, ETCD_MEMBERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
 FAILSAFE = replace(DEBIANS, timing=Timing(20, 6, 6), failsafe=True)
@@ -24,3 +27,8 @@ def test_a_repeated_ha_loop_cycle_is_shown_once(capsys: pytest.CaptureFixture[st
     assert output.count("Error communicating with DCS") == 1
     assert output.count("failsafe: Accepted") == 2
     assert output.count("continue to run as a leader") == 1
+
+
+def test_an_f_string_message_gets_its_own_source_line() -> None:
+    source = source_of("switchover: demoting myself")
+    assert source and "{action}: demoting myself" in inspect.getsource(ha).splitlines()[int(source.split(":")[1]) - 1]
