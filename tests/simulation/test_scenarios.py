@@ -1,0 +1,158 @@
+"""The settings that decide an answer change it, in the scenarios of ``workshop simulate``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from patroni.version import __version__
+
+from labhelpers.simulation import Durations, HealthCheck, SimulatedCluster
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
+from labhelpers.simulation.report.process_pool import SimulationJob
+from labhelpers.simulation.report.scenarios import scenario_named
+from labhelpers.simulation.summary import OutcomeSummary
+
+NAMES = ("db1", "db2", "db3")
+DEFAULT = SimulatedCluster({name: {} for name in NAMES})
+WITH_WATCHDOG = SimulatedCluster({name: {"watchdog": {"mode": "automatic"}} for name in NAMES})
+
+
+def result(cluster: SimulatedCluster, scenario: str, runs: int = 2) -> ScenarioResult:
+    spec = ClusterSpec(cluster, "db1")
+    return SimulationJob(spec, scenario_named(spec, scenario), runs).run()
+
+
+def effect(cluster: SimulatedCluster, scenario: str, runs: int = 2) -> OutcomeSummary:
+    [only_effect] = result(cluster, scenario, runs).effects
+    return only_effect
+
+
+def configured(**settings: Any) -> SimulatedCluster:
+    return replace(DEFAULT, settings=settings)
+
+
+def synchronous(**parameters: str) -> SimulatedCluster:
+    return configured(synchronous_mode=True, postgresql={"parameters": parameters})
+
+
+def lasts(summary: OutcomeSummary, shortest_seconds: float, longest_seconds: float) -> bool:
+    return summary.outage is not None and shortest_seconds <= summary.outage[0] <= summary.outage[1] <= longest_seconds
+
+
+@pytest.mark.parametrize("level", ["off", "local", "remote_write", "on", "remote_apply"])
+def test_only_commits_that_wait_for_the_standby_are_safe(level: str) -> None:
+    cluster, waits = synchronous(synchronous_commit=level), level not in ("off", "local")
+    assert (effect(cluster, "primary-isolated", runs=1).lost_seconds == 0) == waits
+    assert effect(cluster, "replica-frozen", runs=1).kind == ("resumed" if waits else "steady")
+
+
+@pytest.mark.parametrize("scenario", ["replica-frozen", "primary-cut-from-replicas"])
+def test_wal_sender_timeout_shortens_the_wait_for_a_standby(scenario: str) -> None:
+    assert lasts(effect(synchronous(wal_sender_timeout="5s"), scenario), 5, 16)
+
+
+@pytest.mark.parametrize(("has_device", "kind"), [(True, "another"), (False, "both")])
+def test_a_dead_patroni_is_fenced_only_if_the_watchdog_device_exists(has_device: bool, kind: str) -> None:
+    cluster = replace(WITH_WATCHDOG, watchdogs=frozenset(NAMES if has_device else ()))
+    summary = effect(cluster, "patroni-crash")
+    assert (summary.kind, summary.is_open_ended) == (kind, not has_device)
+
+
+def test_behind_haproxy_a_dead_patroni_is_an_outage() -> None:
+    summary = effect(replace(DEFAULT, health_check=HealthCheck()), "patroni-crash")
+    assert summary.kind == "another" and lasts(summary, 10, 40)
+
+
+def test_systemd_restarts_a_dead_patroni_in_time() -> None:
+    assert effect(replace(DEFAULT, restart="on-failure"), "patroni-crash").kind == "steady"
+
+
+@pytest.mark.parametrize(
+    ("name", "scenario"),
+    [("crash_recovery", "postgres-crash"), ("shutdown", "switchover"), ("promotion", "switchover")],
+)
+def test_postgresqls_durations_can_be_set(name: str, scenario: str) -> None:
+    assert lasts(effect(replace(DEFAULT, durations=Durations(**{name: (20, 20)})), scenario, runs=1), 18, 35)
+
+
+def test_failsafe_mode_helps_when_only_etcd_fails_on_the_members_machines() -> None:
+    cluster = replace(DEFAULT, etcd=NAMES)
+    assert effect(cluster, "dcs-lost").kind == "read-only"
+    assert effect(replace(cluster, settings={"failsafe_mode": True}), "dcs-lost").kind == "steady"
+
+
+def test_the_watchdog_fires_before_failsafe_mode_begins() -> None:
+    cluster = replace(WITH_WATCHDOG, etcd=NAMES, settings={"failsafe_mode": True}, watchdogs=frozenset(NAMES))
+    assert [surprise.kind for surprise in surprises([result(cluster, "dcs-lost")], False)] == ["watchdog-reset"]
+
+
+def test_the_loss_of_the_only_etcd_member_stops_all_writes() -> None:
+    assert effect(replace(DEFAULT, etcd=("e1",)), "dcs-lost").writers == ()
+
+
+@pytest.mark.parametrize("order", [NAMES, ("db1", "db3", "db2")])
+def test_the_synchronous_standby_is_frozen_in_any_order_of_the_members(order: tuple[str, ...]) -> None:
+    members = {name: {"tags": {"nosync": True, "nofailover": True}} if name == "db2" else {} for name in order}
+    cluster = replace(synchronous(), members=members)
+    assert effect(cluster, "replica-frozen").kind == "resumed"
+    assert effect(cluster, "primary-frozen").writers == ("db3",)
+
+
+def test_a_paused_cluster_does_not_fail_over() -> None:
+    assert effect(configured(pause=True), "primary-frozen").kind == "nobody"
+
+
+@pytest.mark.skipif(__version__.startswith("4.0."), reason="sync_priority is new in Patroni 4.1")
+def test_the_standby_with_the_highest_sync_priority_takes_over_in_every_run() -> None:
+    members = {"db1": {}, "db2": {"tags": {"sync_priority": 1}}, "db3": {"tags": {"sync_priority": 2}}}
+    assert effect(replace(synchronous(), members=members), "primary-frozen", runs=16).writers == ("db3",)
+
+
+def test_primary_start_timeout_limits_a_recovery_that_does_not_end() -> None:
+    assert lasts(effect(configured(primary_start_timeout=25), "postgres-start-hangs"), 25, 40)
+
+
+def test_maximum_lag_on_failover_chooses_between_an_outage_and_a_loss() -> None:
+    assert effect(DEFAULT, "replicas-lagging").kind == "nobody"
+    assert effect(configured(maximum_lag_on_failover=2**30), "replicas-lagging").lost_seconds > 5
+
+
+def test_the_old_leader_returns_only_with_pg_rewind() -> None:
+    assert effect(DEFAULT, "primary-returns").stranded == ("db1",)
+    assert effect(configured(postgresql={"use_pg_rewind": True}), "primary-returns").stranded == ()
+
+
+@pytest.mark.parametrize(
+    ("scenario", "shortest_seconds", "longest_seconds"),
+    [
+        ("switchover", 1, 5),
+        ("switchover-slow-stop", 60, 70),
+        ("postgres-cannot-start", 1, 15),
+        ("replay-lagging", 70, 90),
+    ],
+)
+def test_a_replica_takes_over(scenario: str, shortest_seconds: int, longest_seconds: int) -> None:
+    summary = effect(DEFAULT, scenario)
+    assert summary.kind == "another" and lasts(summary, shortest_seconds, longest_seconds)
+
+
+@pytest.mark.parametrize(
+    ("scenario", "seconds"),
+    [
+        ("longest-dcs-outage", range(8, 20)),
+        ("longest-leader-stall", range(18, 30)),
+        ("longest-partition", range(7, 20)),
+    ],
+)
+def test_the_limit_comes_with_a_run_that_exceeds_it(scenario: str, seconds: range) -> None:
+    search = result(DEFAULT, scenario)
+    assert search.limit and search.limit.seconds in seconds and not search.limit.is_lower_bound
+    assert any(line.member == "db1" and "demot" in line.text.lower() for line in search.log)
+
+
+def test_with_failsafe_mode_no_dcs_outage_is_too_long() -> None:
+    limit = result(configured(failsafe_mode=True), "longest-dcs-outage", runs=1).limit
+    assert limit and limit.is_lower_bound
