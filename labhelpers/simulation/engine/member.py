@@ -84,7 +84,9 @@ class SimulatedNode:
         """End Patroni as a failure. Its PostgreSQL continues to run, as with ``KillMode=process``."""
         self.patroni.kill()
         if self.restarts:
-            self.later(self.scheduler.random.uniform(*LOAD_SECONDS), lambda: self.patroni.dead and self.start())
+            self.later(
+                self.scheduler.random.uniform(*LOAD_SECONDS), lambda: self.start() if self.patroni.dead else None
+            )
 
     def stop(self) -> None:
         """Stop Patroni and its PostgreSQL, like ``systemctl stop patroni``."""
@@ -118,7 +120,7 @@ class SimulatedNode:
         self._keepalives += 1
         keepalives = self._keepalives
         if timeout is not None:
-            self.later(timeout, lambda: self._keepalives == keepalives and self.reset())
+            self.later(timeout, lambda: self.reset() if self._keepalives == keepalives else None)
 
     def later(self, seconds: float, call: Callable[[], object]) -> None:
         """Schedule a call, which is cancelled if the machine loses power first.

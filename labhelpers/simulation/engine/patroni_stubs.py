@@ -221,7 +221,7 @@ class ApiRequest(RestApiHandler):
 
     def __init__(self, server: RestApiServer, body: Any = None) -> None:
         self.server, self._body = server, body
-        self.path, self.path_query = "/primary", {}  # only do_GET reads them, for a health check
+        self.path, self.path_query = "/primary", dict[str, list[str]]()  # only do_GET reads them, for a health check
         self.reply = Reply(b"", 500)
 
     def _read_json_content(self, *_: Any, **__: Any) -> Any:
