@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import inspect
 from dataclasses import replace
+from importlib.resources import files
 from unittest.mock import Mock
 
 import pytest
-from patroni import ha
 
 from labhelpers.incidents.prediction import Timing, healthy
 from labhelpers.incidents.prediction.from_lab import DEBIANS
@@ -31,4 +30,5 @@ def test_a_repeated_ha_loop_cycle_is_shown_once(capsys: pytest.CaptureFixture[st
 
 def test_an_f_string_message_gets_its_own_source_line() -> None:
     source = source_of("switchover: demoting myself")
-    assert source and "{action}: demoting myself" in inspect.getsource(ha).splitlines()[int(source.split(":")[1]) - 1]
+    lines = (files("patroni") / "ha.py").read_text(encoding="utf-8").splitlines()
+    assert source and "{action}: demoting myself" in lines[int(source.removeprefix("ha.py:")) - 1]
