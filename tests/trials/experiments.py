@@ -131,7 +131,8 @@ def _actions(fault: Fault, nodes: Mapping[str, str]) -> Sequence[Action]:
     targets, *groups = (tuple(nodes.get(name, name) for name in names) for names in (fault.nodes, *fault.groups))
     if fault.kind == "pause-replay":
         return [PauseReplay(node) for node in targets]
-    return [{"freeze": Freeze(targets), "partition": Partition(tuple(groups))}[fault.kind]]
+    actions: Mapping[str, Action] = {"freeze": Freeze(targets), "partition": Partition(tuple(groups))}
+    return [actions[fault.kind]]
 
 
 def _wait_for_cycle(lab: Lab) -> None:

@@ -1,0 +1,27 @@
+"""The lab's results in ``experiments.csv`` agree with what was predicted before, and with today's simulation.
+
+A row without an outcome has only been predicted. ``BENCHMARKS.md`` names those experiments.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from tests.simulation.experiments import EXPERIMENTS, Result, read_results
+
+MEASURED = [result for result in read_results() if result.outcome]
+
+
+@pytest.mark.parametrize("result", MEASURED, ids=lambda result: result.experiment)
+def test_the_lab_agrees_with_the_prediction_and_the_simulation(result: Result) -> None:
+    assert result.disagreement == ""
+    assert EXPERIMENTS[result.experiment].simulate(seed=0).outcome == result.outcome
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", EXPERIMENTS)
+def test_the_simulation_still_predicts_the_same(name: str) -> None:
+    result = next(result for result in read_results() if result.experiment == name)
+    assert replace(result, **EXPERIMENTS[name].predict()) == result
