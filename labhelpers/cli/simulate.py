@@ -16,6 +16,8 @@ from labhelpers.common.i18n import tr
 from labhelpers.simulation.model import RUNS
 
 MAX_RUNS = 200
+TABLE_RUNS = 8
+"""The default for a plain table. A verdict or a comparison depends on rare outcomes, and takes ``RUNS``."""
 
 
 def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -42,6 +44,8 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
         "simulate patroni.yml": "",
         "simulate http://db1:8008": tr("a running cluster"),
         "simulate patroni.yml --against new.yml": tr("what would change"),
+        "simulate patroni.yml --rto 30 --rpo 0": tr("a gate for CI"),
+        "simulate patroni.yml --rto 30 --recommend": tr("what to change"),
         "simulate patroni.yml --tell primary-frozen": tr("trace a run"),
     },
 )
@@ -64,12 +68,32 @@ def _complete_faults(ctx: click.Context, param: click.Parameter, incomplete: str
     help=tr("Show the trace of one run: Patroni's log, with the lines of its source."),
 )
 @click.option(
+    "--rto",
+    type=click.FloatRange(0),
+    metavar="SECONDS",
+    help=tr("The longest acceptable outage. A longer one, or a split brain, gives exit status 3."),
+)
+@click.option(
+    "--rpo",
+    type=click.FloatRange(0),
+    metavar="SECONDS",
+    help=tr("The longest acceptable period of lost commits. A longer one, or a split brain, gives exit status 3."),
+)
+@click.option(
+    "--scenario",
+    "patterns",
+    multiple=True,
+    metavar="PATTERN",
+    shell_complete=_complete_faults,
+    help=tr("Simulate and count only these scenarios, such as 'primary-*'. By default, single failures count."),
+)
+@click.option("--recommend", is_flag=True, help=tr("Search the smallest change that meets --rto and --rpo."))
+@click.option(
     "--runs",
     type=click.IntRange(1, MAX_RUNS),
-    default=RUNS,
-    show_default=True,
-    help=tr("How often each fault is simulated."),
+    help=tr("How often each fault is simulated. Default: 8; with --rto, --rpo or --against, 16."),
 )
+@click.option("--seed", type=click.IntRange(0, 2**31), default=0, help=tr("The seed of the first run. Default: 0."))
 @click.option(
     "--html",
     "page",
@@ -82,43 +106,41 @@ def simulate(
     sources: tuple[str, ...],
     against: str | None,
     tell: str | None,
-    runs: int,
+    rto: float | None,
+    rpo: float | None,
+    patterns: tuple[str, ...],
+    recommend: bool,
+    runs: int | None,
+    seed: int,
     page: Path | None,
     as_json: bool,
     **option_values: Any,
 ) -> None:
-    from labhelpers.cli import simulate_output as printing
-    from labhelpers.recording.charts.simulation_page import require_place, write_page
-    from labhelpers.simulation.report.clamped_settings import effective_settings
-    from labhelpers.simulation.report.cluster_options import ClusterOptions
-    from labhelpers.simulation.report.cluster_spec import describe, describe_other
-    from labhelpers.simulation.report.process_pool import SimulationJob, require_all, results
-    from labhelpers.simulation.report.scenarios import scenario_named, scenarios_for
+    from labhelpers.simulation.report.process_pool import Simulator
 
+    has_objectives = rto is not None or rpo is not None
     if against and (tell or page):
         raise UsageError(tr("--against shows a comparison: it goes neither with --tell nor with --html."))
-    if page:
-        require_place(page)
-    options = ClusterOptions(**option_values)
-    spec = describe(sources, options)
-    specs = (spec, describe_other(against, options, spec)) if against else (spec,)
-    scenarios = (scenario_named(spec, tell),) if tell else scenarios_for(spec)
-    jobs = [SimulationJob(variant, scenario, runs) for scenario in scenarios for variant in specs]
-    with results(jobs) as result_stream:
-        settings = [effective_settings(variant) for variant in specs]  # while the first results are being computed
-        if as_json:
-            scenario_results = printing.print_document(spec, settings, result_stream, with_trace=tell is not None)
-        elif against:
-            printing.print_differences(specs, settings, printing.differing(result_stream), (*sources, against))
-            return
+    if has_objectives and (against or tell):
+        raise UsageError(tr("--rto and --rpo go neither with --against nor with --tell."))
+    if recommend and not has_objectives:
+        raise UsageError(tr("--recommend needs an objective, such as --rto 30 --rpo 0."))
+    runs = runs or (RUNS if has_objectives or against else TABLE_RUNS)
+    with Simulator(range(seed, seed + runs)) as simulator:
+        from labhelpers.cli.simulate_report import Report
+        from labhelpers.simulation.report.cluster_options import ClusterOptions
+        from labhelpers.simulation.report.cluster_spec import describe, describe_other
+        from labhelpers.simulation.report.objectives import objectives_for, select_scenarios
+        from labhelpers.simulation.report.scenarios import scenario_named
+
+        options = ClusterOptions(**option_values)
+        spec = describe(sources, options)
+        report = Report(simulator, spec, sources, as_json, page)
+        scenarios = select_scenarios(spec, patterns)
+        if against:
+            report.compare(describe_other(against, options, spec), against, scenarios)
         elif tell:
-            scenario_results = [next(result_stream)]
-            printing.print_trace(spec, scenario_results[0])
+            report.tell(scenario_named(spec, tell))
         else:
-            scenario_results = printing.print_table(spec, settings[0], result_stream)
-    if page:
-        write_page(page, spec, settings[0], scenario_results)
-        if not as_json:
-            click.echo(tr("The page: {address}", address=page.absolute().as_uri()))
-    if not as_json:
-        require_all(scenario_results)
+            report.table(scenarios, objectives_for(spec, rto, rpo, patterns) if has_objectives else None, recommend)
+    click.get_current_context().exit(report.finish())

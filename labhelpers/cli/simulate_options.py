@@ -56,7 +56,7 @@ def _parse_sites(ctx: click.Context, param: click.Parameter, values: Sequence[st
     for value in values:
         name, _, nodes = value.partition("=")
         machines = tuple(filter(None, (node.strip() for node in nodes.split(","))))
-        if not name.isidentifier() or name in sites or not machines:
+        if not re.fullmatch(r"\w[\w.-]*", name) or name in sites or not machines:
             raise UsageError(tr("{given!r} is not a site. One looks like this: paris=pg-1,e1", given=value))
         sites[name] = machines
     site_counts = Counter(node for site in sites.values() for node in set(site))

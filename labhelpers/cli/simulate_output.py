@@ -1,22 +1,19 @@
-"""Prints the results of ``workshop simulate``: as a table, a comparison, the trace of a run, or JSON."""
+"""Prints the results of ``workshop simulate``: as a table, a comparison, or the trace of a run."""
 
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Iterable, Iterator, Sequence
-from importlib.metadata import version
+from collections.abc import Iterable, Sequence
 
 from rich.console import Console
 from rich.text import Text
 
-from labhelpers.common import json_schemas
 from labhelpers.common.errors import printable
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, differ, surprises
-from labhelpers.simulation.summary import OutcomeSummary
+from labhelpers.simulation.report.compare_results import ScenarioResult
 
 NAME_WIDTH, OUTAGE_WIDTH = 25, 8
 """Column widths of the fault and the outage, in characters. A row fits into 80."""
@@ -98,10 +95,20 @@ class Sheet:
             fault = result.scenario.name if show_name and not number else ""
             writers = f"{formatting.who_writes(effect, leader):{self._writers_width}}  "
             outage = f"{formatting.outage_text(effect):{self._outage_width}}  "
-            loss = formatting.loss_text(effect) + formatting.share_text(effect, result)
+            loss, share = formatting.loss_text(effect), formatting.share_text(effect, result)
+            indent = len(prefix) + NAME_WIDTH + 4
+            is_too_long = indent + len(writers + outage + loss + share) > self.width
             self.line(
-                prefix, ("! " if style else "  ", style), f"{fault:{NAME_WIDTH}}  ", (writers, style), outage, loss
+                prefix,
+                ("! " if style else "  ", style),
+                f"{fault:{NAME_WIDTH}}  ",
+                (writers, style),
+                outage,
+                loss,
+                "" if is_too_long else share,
             )
+            if is_too_long and share:
+                self.line(f"{prefix:{indent}}", share.strip())
 
 
 def print_preamble(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings) -> None:
@@ -139,14 +146,15 @@ def print_warnings(sheet: Sheet, spec: ClusterSpec, settings: EffectiveSettings)
 
 
 def print_table(
-    spec: ClusterSpec, settings: EffectiveSettings, result_stream: Iterable[ScenarioResult]
+    spec: ClusterSpec, settings: EffectiveSettings, result_stream: Iterable[ScenarioResult], seeds: range
 ) -> list[ScenarioResult]:
-    """Print the table of all scenarios, after the assumptions and before the surprises.
+    """Print the table of all scenarios, after the assumptions and before the legend.
 
     Args:
         spec: The simulated cluster.
         settings: The cluster's settings as Patroni uses them.
         result_stream: The results; each row is printed as soon as its result arrives.
+        seeds: The seeds of each scenario's runs.
 
     Returns:
         The printed results.
@@ -159,30 +167,14 @@ def print_table(
         sheet.row(result, spec.leader, settings.synchronous)
         results.append(result)
     sheet.line()
-    for surprise in surprises(results, settings.synchronous):
-        sheet.paragraph(f"{surprise.text} ({', '.join(surprise.faults)})", "! ")
+    for sentence in formatting.legend(seeds):
+        sheet.paragraph(sentence, style="dim")
     bad_results = (
         result for result in results if any(effect.is_bad(settings.synchronous) for effect in result.effects)
     )
     example = next(bad_results, results[0]).scenario.name
     sheet.paragraph(tr("To see why, in Patroni's own words: --tell {fault}", fault=example))
     return results
-
-
-def differing(result_stream: Iterator[ScenarioResult]) -> Iterator[tuple[ScenarioResult, ScenarioResult]]:
-    """Select the scenarios that end differently with two configurations.
-
-    Args:
-        result_stream: For each scenario, the result with the first configuration and then that with the second.
-
-    Returns:
-        A lazy iterator over the pairs of results that differ.
-    """
-    return (
-        (before, after)
-        for before, after in zip(result_stream, result_stream, strict=True)
-        if differ(before.effects, after.effects) or before.limit != after.limit
-    )
 
 
 def print_differences(
@@ -196,7 +188,7 @@ def print_differences(
     Args:
         specs: The cluster with the first and with the second configuration.
         settings: The effective settings of the first and of the second configuration.
-        pairs: The results that differ, from ``differing``.
+        pairs: The results that differ, from ``paired_runs.differences``.
         names: The sources of the first configuration, followed by the one source of the second.
     """
     spec, other_spec = specs
@@ -209,7 +201,7 @@ def print_differences(
         sheet.paragraph(line, mark="")
     print_warnings(sheet, other_spec, after)
     sheet.line()
-    for line in formatting.settings_that_differ(before, after):
+    for line in formatting.settings_that_differ(specs, settings):
         sheet.line(line)
     number = 0
     for number, (old_result, new_result) in enumerate(pairs, start=1):
@@ -219,78 +211,42 @@ def print_differences(
         sheet.row(old_result, spec.leader, before.synchronous, "- ")
         sheet.row(new_result, spec.leader, after.synchronous, "+ ", show_name=False)
     if not number:
-        sheet.line(tr("Every fault ends as before."))
-        if spec.cluster != other_spec.cluster:
-            sheet.paragraph(tr("No fault exercises these settings. They may still matter in other situations."), "")
+        sheet.paragraph(
+            tr(
+                "No fault exercises these settings, or they change too little to tell from chance. "
+                "They may still matter in other situations."
+            ),
+            mark="",
+        )
 
 
-def print_trace(spec: ClusterSpec, result: ScenarioResult) -> None:
-    """Print the Patroni log of a typical run. A message that a member repeats is printed once.
+def print_trace(spec: ClusterSpec, settings: EffectiveSettings, result: ScenarioResult) -> None:
+    """Print a scenario's result, the deciding lines of a typical run, and then its whole Patroni log.
 
     Args:
         spec: The simulated cluster.
+        settings: The cluster's settings as Patroni uses them.
         result: The result of the scenario to trace.
     """
     sheet = Sheet(spec)
     sheet.line((f"{result.scenario.name}{tr(':')} {result.scenario.title}", "bold"))
-    lines = result.log
-    member_width = max((len(line.member) for line in lines), default=0)
-    source_width = max((len(line.source) for line in lines), default=0)
-    for line in lines:
-        source = (f"{line.source:{source_width}}  ", "dim")
-        sheet.line(f"{decimal(line.at, 2):>7} s  {line.member:{member_width}}  ", source, line.text)
-
-
-def print_document(
-    spec: ClusterSpec, settings: Sequence[EffectiveSettings], result_stream: Iterator[ScenarioResult], with_trace: bool
-) -> list[ScenarioResult]:
-    """Print the results as a ``SimulateJson`` document.
-
-    Args:
-        spec: The cluster with the first configuration.
-        settings: The effective settings of each configuration; two for a comparison.
-        result_stream: The results; for a comparison, alternating between the two configurations.
-        with_trace: Include the trace of the first scenario, unless this is a comparison.
-
-    Returns:
-        The printed results of the first configuration.
-    """
-    pairs = list(differing(result_stream)) if len(settings) > 1 else None
-    results = list(result_stream) if pairs is None else [before for before, _ in pairs]
-    cluster = spec.cluster
-    document: json_schemas.SimulateJson = {
-        "patroni": version("patroni"),
-        "members": list(cluster.members),
-        "etcd": list(cluster.etcd),
-        "leader": spec.leader,
-        "settings": dict(settings[0].settings),
-        "corrections": settings[0].corrections,
-        "not_simulated": list(spec.not_simulated),
-        "faults": [_scenario_document(result) for result in results],
-        "surprises": list(surprises(results, settings[0].synchronous)),
+    sheet.heading()
+    sheet.row(result, spec.leader, settings.synchronous)
+    if result.typical is None:
+        return
+    member_width = max((len(line.member) for line in result.log), default=0)
+    sections = {
+        tr(
+            "The deciding lines of a typical run (seed {seed})", seed=result.typical.seed
+        ): result.typical.deciding_lines,
+        tr("The whole log"): result.log,
     }
-    if pairs is not None:
-        document["against"] = [_scenario_document(after) for _, after in pairs]
-    elif with_trace:
-        document["told"] = [
-            {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
-            for line in results[0].log
-        ]
-    json_schemas.print_document(document)
-    return results
-
-
-def _scenario_document(result: ScenarioResult) -> json_schemas.ScenarioJson:
-    effects = [_outcome_document(effect) for effect in result.effects]
-    return {"name": result.scenario.name, "title": result.scenario.title, "effects": effects}
-
-
-def _outcome_document(effect: OutcomeSummary) -> json_schemas.OutcomeSummaryJson:
-    return {
-        "kind": effect.kind,
-        "share": effect.share,
-        "writers": list(effect.writers),
-        "outage_seconds": None if effect.outage is None else [round(seconds, 1) for seconds in effect.outage],
-        "lost_seconds": round(effect.lost_seconds, 1),
-        "two_writers_seconds": round(effect.two_writers_seconds, 1),
-    }
+    for heading, lines in sections.items():
+        sheet.line()
+        sheet.line((heading, "bold"))
+        source_width = max((len(line.source) for line in lines), default=0)
+        for line in lines:
+            source = (f"{line.source:{source_width}}  ", "dim")
+            sheet.line(f"{decimal(line.at, 2):>7} s  {line.member:{member_width}}  ", source, line.text)
+        if not lines:
+            sheet.paragraph(tr("Patroni had nothing to decide."))

@@ -281,34 +281,110 @@ class SnapshotJson(TypedDict):
     layers: list[str]
 
 
-class SimulateJson(TypedDict):
-    """``simulate``: the simulated cluster and the outcome of each scenario.
+class SimulatedResultsJson(TypedDict):
+    """The results of the scenarios with one configuration.
 
     Attributes:
+        faults: The outcome of each scenario; with ``--against``, only of those that end differently.
+        limits: Objects of the class ``labhelpers.simulation.survival.SurvivalLimit``, by the scenario's name.
+    """
+
+    faults: list[ScenarioJson]
+    limits: Mapping[str, object]
+
+
+class SimulateJson(SimulatedResultsJson):
+    """``simulate``: the simulated cluster and its results. The exit status is 3 if the gate is not passed.
+
+    No time is None: one that has no bound, or is not known, is 1e9 seconds.
+
+    Attributes:
+        schema_version: The version of this schema, which changes when a field changes its meaning.
         patroni: The version of Patroni whose code was simulated.
+        seed: The seed of each scenario's first run.
+        runs: The number of runs of each scenario. ``--against`` adds runs where a difference is unclear.
         members: The names of the Patroni members.
-        etcd: The names of the etcd members.
+        etcd: The names of the DCS's servers.
         leader: The leader before the fault.
-        settings: The settings as Patroni uses them.
+        settings: The settings as Patroni uses them. ``synchronous_mode`` is ``off``, ``on`` or ``quorum``.
+        assumptions: Objects of the class ``labhelpers.simulation.report.cluster_options.Assumption``.
+        caveats: Objects of the class ``labhelpers.simulation.sources.deployment.Caveat``.
         corrections: Objects of the class ``labhelpers.simulation.report.clamped_settings.Correction``.
         not_simulated: The parts of the configuration that the simulation ignores.
-        faults: The scenarios; with ``--against``, only those that end differently.
-        surprises: Objects of the class ``labhelpers.simulation.report.compare_results.Surprise``.
+        surprises: The findings; empty with ``--against``, ``--tell`` and ``--recommend``.
+        gate: With ``--rto`` or ``--rpo``, the verdict.
+        recommendation: With ``--recommend``, the smallest change that meets the objectives.
         against: The same scenarios with the other configuration.
         told: With ``--tell``, the trace of a typical run.
     """
 
+    schema_version: int
     patroni: str
+    seed: int
+    runs: int
     members: list[str]
     etcd: list[str]
     leader: str
-    settings: dict[str, str]
+    settings: dict[str, int | bool | str]
+    assumptions: Sequence[object]
+    caveats: Sequence[object]
     corrections: Sequence[object]
     not_simulated: list[str]
-    faults: list[ScenarioJson]
-    surprises: Sequence[object]
-    against: NotRequired[list[ScenarioJson]]
+    surprises: list[SurpriseJson]
+    gate: NotRequired[GateJson]
+    recommendation: NotRequired[SettingsChangeJson]
+    against: NotRequired[SimulatedResultsJson]
     told: NotRequired[list[LogLineJson]]
+
+
+class GateJson(TypedDict):
+    """The verdict on a simulated cluster.
+
+    Attributes:
+        passed: True if the objectives are met, there is no split brain, and no simulation has failed.
+        rto_seconds: The longest acceptable outage.
+        rpo_seconds: The longest acceptable period of lost commits.
+        scenarios: The scenarios to which these apply.
+        misses: Objects of the class ``labhelpers.simulation.report.objectives.Miss``.
+    """
+
+    passed: bool
+    rto_seconds: float
+    rpo_seconds: float
+    scenarios: list[str]
+    misses: Sequence[object]
+
+
+class SettingsChangeJson(SimulatedResultsJson):
+    """A change of settings, and the simulated results after it.
+
+    Attributes:
+        exists: False if no change was found; the other fields are then empty.
+        dynamic: The new values in the dynamic configuration, by dotted path.
+        local: The new values in each member's file, by dotted path.
+        command: The ``patronictl`` command that sets the dynamic values.
+    """
+
+    exists: bool
+    dynamic: dict[str, int | bool | str]
+    local: dict[str, int | bool | str]
+    command: str
+
+
+class SurpriseJson(TypedDict):
+    """A finding of the simulation.
+
+    Attributes:
+        kind: See ``labhelpers.simulation.report.compare_results.Surprise``.
+        text: The translated explanation.
+        faults: The scenarios that show it.
+        remedy: The change with which they no longer do.
+    """
+
+    kind: str
+    text: str
+    faults: list[str]
+    remedy: SettingsChangeJson
 
 
 class ScenarioJson(TypedDict):
@@ -317,11 +393,19 @@ class ScenarioJson(TypedDict):
     Attributes:
         name: The name that ``--tell`` accepts.
         title: The scenario's translated title.
+        failure: The error message if the simulation itself failed, otherwise empty.
+        worst_outage_seconds: The figure that ``--rto`` judges.
+        worst_lost_seconds: The figure that ``--rpo`` judges.
+        worst_two_writers_seconds: The longest split brain.
         effects: One summary for each kind of outcome, the most frequent first. Empty if the simulation itself failed.
     """
 
     name: str
     title: str
+    failure: str
+    worst_outage_seconds: float
+    worst_lost_seconds: float
+    worst_two_writers_seconds: float
     effects: list[OutcomeSummaryJson]
 
 
@@ -334,7 +418,7 @@ class OutcomeSummaryJson(TypedDict):
         share: The fraction of all runs that end this way.
         writers: The members that accept writes in the end. Unless the kind is ``both``, they are alternatives, the most
             frequent first.
-        outage_seconds: The shortest and the longest outage; None if it lasts until an operator intervenes.
+        outage_seconds: The shortest and the longest outage; 1e9 if it lasts until an operator intervenes.
         lost_seconds: The longest period whose acknowledged commits were lost.
         two_writers_seconds: The longest period in which two members accepted writes at once.
     """
@@ -342,7 +426,7 @@ class OutcomeSummaryJson(TypedDict):
     kind: str
     share: float
     writers: list[str]
-    outage_seconds: list[float] | None
+    outage_seconds: list[float]
     lost_seconds: float
     two_writers_seconds: float
 

@@ -28,7 +28,7 @@ class SurvivalLimit:
 
 
 def survival_limit(
-    cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState, runs: int
+    cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState, runs: int, first_seed: int = 0
 ) -> tuple[SurvivalLimit, Trace]:
     """Search the limit by bisection, assuming that a run that survives a fault also survives a shorter one.
 
@@ -39,6 +39,7 @@ def survival_limit(
         faults: The faults, which all begin now and are healed together.
         initial_state: The state of the cluster now, with a leader.
         runs: The number of seeds.
+        first_seed: The first of these consecutive seeds.
 
     Returns:
         The limit, and the trace of a run that exceeds it by a second; for a lower bound, of one that reaches it.
@@ -58,8 +59,8 @@ def survival_limit(
         return bisect_left(range(1, most), True, key=fails) if most and fails(most) else most
 
     seconds = longest = math.ceil(timing.ttl_seconds + timing.given_up_seconds)
-    worst_seed = 0
-    for seed in range(runs):
+    worst_seed = first_seed
+    for seed in range(first_seed, first_seed + runs):
         if (survived := longest_survived(seed, seconds)) < seconds:
             seconds, worst_seed = survived, seed
     trace = simulate(cluster, lasting(min(seconds + 1, longest)), initial_state, worst_seed)

@@ -200,6 +200,17 @@ class Trace:
         return [line for line in self.log if line.at >= 0 and line.source.startswith("ha.py")]
 
     @property
+    def deciding_lines(self) -> list[LogLine]:
+        """Each member's first line of each kind of decision from time 0 on, in time order."""
+        patterns = {pattern for group in _DECISIONS.values() for pattern in group} | set(_TURNING_POINTS)
+        first_lines: dict[tuple[str, str], LogLine] = {}
+        for line in (line for line in self.log if line.at >= 0):
+            for pattern in patterns:
+                if re.search(pattern, line.text):
+                    first_lines.setdefault((line.member, pattern), line)
+        return list(dict.fromkeys(first_lines.values()))
+
+    @property
     def reason(self) -> LogLine | None:
         """The log line with the decision behind the outcome, or None if Patroni had nothing to decide."""
         lines = [line for line in self.lines if line.at > 0]
@@ -209,6 +220,13 @@ class Trace:
         return next((line for line in lines if line.text == message), None)
 
 
+_TURNING_POINTS = (
+    "[Dd]emoting self",
+    "Leader key released",
+    "switchover: ",
+    "[Pp]rimary .*timed out",
+    "crash recovery",
+)
 _WITHOUT_DCS = ("demot.* because DCS is not accessible", "demot.* failed to update leader lock")
 _NOT_PROMOTED = (
     "is still alive", "watchdog could not be activated", "Watchdog device is not usable", "not allowed to",

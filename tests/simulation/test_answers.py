@@ -30,7 +30,7 @@ from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.report.cluster_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
 from labhelpers.simulation.report.formatting import span_text
-from labhelpers.simulation.report.process_pool import SimulationJob
+from labhelpers.simulation.report.process_pool import Simulator
 from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBERS, ETCD_MEMBERS = ("pg-1", "pg-2", "pg-3"), ("e1", "e2", "e3")
@@ -85,7 +85,8 @@ def test_panel_break_and_simulate_say_the_same(name: str, engine: Engine, tmp_pa
     file = tmp_path / "settings.yml"
     file.write_text(json.dumps({"ttl": 30, **DEBIANS.written}), encoding="utf-8")
     description = describe([str(file)], ClusterOptions(etcd_has_two_names=True))
-    [effect] = SimulationJob(description, scenario_named(description, name), RUNS).run().effects
+    with Simulator(range(RUNS)) as simulator:
+        [effect] = next(simulator.results(description, [scenario_named(description, name)])).effects
     span = effect.outage or effect.stops_after
     assert predict(card.question) == prediction
     assert span and (span_text(span), set(effect.writers)) == (prediction.interval, set(prediction.leaders))

@@ -11,7 +11,7 @@ from patroni.version import __version__
 from labhelpers.simulation import Durations, HealthCheck, SimulatedCluster
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
-from labhelpers.simulation.report.process_pool import SimulationJob
+from labhelpers.simulation.report.process_pool import Simulator
 from labhelpers.simulation.report.scenarios import scenario_named
 from labhelpers.simulation.summary import OutcomeSummary
 
@@ -22,7 +22,8 @@ WITH_WATCHDOG = SimulatedCluster({name: {"watchdog": {"mode": "automatic"}} for 
 
 def result(cluster: SimulatedCluster, scenario: str, runs: int = 2) -> ScenarioResult:
     spec = ClusterSpec(cluster, "db1")
-    return SimulationJob(spec, scenario_named(spec, scenario), runs).run()
+    with Simulator(range(runs)) as simulator:
+        return next(simulator.results(spec, [scenario_named(spec, scenario)]))
 
 
 def effect(cluster: SimulatedCluster, scenario: str, runs: int = 2) -> OutcomeSummary:

@@ -10,7 +10,7 @@ from labhelpers.cli.main import main
 from labhelpers.simulation.report.cluster_options import ClusterOptions
 from labhelpers.simulation.report.cluster_spec import describe
 from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
-from labhelpers.simulation.report.process_pool import SimulationJob
+from labhelpers.simulation.report.process_pool import Simulator
 from labhelpers.simulation.report.scenarios import scenario_named
 
 MEMBER = "scope: bank\nname: n1\n"
@@ -21,7 +21,8 @@ def result_of(directory: Path, scenario: str, *texts: str, watchdog: bool | None
     for number, text in enumerate(texts):
         (directory / f"{number}.yml").write_text(text, encoding="utf-8")
     spec = describe(list(map(str, directory.glob("*.yml"))), ClusterOptions(watchdog=watchdog))
-    return SimulationJob(spec, scenario_named(spec, scenario), 3).run()
+    with Simulator(range(3)) as simulator:
+        return next(simulator.results(spec, [scenario_named(spec, scenario)]))
 
 
 def test_a_member_with_a_local_etcd_has_a_successor(tmp_path: Path) -> None:

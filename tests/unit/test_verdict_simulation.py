@@ -12,10 +12,10 @@ from labhelpers.simulation.report.compare_results import (
     OutcomeSummary,
     ScenarioResult,
     Surprise,
-    differ,
     effects,
     surprises,
 )
+from labhelpers.simulation.report.paired_runs import SIGNIFICANCE, chance_of
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import LogLine, Outcome, Trace
 
@@ -85,29 +85,33 @@ def test_writes_that_stop_at_once_have_no_delay(seconds: float | None, interval:
     assert effect.stops_after == interval
 
 
+RUN = Outcome("another", ("pg-2",), 25, 25, 0, 0)
+
+
 @pytest.mark.parametrize(
-    ("effect", "changes", "is_different"),
+    ("changes", "is_different"),
     [
-        (FAILOVER, {}, False),
-        (FAILOVER, {"writers": ("pg-3",)}, False),
-        (FAILOVER, {"kind": "resumed"}, True),
-        (FAILOVER, {"outage": (26, 36)}, False),
-        (FAILOVER, {"outage": (25, 37)}, True),
-        (FAILOVER, {"outage": None}, True),
-        (FAILOVER, {"lost_seconds": 0.25}, True),
-        (replace(FAILOVER, lost_seconds=0.25), {"lost_seconds": 2}, False),
-        (replace(FAILOVER, lost_seconds=0.25), {"lost_seconds": 2.25}, True),
-        (FAILOVER, {"two_writers_seconds": 2}, True),
-        (READ_ONLY, {"stops_after": (11, 21)}, False),
-        (READ_ONLY, {"stops_after": (8, 20)}, True),
+        ({}, False),
+        ({"writers": ("pg-3",)}, False),
+        ({"outage_seconds": 25.9}, False),
+        ({"outage_seconds": 27}, True),
+        ({"outage_seconds": None}, True),
+        ({"kind": "resumed"}, True),
+        ({"lost": 1}, True),
+        ({"two_writers_seconds": 2}, True),
+        ({"stranded": ("pg-1",)}, True),
     ],
 )
-def test_results_differ_by_kind_by_any_loss_or_by_two_seconds(
-    effect: OutcomeSummary, changes: dict[str, Any], is_different: bool
-) -> None:
-    other = replace(effect, **changes)
-    assert differ([effect], [other]) is is_different
-    assert differ([other], [effect]) is is_different
+def test_paired_runs_differ_by_kind_by_any_loss_or_by_a_second(changes: dict[str, Any], is_different: bool) -> None:
+    first, second = [RUN] * 16, [replace(RUN, **changes)] * 16
+    assert (chance_of(first, second) <= SIGNIFICANCE) is is_different
+    assert (chance_of(second, first) <= SIGNIFICANCE) is is_different
+
+
+def test_differences_in_both_directions_or_in_few_runs_are_chance() -> None:
+    shorter, longer = replace(RUN, outage_seconds=20), replace(RUN, outage_seconds=30)
+    assert chance_of([RUN] * 16, [shorter, longer] * 8) > 0.5
+    assert chance_of([RUN] * 16, [longer] * 3 + [RUN] * 13) == 1 / 8
 
 
 def result_of(
@@ -118,13 +122,19 @@ def result_of(
 
 def test_expected_results_are_no_surprise() -> None:
     results = [
-        result_of("one-loss", READ_ONLY),
+        result_of("one-loss", FAILOVER),
         result_of("two-losses", FAILOVER, fault_count=2),
         result_of("asynchronous-loss", replace(FAILOVER, lost_seconds=1, two_writers_seconds=0.75)),
         result_of("simulation-failed"),
     ]
     assert list(surprises(results, synchronous=False)) == []
     assert list(surprises(results[:2], synchronous=True)) == []
+
+
+def test_every_outage_without_end_is_a_finding() -> None:
+    results = [result_of("one-loss", READ_ONLY), result_of("dcs-lost", READ_ONLY)]
+    findings = {finding.kind: finding.faults for finding in surprises(results, synchronous=False)}
+    assert findings == {"no-failover": ("one-loss",), "no-dcs": ("dcs-lost",)}
 
 
 def test_split_brain_and_synchronous_loss_name_their_scenarios() -> None:

@@ -5,8 +5,10 @@ The page shows the outage of every run, and a chart of one typical run of each s
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime
+from importlib.metadata import version
 from pathlib import Path
 
 from labhelpers.common.errors import UsageError
@@ -17,7 +19,8 @@ from labhelpers.simulation import Trace
 from labhelpers.simulation.report import formatting, preamble
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
-from labhelpers.simulation.report.compare_results import ScenarioResult, surprises
+from labhelpers.simulation.report.compare_results import ScenarioResult, Surprise
+from labhelpers.simulation.report.remedies import Remedy
 from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.trace import MemberState
 
@@ -50,7 +53,15 @@ def require_place(path: Path) -> None:
                 raise UsageError(tr("{path} is not a page, and stays as it is. Take another name.", path=path))
 
 
-def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, results: Sequence[ScenarioResult]) -> None:
+def write_page(
+    path: Path,
+    spec: ClusterSpec,
+    settings: EffectiveSettings,
+    results: Sequence[ScenarioResult],
+    remedies: Mapping[Surprise, Remedy],
+    sources: Sequence[str],
+    seeds: range,
+) -> None:
     """Write the page with the results of all scenarios.
 
     Args:
@@ -58,6 +69,9 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
         spec: The simulated cluster.
         settings: The settings that Patroni effectively applies.
         results: The result of each scenario.
+        remedies: The findings, each with its remedy.
+        sources: The names of the input, without passwords.
+        seeds: The seeds of each scenario's runs.
     """
     longest = max((outcome.outage_seconds or 0.0 for result in results for outcome in result.outcomes), default=0.0)
     pictures = {
@@ -71,7 +85,11 @@ def write_page(path: Path, spec: ClusterSpec, settings: EffectiveSettings, resul
         formatting=formatting,
         preamble=preamble,
         strip_width=STRIP_WIDTH,
-        surprises=list(surprises(results, settings.synchronous)),
+        remedies=remedies,
+        sources=sources,
+        seeds=seeds,
+        date=datetime.now().astimezone().strftime("%Y-%m-%d %H:%M %Z"),
+        versions={"Patroni": version("patroni"), "Patroni Workshop": version("patroni-workshop")},
         scale=STRIP_WIDTH / max(longest, 1.0),
         longest=longest,
         pictures=pictures,
@@ -87,8 +105,14 @@ def _picture(spec: ClusterSpec, scenario: Scenario, trace: Trace) -> str:
     from labhelpers.recording.charts.svg import picture
 
     chart_data = chart_data_of(recording_of(spec, scenario, trace))
-    window = Window(0.0, chart_data.end - (chart_data.begin or 0.0))
-    overrides = {"margin.t": 44, "yaxis3.tickvals": [], "yaxis3.ticktext": [], "xaxis.title.text": tr("seconds")}
+    first_moment, chart_data.begin = chart_data.begin or 0.0, 0.0  # the axis counts from the fault
+    window = Window(first_moment, chart_data.end)
+    overrides = {
+        "margin.t": 44,
+        "yaxis3.tickvals": [],
+        "yaxis3.ticktext": [],
+        "xaxis.title.text": tr("seconds since the fault"),
+    }
     moving = {**moving_layout(chart_data, window), **title_layout(""), **overrides}
     figure = assembled(chart_data.members, HEIGHT, trace_arrays(chart_data, window), moving)
     return picture(figure, scenario.name)

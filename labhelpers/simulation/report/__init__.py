@@ -3,9 +3,8 @@
 Start with ``cluster_spec``, which reads the configuration. The steps are::
 
     spec = describe(["patroni.yml"], ClusterOptions(members=3))
-    jobs = [SimulationJob(spec, scenario, runs=8) for scenario in scenarios_for(spec)]
-    with results(jobs) as scenario_results:
-        for result in scenario_results:
+    with Simulator(seeds=range(8)) as simulator:
+        for result in simulator.results(spec, scenarios_for(spec)):
             print(result.scenario.name, result.effects[0].kind, result.effects[0].writers)
 
 **Invariant.** Only the settings that ``labhelpers.simulation.config_allowlist`` names are taken from a user's

@@ -1,8 +1,10 @@
-"""Judges the summarised runs of scenarios: whether two results differ, and which results are surprising."""
+"""Judges the summarised runs of scenarios: their worst figures, and the findings among them."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from labhelpers.common.i18n import tr
@@ -11,35 +13,6 @@ from labhelpers.simulation.report.scenarios import Scenario
 from labhelpers.simulation.summary import OutcomeSummary, SimulationSummary, effects
 from labhelpers.simulation.survival import SurvivalLimit
 from labhelpers.simulation.trace import WATCHDOG_RESET, LogLine, Outcome, Trace
-
-DIFFERENT_SECONDS = 2.0
-
-
-def differ(first: Sequence[OutcomeSummary], second: Sequence[OutcomeSummary]) -> bool:
-    """Return whether a user would notice a difference between two results of a scenario.
-
-    The writers are not compared, since chance decides which of several equal replicas becomes leader.
-
-    Args:
-        first: The summarised outcomes with one configuration.
-        second: The summarised outcomes with the other.
-    """
-    if {effect.kind for effect in first} != {effect.kind for effect in second}:
-        return True
-    second_by_kind = {effect.kind: effect for effect in second}
-    return any(_summaries_differ(effect, second_by_kind[effect.kind]) for effect in first)
-
-
-def _summaries_differ(first: OutcomeSummary, second: OutcomeSummary) -> bool:
-    if (first.outage is None) != (second.outage is None) or (first.lost_seconds > 0) != (second.lost_seconds > 0):
-        return True
-    times = [
-        *zip(first.outage or (), second.outage or (), strict=False),
-        *zip(first.stops_after or (), second.stops_after or (), strict=False),
-    ]
-    if not first.is_open_ended:
-        times += [(first.lost_seconds, second.lost_seconds), (first.two_writers_seconds, second.two_writers_seconds)]
-    return any(abs(before - after) >= DIFFERENT_SECONDS for before, after in times)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +47,24 @@ class ScenarioResult:
         return cls(scenario, summary.outcomes, effects(summary.outcomes), summary.typical)
 
     @property
+    def worst_outage_seconds(self) -> float:
+        """The upper end of the outage's range; infinite if an outage does not end, or the simulation failed."""
+        return self._worst(math.inf if effect.outage is None else effect.outage[1] for effect in self.effects)
+
+    @property
+    def worst_lost_seconds(self) -> float:
+        """The longest period of lost commits; infinite if the loss does not end, or the simulation failed."""
+        return self._worst(math.inf if effect.is_open_ended else effect.lost_seconds for effect in self.effects)
+
+    @property
+    def worst_two_writers_seconds(self) -> float:
+        """The longest split brain; infinite if one does not end, or the simulation failed."""
+        return self._worst(math.inf if effect.is_open_ended else effect.two_writers_seconds for effect in self.effects)
+
+    def _worst(self, times: Iterable[float]) -> float:
+        return math.inf if self.failure else max(times, default=0.0)
+
+    @property
     def log(self) -> list[LogLine]:
         """Patroni's log of the typical run."""
         return self.typical.log if self.typical else []
@@ -84,7 +75,8 @@ class Surprise:
     """A result that few users expect.
 
     Attributes:
-        kind: ``nobody-leads``, ``two-writers``, ``synchronous-loss``, ``watchdog-reset`` or ``stranded``.
+        kind: ``nobody-leads``, ``two-writers``, ``synchronous-loss``, ``asynchronous-loss``,
+            ``watchdog-reset``, ``no-dcs``, ``no-failover`` or ``stranded``.
         text: The explanation for the user.
         faults: The names of the scenarios that show it.
     """
@@ -101,18 +93,22 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
         results: The results of all scenarios.
         synchronous: Whether the cluster is in synchronous mode, in which a lost commit is a surprise.
     """
-    double_losses = [result for result in results if _count_losses(result) > 1 and _ends_without_leader(result)]
+    double_losses = [
+        result
+        for result in results
+        if _count_losses(result) > 1 and not _is_about_dcs(result) and _ends_without_leader(result)
+    ]
     for result in double_losses:
         reason = result.typical.reason if result.typical else None
         text = tr("Nobody leads after two losses.")
         if reason is not None:
             text += " " + tr("{member} says: “{said}”", member=reason.member, said=reason.text)
         yield Surprise("nobody-leads", text, (result.scenario.name,))
-    overlaps = {
-        result.scenario.name: max((effect.two_writers_seconds for effect in result.effects), default=0.0)
+    overlaps = [
+        result.scenario.name
         for result in results
-    }
-    overlaps = {name: seconds for name, seconds in overlaps.items() if seconds >= UNNOTICED_SECONDS}
+        if result.effects and result.worst_two_writers_seconds >= UNNOTICED_SECONDS
+    ]
     if overlaps:
         text = tr("Two nodes accept writes at once, and what one of them acknowledges will be lost.")
         yield Surprise("two-writers", text, tuple(overlaps))
@@ -122,16 +118,39 @@ def surprises(results: Sequence[ScenarioResult], synchronous: bool) -> Iterator[
     if synchronous and lossy_scenarios:
         text = tr("Acknowledged commits are lost, although the cluster is synchronous.")
         yield Surprise("synchronous-loss", text, tuple(lossy_scenarios))
+    large_losses = tuple(
+        result.scenario.name
+        for result in results
+        if result.effects and result.worst_lost_seconds > UNNOTICED_SECONDS and result.scenario.name not in overlaps
+    )
+    if not synchronous and large_losses:
+        yield Surprise("asynchronous-loss", tr("More than a second of acknowledged commits is lost."), large_losses)
     if resets := tuple(result.scenario.name for result in results if _is_reset_without_successor(result)):
         text = tr(
             "The watchdog resets the leader while its Patroni still waits for the DCS: before it can demote, and "
             "before failsafe mode can begin."
         )
         yield Surprise("watchdog-reset", text, resets)
+    explained = {*resets, *(result.scenario.name for result in double_losses)}
+    endless = [result for result in results if _ends_without_leader(result) and result.scenario.name not in explained]
+    if names := tuple(result.scenario.name for result in endless if _is_about_dcs(result)):
+        yield Surprise("no-dcs", tr("Without the DCS, the leader demotes itself and nobody writes."), names)
+    names_by_reason = defaultdict(list)
+    for result in endless:
+        if not _is_about_dcs(result):
+            reason = result.typical.reason if result.typical else None
+            quote = tr("{member} says: “{said}”", member=reason.member, said=reason.text) if reason else ""
+            names_by_reason[quote].append(result.scenario.name)
+    for quote, scenario_names in names_by_reason.items():
+        yield Surprise("no-failover", f"{tr('No replica takes over.')} {quote}".strip(), tuple(scenario_names))
     for result in results:
         if stranded := sorted({name for effect in result.effects for name in effect.stranded}):
             text = tr("{members} does not follow the leader until an operator intervenes.", members=", ".join(stranded))
             yield Surprise("stranded", text, (result.scenario.name,))
+
+
+def _is_about_dcs(result: ScenarioResult) -> bool:
+    return result.scenario.name.startswith("dcs-")
 
 
 def _count_losses(result: ScenarioResult) -> int:
@@ -140,7 +159,7 @@ def _count_losses(result: ScenarioResult) -> int:
 
 def _is_reset_without_successor(result: ScenarioResult) -> bool:
     is_reset = any(line.text == WATCHDOG_RESET for line in result.log)
-    return is_reset and result.scenario.name.startswith("dcs-") and _ends_without_leader(result)
+    return is_reset and _is_about_dcs(result) and _ends_without_leader(result)
 
 
 def _ends_without_leader(result: ScenarioResult) -> bool:

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
-from labhelpers.common.i18n import tr
+from labhelpers.common.i18n import decimal, tr
 from labhelpers.simulation.model import Span
 from labhelpers.simulation.prediction import UNNOTICED_SECONDS
+from labhelpers.simulation.report.changes import assignments, is_local
 from labhelpers.simulation.report.clamped_settings import EffectiveSettings
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.remedies import Remedy
 from labhelpers.simulation.summary import OutcomeSummary
 from labhelpers.simulation.survival import SurvivalLimit
 
@@ -95,13 +100,76 @@ def share_text(effect: OutcomeSummary, result: ScenarioResult) -> str:
     return "" if effect.share == 1 else tr(" ({count} of {runs} runs)", count=round(effect.share * runs), runs=runs)
 
 
-def settings_that_differ(before: EffectiveSettings, after: EffectiveSettings) -> Iterator[str]:
+def time_text(seconds: float) -> str:
+    """Return a time such as ``34 s``, or ``until an operator intervenes``.
+
+    Args:
+        seconds: The time, which may be infinite.
+    """
+    if seconds == math.inf:
+        return tr("until an operator intervenes")
+    return f"{decimal(seconds, 2 if seconds % 1 else 0)} s"
+
+
+def legend(seeds: range) -> Iterator[str]:
+    """Yield the sentences that explain the table.
+
+    Args:
+        seeds: The seeds of each scenario's runs.
+    """
+    yield tr(
+        "Outage: the time in which no client can commit, from the shortest run to the longest; – is less than a "
+        "second. Lost commits: acknowledged, but missing on the member that writes afterwards. A ! marks a split "
+        "brain, an outage without end, or more loss than the replication mode allows."
+    )
+    yield tr(
+        "Runs of each scenario: {runs} (--runs), from seed {seed} (--seed). Rarer outcomes may be missing.",
+        runs=len(seeds),
+        seed=seeds.start,
+    )
+
+
+def remedy_text(spec: ClusterSpec, remedy: Remedy) -> str:
+    """Return a finding's remedy with the simulated result, or the changes that did not help.
+
+    Args:
+        spec: The cluster before the change.
+        remedy: What the simulation of the remedies has shown.
+    """
+    if remedy.change is None:
+        rejected = "; ".join(" ".join(assignments(change)) for change in remedy.rejected)
+        return tr("Simulated, and no remedy: {listed}.", listed=rejected) if rejected else tr("No remedy is known.")
+    text = tr(
+        "Remedy: {change}. Simulated with it, this no longer happens, and the longest outage is: {outage}.",
+        change=" ".join(assignments(remedy.change)),
+        outage=time_text(max(result.worst_outage_seconds for result in remedy.results)),
+    )
+    if "maximum_lag_on_failover" in remedy.change or any(result.worst_lost_seconds for result in remedy.results):
+        lost = time_text(max(result.worst_lost_seconds for result in remedy.results))
+        text += f" {tr('Lost commits')}{tr(':')} {lost}."
+    if local := [path for path in remedy.change if is_local(spec, path)]:
+        text += " " + tr("In each member's file: {listed}", listed=", ".join(local)) + "."
+    return text
+
+
+def settings_that_differ(specs: Sequence[ClusterSpec], settings: Sequence[EffectiveSettings]) -> Iterator[str]:
     """Yield each setting that differs between two configurations, such as ``ttl 30 → 20``.
 
     Args:
-        before: The first configuration's settings.
-        after: The second configuration's settings.
+        specs: The cluster with the first and with the second configuration.
+        settings: The effective settings of each.
     """
-    for name, value in before.settings.items():
-        if after.settings[name] != value:
-            yield f"{name} {value} → {after.settings[name]}"
+    before, after = (
+        _flattened({**spec.cluster.settings, **effective.settings}) | _flattened(spec.cluster.members)
+        for spec, effective in zip(specs, settings, strict=True)
+    )
+    for name in before | after:
+        if before.get(name) != after.get(name):
+            yield f"{name} {before.get(name, '–')} → {after.get(name, '–')}"
+
+
+def _flattened(config: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    values: dict[str, Any] = {}
+    for key, value in config.items():
+        values |= _flattened(value, f"{prefix}{key}.") if isinstance(value, Mapping) else {f"{prefix}{key}": value}
+    return values

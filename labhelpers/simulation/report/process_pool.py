@@ -5,15 +5,15 @@ from __future__ import annotations
 import gc
 import os
 import signal
-from collections.abc import Iterable, Iterator
-from concurrent.futures import ProcessPoolExecutor
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from concurrent.futures import Future, ProcessPoolExecutor
+from importlib import import_module
 from multiprocessing import get_context
+from typing import Self
 
 from labhelpers.common.errors import LabError
 from labhelpers.common.i18n import tr
-from labhelpers.simulation import InitialState
+from labhelpers.simulation import InitialState, SimulatedCluster, SimulationSummary
 from labhelpers.simulation.report.cluster_spec import ClusterSpec
 from labhelpers.simulation.report.compare_results import ScenarioResult
 from labhelpers.simulation.report.scenarios import Scenario
@@ -24,43 +24,83 @@ ALLOCATIONS_PER_COLLECTION = 100_000
 """A run keeps most of its objects until it ends, so Python's default of 700 only costs time."""
 
 
-@dataclass(frozen=True, slots=True)
-class SimulationJob:
-    """One scenario to simulate on one cluster.
+class Simulator:
+    """A pool of processes that simulates scenarios, and never the same run twice. Use it as a context manager.
 
-    Attributes:
-        spec: The cluster and its leader.
-        scenario: The faults to inject.
-        runs: The number of runs.
+    Args:
+        seeds: The seeds of a scenario's runs, unless ``results`` is given others.
     """
 
-    spec: ClusterSpec
-    scenario: Scenario
-    runs: int
+    def __init__(self, seeds: range) -> None:
+        self.seeds = seeds
+        self._futures: dict[str, Future[ScenarioResult]] = {}
+        processes = min(os.cpu_count() or 1, MOST_PROCESSES)
+        # "spawn" works on every system, and the workers inherit no state from this process.
+        self._pool = ProcessPoolExecutor(processes, get_context("spawn"), _prepare_worker)
+        for _ in range(processes):  # they import Patroni while this process reads the configuration
+            self._pool.submit(int)
 
-    def run(self) -> ScenarioResult:
-        """Simulate the scenario. This runs in a worker, since importing Patroni would cost the parent a second.
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._pool.shutdown(cancel_futures=True)
+
+    def results(
+        self, spec: ClusterSpec, scenarios: Iterable[Scenario], seeds: Sequence[int] = ()
+    ) -> Iterator[ScenarioResult]:
+        """Submit all runs at once.
+
+        Args:
+            spec: The cluster and its leader.
+            scenarios: The scenarios to simulate.
+            seeds: The seeds of each scenario's runs; by default, the simulator's.
 
         Returns:
-            The result. An unexpected exception is reported in its ``failure``.
-
-        Raises:
-            LabError: The scenario cannot be simulated on this cluster.
+            An iterator over the results, in the order of the scenarios. It raises ``LabError`` if a scenario cannot be
+            simulated on this cluster; an unexpected exception is reported in a result's ``failure``.
         """
-        from labhelpers.simulation import predict
+        seeds = seeds or self.seeds
+        futures = [
+            [self._submit(spec, scenario, part) for part in ([seeds] if scenario.finds_limit else zip(seeds))]
+            for scenario in scenarios
+        ]
+        return (_merge([future.result() for future in parts]) for parts in futures)
 
-        initial_state = InitialState(self.spec.leader)
-        try:
-            if self.scenario.finds_limit:
-                limit, trace = survival_limit(self.spec.cluster, self.scenario.faults, initial_state, self.runs)
-                return ScenarioResult(self.scenario, (), (), trace, limit=limit)
-            summary = predict(self.spec.cluster, self.scenario.faults, initial_state, self.runs)
-        except LabError:
-            raise
-        except Exception as error:  # from Patroni or a stub; the other scenarios are still reported
-            [*_, message] = ["", *str(error).strip().splitlines()]
-            return ScenarioResult(self.scenario, (), (), None, f"{type(error).__name__}: {message}")
-        return ScenarioResult.of(self.scenario, summary)
+    def cancel(self) -> None:
+        """Cancel the runs that have not started."""
+        self._futures = {key: future for key, future in self._futures.items() if not future.cancel()}
+
+    def _submit(self, spec: ClusterSpec, scenario: Scenario, seeds: Sequence[int]) -> Future[ScenarioResult]:
+        arguments = spec.cluster, InitialState(spec.leader), scenario, seeds
+        key = repr(arguments)
+        if key not in self._futures:
+            self._futures[key] = self._pool.submit(_simulate, *arguments)
+        return self._futures[key]
+
+
+def _simulate(
+    cluster: SimulatedCluster, state: InitialState, scenario: Scenario, seeds: Sequence[int]
+) -> ScenarioResult:
+    """Search a limit, or simulate the run of a single seed."""
+    from labhelpers.simulation import simulate
+
+    try:
+        if scenario.finds_limit:
+            limit, trace = survival_limit(cluster, scenario.faults, state, len(seeds), seeds[0])
+            return ScenarioResult(scenario, (), (), trace, limit=limit)
+        return ScenarioResult.of(scenario, SimulationSummary.of([simulate(cluster, scenario.faults, state, seeds[0])]))
+    except LabError:
+        raise
+    except Exception as error:  # from Patroni or a stub; the other scenarios are still reported
+        [*_, message] = ["", *str(error).strip().splitlines()]
+        return ScenarioResult(scenario, (), (), None, f"{type(error).__name__}: {message}")
+
+
+def _merge(parts: Sequence[ScenarioResult]) -> ScenarioResult:
+    if whole := next((part for part in parts if part.failure or part.limit), None):
+        return whole
+    return ScenarioResult.of(parts[0].scenario, SimulationSummary.of([part.typical for part in parts if part.typical]))
 
 
 def require_all(results: Iterable[ScenarioResult]) -> None:
@@ -82,25 +122,7 @@ def require_all(results: Iterable[ScenarioResult]) -> None:
         )
 
 
-@contextmanager
-def results(jobs: Iterable[SimulationJob]) -> Iterator[Iterator[ScenarioResult]]:
-    """Run jobs in parallel. Those that have not started when the context exits are cancelled.
-
-    Args:
-        jobs: The jobs, which are all submitted at once.
-
-    Yields:
-        An iterator over the results, in the order of the jobs.
-    """
-    # "spawn" works on every system, and the workers inherit no state from this process.
-    pool = ProcessPoolExecutor(min(os.cpu_count() or 1, MOST_PROCESSES), get_context("spawn"), _prepare_worker)
-    try:
-        futures = [pool.submit(job.run) for job in jobs]
-        yield (future.result() for future in futures)
-    finally:
-        pool.shutdown(cancel_futures=True)
-
-
 def _prepare_worker() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the parent handles Ctrl-C
     gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
+    import_module("labhelpers.simulation.run")

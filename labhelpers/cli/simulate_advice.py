@@ -1,0 +1,134 @@
+"""Prints the advice of ``workshop simulate``: findings with their remedies, the verdict, and the recommendation."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from labhelpers.cli.simulate_output import Sheet
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.changes import assignments, edit_config_command, is_local
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.objectives import Miss, Objectives
+from labhelpers.simulation.report.recommendation import SHORTEST_TIMES, Recommendation
+
+CHANGE_SECONDS = 2.0
+"""The smallest change of a time that is listed. Unlike ``--against``, the list is not tested for chance: an omitted
+price is worse than a doubtful one."""
+
+
+def print_verdict(sheet: Sheet, objectives: Objectives, results: Sequence[ScenarioResult]) -> None:
+    """Print whether the objectives are met, and which scenarios do not count.
+
+    Args:
+        sheet: The printer.
+        objectives: The user's objectives.
+        results: The result of each scenario.
+    """
+    misses = list(objectives.misses(*results))
+    goals = {"RTO": objectives.rto_seconds, "RPO": objectives.rpo_seconds}
+    listed = ", ".join(f"{name} {formatting.time_text(value)}" for name, value in goals.items() if value < math.inf)
+    sheet.line()
+    verdict = (
+        tr("Objectives missed: {listed}", listed=listed) if misses else tr("Objectives met: {listed}", listed=listed)
+    )
+    sheet.line((verdict, "bold"))
+    for sentence in _miss_sentences(misses):
+        sheet.paragraph(sentence, "! ")
+    if objectives.rpo_seconds < math.inf:
+        text = tr("The RPO is for replicas without lag, and leaves out what a manual failover would lose.")
+        sheet.paragraph(text, style="dim")
+    names = (result.scenario.name for result in results if not result.scenario.finds_limit)
+    if others := [name for name in names if name not in objectives.scenarios]:
+        text = tr("Not counted, since more than one thing fails (--scenario): {listed}.", listed=", ".join(others))
+        sheet.paragraph(text, style="dim")
+
+
+def _miss_sentences(misses: Sequence[Miss]) -> Iterator[str]:
+    labels = {
+        "rto": tr("Outage"),
+        "rpo": tr("Lost commits"),
+        "split-brain": tr("Split brain"),
+        "failed": tr("not known"),
+    }
+    groups = defaultdict(list)
+    for miss in misses:
+        time = "" if miss.kind == "failed" else f" ({formatting.time_text(miss.seconds)})"
+        groups[miss.kind].append(miss.scenario + time)
+    return (f"{labels[kind]}{tr(':')} {', '.join(entries)}" for kind, entries in groups.items())
+
+
+def print_recommendation(
+    sheet: Sheet, spec: ClusterSpec, results: Sequence[ScenarioResult], recommendation: Recommendation
+) -> None:
+    """Print the change to make with its gain and its price, or why there is none.
+
+    Args:
+        sheet: The printer.
+        spec: The cluster before the change.
+        results: The result of each scenario before the change.
+        recommendation: The result of the search.
+    """
+    change = recommendation.change
+    sheet.line()
+    if change is None:
+        sheet.line((tr("No setting meets these objectives."), "bold"))
+        text = tr(
+            "The replication modes, failsafe mode and the watchdog were tried, with times down to {times}. The best "
+            "combination still misses at least these:",
+            times=", ".join(assignments(SHORTEST_TIMES)),
+        )
+        sheet.paragraph(text)
+        for sentence in _miss_sentences(recommendation.obstacles):
+            sheet.paragraph(sentence, "! ")
+        return
+    if not change:
+        sheet.line(tr("No change is needed."))
+        return
+    sheet.line((tr("This change meets the objectives in every simulated run:"), "bold"))
+    if command := edit_config_command(spec, change):
+        sheet.line(f"  {command}")
+    if local := assignments({path: value for path, value in change.items() if is_local(spec, path)}):
+        sheet.paragraph(tr("In each member's file: {listed}", listed=", ".join(local)))
+    if "watchdog.mode" in change:
+        sheet.paragraph(tr("Each member needs a watchdog device that Patroni can open, or it cannot become leader."))
+    effects = [effect for pair in zip(results, recommendation.results, strict=True) for effect in _effects(*pair)]
+    for heading, is_gain in ((tr("Gain"), True), (tr("Price"), False)):
+        sheet.line((heading, "bold"))
+        scenarios_by_text = defaultdict(list)
+        for name, text, is_better in effects:
+            if is_better == is_gain:
+                scenarios_by_text[text].append(name)
+        for text, names in scenarios_by_text.items():
+            sheet.paragraph(f"{text}{tr(':')} {', '.join(names)}", "  - ", mark_style="")
+        if not is_gain and not scenarios_by_text:
+            sheet.paragraph(tr("No simulated scenario ends worse."), "  - ", mark_style="")
+    if any(change.get(path) for path in ("synchronous_mode", "postgresql.parameters.synchronous_commit")):
+        sheet.paragraph(tr("Each commit waits for a standby; that delay is not simulated."), "  - ", mark_style="")
+    if "primary_start_timeout" in change:
+        text = tr(
+            "A crash recovery of more than {seconds} s causes a failover.", seconds=change["primary_start_timeout"]
+        )
+        sheet.paragraph(text, "  - ", mark_style="")
+
+
+def _effects(before: ScenarioResult, after: ScenarioResult) -> Iterator[tuple[str, str, bool]]:
+    """Yield the scenario's name, a description, and whether it is a gain, for each figure that changes."""
+    name = before.scenario.name
+    if before.limit and after.limit and before.limit.seconds != after.limit.seconds:
+        old, new = before.limit.seconds, after.limit.seconds
+        yield name, tr("survives {new} s instead of {old} s", new=new, old=old), new > old
+    if not before.outcomes or not after.outcomes:
+        return
+    for label, old_seconds, new_seconds in (
+        (tr("Outage"), before.worst_outage_seconds, after.worst_outage_seconds),
+        (tr("Lost commits"), before.worst_lost_seconds, after.worst_lost_seconds),
+        (tr("Split brain"), before.worst_two_writers_seconds, after.worst_two_writers_seconds),
+    ):
+        is_noticeable = abs(new_seconds - old_seconds) >= CHANGE_SECONDS or 0 in (old_seconds, new_seconds)
+        if old_seconds != new_seconds and is_noticeable:
+            text = f"{label} {formatting.time_text(old_seconds)} → {formatting.time_text(new_seconds)}"
+            yield name, text, new_seconds < old_seconds

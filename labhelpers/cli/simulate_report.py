@@ -1,0 +1,157 @@
+"""Runs the simulations that ``workshop simulate`` is asked for, and prints them as text or as one JSON document."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from rich.console import Console
+from rich.markup import escape
+
+from labhelpers.cli import simulate_advice, simulate_json, simulate_output
+from labhelpers.common import json_schemas
+from labhelpers.common.i18n import tr
+from labhelpers.simulation.report import formatting
+from labhelpers.simulation.report.changes import Change, assignments
+from labhelpers.simulation.report.clamped_settings import effective_settings
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.compare_results import ScenarioResult, Surprise, surprises
+from labhelpers.simulation.report.objectives import Objectives
+from labhelpers.simulation.report.paired_runs import differences
+from labhelpers.simulation.report.process_pool import Simulator, require_all
+from labhelpers.simulation.report.recommendation import recommend
+from labhelpers.simulation.report.remedies import Remedy, find_remedy
+from labhelpers.simulation.report.scenarios import Scenario
+
+OBJECTIVES_MISSED = 3
+"""The exit status. It differs from 1, so that a script can tell a verdict from a failure."""
+
+
+class Report:
+    """One call of the command. Call ``table``, ``compare`` or ``tell``, and then ``finish``.
+
+    Args:
+        simulator: The pool that runs the simulations.
+        spec: The cluster to simulate.
+        sources: The paths or the address from which it was read.
+        as_json: Print one JSON document at the end, instead of text as the results arrive.
+        page: The HTML file to write as well, if any.
+    """
+
+    def __init__(
+        self, simulator: Simulator, spec: ClusterSpec, sources: Sequence[str], as_json: bool, page: Path | None
+    ) -> None:
+        if page:
+            from labhelpers.recording.charts.simulation_page import require_place
+
+            require_place(page)
+        self._simulator, self._spec, self._page = simulator, spec, page
+        self._sources = [_without_password(source) for source in sources]
+        self._settings = effective_settings(spec)
+        self._sheet = None if as_json else simulate_output.Sheet(spec)
+        self._results: list[ScenarioResult] = []
+        self._compared: list[ScenarioResult] = []
+        self._remedies: dict[Surprise, Remedy] = {}
+        self._document = simulate_json.document(spec, self._settings, simulator.seeds, [])
+
+    def table(self, scenarios: Sequence[Scenario], objectives: Objectives | None, recommends: bool) -> None:
+        """Report each scenario, the findings with their remedies, and the verdict.
+
+        Args:
+            scenarios: The scenarios to simulate.
+            objectives: The user's objectives, if any.
+            recommends: Search a change that meets the objectives, instead of a remedy for each finding.
+        """
+        spec, sheet = self._spec, self._sheet
+        stream = self._simulator.results(spec, scenarios)
+        self._results = (
+            simulate_output.print_table(spec, self._settings, stream, self._simulator.seeds) if sheet else list(stream)
+        )
+        for finding in () if recommends else surprises(self._results, self._settings.synchronous):
+            remedy = self._remedies[finding] = find_remedy(self._simulator, spec, finding)
+            self._document["surprises"].append(simulate_json.finding_document(spec, finding, remedy))
+            if sheet:
+                sheet.line()
+                sheet.paragraph(f"{finding.text} ({', '.join(finding.faults)})", "! ")
+                sheet.paragraph(formatting.remedy_text(spec, remedy))
+        if objectives:
+            self._document["gate"] = simulate_json.gate_document(objectives, list(objectives.misses(*self._results)))
+            if sheet:
+                simulate_advice.print_verdict(sheet, objectives, self._results)
+            if recommends and not any(result.failure for result in self._results):
+                self._recommend(objectives)
+
+    def _recommend(self, objectives: Objectives) -> None:
+        console, tried = Console(stderr=True, highlight=False, soft_wrap=True), set[str]()
+        with console.status("") as status:
+
+            def show_progress(change: Change) -> None:
+                listed = " ".join(assignments(change))
+                if listed not in tried:
+                    tried.add(listed)
+                    text = escape(tr("Trying change {number}: {listed}", number=len(tried), listed=listed))
+                    status.update(text)
+                    if self._sheet and not console.is_terminal and len(tried) % 10 == 0:
+                        console.print(text)
+
+            recommendation = recommend(self._simulator, self._spec, objectives, self._results, show_progress)
+        self._document["recommendation"] = simulate_json.recommendation_document(self._spec, recommendation)
+        if self._sheet:
+            simulate_advice.print_recommendation(self._sheet, self._spec, self._results, recommendation)
+
+    def compare(self, other: ClusterSpec, source: str, scenarios: Sequence[Scenario]) -> None:
+        """Report the scenarios that end differently with another configuration.
+
+        Args:
+            other: The cluster with the second configuration.
+            source: The path or the address of that configuration.
+            scenarios: The scenarios to simulate.
+        """
+        specs, settings = (self._spec, other), (self._settings, effective_settings(other))
+        pairs = list(differences(self._simulator, specs, scenarios))
+        self._results, self._compared = [before for before, _ in pairs], [after for _, after in pairs]
+        self._document["against"] = simulate_json.results_document(self._compared)
+        if self._sheet:
+            simulate_output.print_differences(specs, settings, pairs, (*self._sources, _without_password(source)))
+
+    def tell(self, scenario: Scenario) -> None:
+        """Report the log of a typical run.
+
+        Args:
+            scenario: The scenario to simulate.
+        """
+        self._results = [result] = list(self._simulator.results(self._spec, [scenario]))
+        self._document["told"] = [
+            {"seconds": round(line.at, 2), "member": line.member, "source": line.source, "text": line.text}
+            for line in result.log
+        ]
+        if self._sheet:
+            simulate_output.print_trace(self._spec, self._settings, result)
+
+    def finish(self) -> int:
+        """Write the page and the JSON document, and return the exit status.
+
+        Raises:
+            LabError: A simulation has failed. With JSON, the document says so instead, and the exit status is 1.
+        """
+        if self._page:
+            from labhelpers.recording.charts.simulation_page import write_page
+
+            seeds = self._simulator.seeds
+            write_page(self._page, self._spec, self._settings, self._results, self._remedies, self._sources, seeds)
+            if self._sheet:
+                self._sheet.line(tr("The page: {address}", address=self._page.absolute().as_uri()))
+        results = [*self._results, *self._compared]
+        if self._sheet:
+            require_all(results)
+        else:
+            json_schemas.print_document({**self._document, **simulate_json.results_document(self._results)})
+        if any(result.failure for result in results):
+            return 1
+        return OBJECTIVES_MISSED if "gate" in self._document and not self._document["gate"]["passed"] else 0
+
+
+def _without_password(source: str) -> str:
+    """Return a path as it is, and an address without its user, password and query."""
+    return re.sub(r"(?is)^(https?://)(?:.*@)?([^?#]*).*", r"\1\2", source)

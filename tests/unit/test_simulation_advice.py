@@ -1,0 +1,133 @@
+"""``workshop simulate`` as a gate, with its remedies, its recommendation and its comparison."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from labhelpers.cli.main import main
+from labhelpers.common import json_schemas
+from labhelpers.common.errors import UsageError
+from labhelpers.simulation import Outcome, SimulatedCluster
+from labhelpers.simulation.report.changes import PARAMETERS, WATCHDOG, apply_change, edit_config_command
+from labhelpers.simulation.report.cluster_spec import ClusterSpec
+from labhelpers.simulation.report.compare_results import ScenarioResult
+from labhelpers.simulation.report.objectives import Miss, Objectives, objectives_for
+from labhelpers.simulation.report.scenarios import Scenario
+from labhelpers.simulation.summary import effects
+from tests.support.documents import read_document
+
+SPEC = ClusterSpec(SimulatedCluster({"a": {}, "b": {}, "c": {}}), "a", {"eu-1": ("a", "e1")})
+Simulate = Callable[..., tuple[int, str]]
+
+
+@pytest.fixture
+def simulate(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> Simulate:
+    """Run the command on a dynamic configuration, and return its exit status and standard output."""
+
+    def run(settings: str, options: str) -> tuple[int, str]:
+        path = tmp_path / "now.yml"
+        path.write_text(settings, encoding="utf-8")
+        with pytest.raises(SystemExit) as end:
+            main(["simulate", str(path), *options.split()])
+        assert isinstance(end.value.code, int)
+        return end.value.code, capfd.readouterr().out
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("name", "outcome", "expected"),
+    [
+        ("counts", Outcome("another", ("b",), 29.4, 29.4, 0, 0), []),
+        ("counts", Outcome("another", ("b",), 29.6, 29.6, 1, 0), [("rto", 31), ("rpo", 0.25)]),
+        ("counts", Outcome("nobody", (), None, None, 0, 0), [("rto", math.inf)]),
+        ("other", Outcome("nobody", (), None, None, 0, 0), []),
+        ("other", Outcome("both", ("a", "b"), 20, 0.25, 9, 30), [("split-brain", math.inf)]),
+    ],
+)
+def test_the_worst_run_is_judged(name: str, outcome: Outcome, expected: list[tuple[str, float]]) -> None:
+    outcomes = (Outcome("steady", ("a",), None, 0.25, 0, 0),) * 7 + (outcome,)
+    result = ScenarioResult(Scenario(name, "", ()), outcomes, effects(outcomes), None)
+    assert [(miss.kind, miss.seconds) for miss in Objectives(30, 0, ("counts",)).misses(result)] == expected
+
+
+def test_a_failed_simulation_never_passes() -> None:
+    result = ScenarioResult(Scenario("other", "", ()), (), (), None, "KeyError")
+    assert list(Objectives(30, 0, ()).misses(result)) == [Miss("other", "failed", math.inf)]
+    assert result.worst_outage_seconds == math.inf
+
+
+def test_single_failures_and_sites_count_by_default() -> None:
+    names = set(objectives_for(SPEC, 30, None, ()).scenarios)
+    assert {"primary-frozen", "primary-isolated", "eu-1-lost"} <= names
+    assert not {"dcs-lost", "replica-then-primary", "longest-partition"} & names
+    assert objectives_for(SPEC, 30, None, ["dcs-l*"]).scenarios == ("dcs-lost",)
+    for pattern in ("longest-*", "primary-forzen"):
+        with pytest.raises(UsageError):
+            objectives_for(SPEC, 30, None, [pattern])
+
+
+def test_a_local_parameter_is_not_changed_with_patronictl() -> None:
+    path = PARAMETERS + "synchronous_commit"
+    spec = ClusterSpec(SimulatedCluster({"a": {"postgresql": {"parameters": {"synchronous_commit": "local"}}}}), "a")
+    change = {path: "on", "ttl": 25, **WATCHDOG}
+    assert edit_config_command(spec, change) == "patronictl edit-config -s ttl=25"
+    cluster = apply_change(spec, change).cluster
+    assert cluster.members["a"]["postgresql"]["parameters"] == {"synchronous_commit": "on"}
+    assert (cluster.settings, cluster.watchdogs) == ({"ttl": 25}, frozenset("a"))
+
+
+@pytest.mark.slow
+def test_an_endless_outage_fails_the_gate_and_has_a_simulated_remedy(simulate: Simulate) -> None:
+    status, output = simulate("ttl: 30", "--rto 30 --scenario dcs-lost --runs 2 --seed 5 --json")
+    document: Any = read_document(output, json_schemas.SimulateJson)
+    assert (status, document["seed"], document["settings"]["ttl"]) == (3, 5, 30) and "null" not in output
+    assert document["faults"][0]["worst_outage_seconds"] == 1e9
+    remedy = document["surprises"][0]["remedy"]
+    assert remedy["dynamic"] == {"failsafe_mode": True} and remedy["faults"][0]["worst_outage_seconds"] == 0
+
+
+@pytest.mark.slow
+def test_a_recommendation_passes_the_gate_and_needs_each_setting(simulate: Simulate) -> None:
+    gate = "--rto 30 --rpo 0 --scenario primary-power-cut --runs 2"
+    status, output = simulate("ttl: 30", f"{gate} --recommend --json")
+    change = json.loads(output)["recommendation"]["dynamic"]
+    assert status == 3 and simulate(json.dumps(change), gate)[0] == 0
+    for name in ("synchronous_mode", "ttl"):
+        assert simulate(json.dumps({key: change[key] for key in change.keys() - {name}}), gate)[0] == 3
+
+
+@pytest.mark.slow
+def test_a_recommendation_names_its_price_even_after_one_run(simulate: Simulate) -> None:
+    _, output = simulate("ttl: 30", "--rpo 0 --scenario primary-frozen --scenario replica-frozen --runs 1 --recommend")
+    assert "patronictl edit-config -s synchronous_mode=true" in output and "replica-frozen" in output.split("Price")[1]
+
+
+@pytest.mark.slow
+def test_no_setting_fails_over_in_ten_seconds(simulate: Simulate) -> None:
+    status, output = simulate("ttl: 30", "--rto 10 --scenario primary-power-cut --runs 1 --recommend")
+    assert status == 3 and "primary-power-cut" in output.split("No setting meets these objectives.")[1]
+
+
+@pytest.mark.slow
+def test_a_comparison_reports_only_what_the_settings_change(simulate: Simulate, tmp_path: Path) -> None:
+    other = tmp_path / "new.yml"
+    other.write_text("{primary_start_timeout: 25, check_timeline: true, postgresql: {use_pg_rewind: true}}")
+    _, output = simulate(
+        "ttl: 30", f"--against {other} --scenario dcs-majority-lost --scenario *-hangs --runs 1 --json"
+    )
+    assert [scenario["name"] for scenario in json.loads(output)["faults"]] == ["postgres-start-hangs"]
+
+
+@pytest.mark.slow
+def test_the_deciding_lines_come_first_and_the_page_names_its_input(simulate: Simulate, tmp_path: Path) -> None:
+    page = tmp_path / "page.html"
+    _, output = simulate("ttl: 30", f"--tell primary-frozen --runs 1 --html {page}")
+    assert "promoted self to leader" in "".join(output.splitlines()[:10])
+    assert "now.yml" in page.read_text(encoding="utf-8")
