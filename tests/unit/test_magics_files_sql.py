@@ -11,7 +11,8 @@ import pytest
 from labhelpers.common.errors import CommandFailedError, UsageError
 from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.magics.file_cell import appended, diff_html, fields_of, merged, present, render
-from labhelpers.jupyter.magics.sql_execution import NodeRows, ask_through_psql, assemble, parse_psql
+from labhelpers.jupyter.magics.sql_execution import Column, Markers, NodeRows, ask_through_psql, parse_psql
+from labhelpers.jupyter.magics.sql_tables import text_frame, value_frame
 from tests.support.scripted_lab import lab, topology
 
 
@@ -77,8 +78,17 @@ def test_nodes_with_the_same_change_are_shown_together() -> None:
     assert merged({"e1": "--- /etc/x\n+++ /etc/x\n@@ -1 +0,0 @@\n--- a comment\n"}) == [(["e1"], "--- a comment")]
 
 
+MARKERS = Markers(title="#", recordsep="\n", fieldsep=",", null="∅")
+
+
+def psql_frame(rows: str) -> pd.DataFrame:
+    """The DataFrame of a result set, which psql prints between other statements' tags."""
+    columns = parse_psql(f"SET\n#\n{rows}(some rows) INSERT 0 1", MARKERS)
+    return value_frame([NodeRows("pg-1", columns)]).drop(columns="node")
+
+
 def test_psql_rows_have_types() -> None:
-    frame = parse_psql("a,ok\n1,t\n2,f\n")
+    frame = psql_frame("a,ok\n1,t\n2,f\n")
     assert frame["a"].tolist() == [1, 2]
     assert frame["ok"].tolist() == [True, False]
 
@@ -87,38 +97,67 @@ def test_psql_rows_have_types() -> None:
     "text", ["000000010000000000000003", "0000000200000000000000E5", "007", "1.50", "nan", "9223372036854775808", "+1"]
 )
 def test_what_psql_printed_is_not_changed_by_a_type(text: str) -> None:
-    assert parse_psql(f"a,b\n{text},1\n")["a"].tolist() == [text]
+    assert psql_frame(f"a,b\n{text},1\n")["a"].tolist() == [text]
 
 
 def test_numbers_with_a_gap_stay_whole() -> None:
-    frame = parse_psql("a,b\n1,2.5\n,\n")
+    frame = psql_frame("a,b\n1,2.5\n∅,∅\n")
     assert frame["a"].astype(object).tolist() == [1, pd.NA] and frame["b"].tolist()[0] == 2.5
 
 
 @pytest.mark.parametrize("tag", ["CREATE ROLE", "INSERT 0 1", "VACUUM"])
 def test_a_statement_without_rows_says_what_it_did(tag: str) -> None:
-    assert parse_psql(tag + "\n").iloc[0, 0] == tag
+    assert parse_psql(tag + "\n", MARKERS)[0].texts == [tag]
 
 
 def test_a_result_without_rows_keeps_its_columns() -> None:
-    assert list(parse_psql("relname\n").columns) == ["relname"]
+    assert list(psql_frame("relname\n").columns) == ["relname"]
 
 
 def test_a_refusal_is_the_reason_alone() -> None:
-    fake_lab = lab({"pg-1": (1, "", "ERROR:  cannot execute INSERT in a read-only transaction\n")})
+    fake_lab = lab({"pg-1": (1, "", "ERROR:  25006: cannot execute INSERT in a read-only transaction\n")})
     (answer,) = ask_through_psql(fake_lab, ["pg-1"], "insert …", database="postgres")
     assert answer.reason == "cannot execute INSERT in a read-only transaction"
     assert fake_lab.nodes.asked[0]["user"] == "postgres"
 
 
-def test_answers_come_together_with_the_node_first() -> None:
-    frame = assemble(
-        [
-            NodeRows("pg-1", pd.DataFrame({"a": [1]})),
-            NodeRows("pg-2", None, "no"),
-            NodeRows("pg-3", pd.DataFrame({"a": [3]})),
-        ]
+def test_the_error_is_the_reason_and_not_the_notice_before_it() -> None:
+    stderr = (
+        "NOTICE:  00000: skipping\nLOCATION:  Drop, tablecmds.c:1\n"
+        "ERROR:  42883: no such\nfunction\nLINE 1: select f()\n               ^\n"
+        "DETAIL:  Why.\nHINT:  Cast.\nLOCATION:  Parse, parse_func.c:2\n"
     )
+    (result,) = ask_through_psql(lab({"pg-1": (1, "", stderr)}), ["pg-1"], "…", database="postgres")
+    assert result.reason == "no such\nfunction — DETAIL: Why. — HINT: Cast."
+    assert result.notices == ["NOTICE: skipping"]
+
+
+def test_a_lost_connection_is_the_reason_and_not_the_notice_before_it() -> None:
+    stderr = "NOTICE:  00000: skipping\nLOCATION:  Drop, tablecmds.c:1\nconnection to server was lost\n"
+    (result,) = ask_through_psql(lab({"pg-1": (2, "", stderr)}), ["pg-1"], "…", database="postgres")
+    assert result.reason == "connection to server was lost"
+
+
+def test_null_is_neither_an_empty_string_nor_a_reason_to_round() -> None:
+    frame = psql_frame("a,b\n7636233032694706021,\n∅,∅\n")
+    assert frame["a"][0] == 7636233032694706021
+    assert frame["b"].tolist() == ["", None]
+
+
+def test_columns_of_the_same_name_stay_apart() -> None:
+    columns = [Column("node", ["x"]), Column("a", ["1"], int), Column("a", ["two\nlines"])]
+    frame = text_frame([NodeRows("pg-1", columns), NodeRows("pg-2", reason="no")])
+    assert repr(frame).splitlines() == [
+        "node  node  a  a      refused",
+        "pg-1  x     1  two",
+        "               lines",
+        "pg-2                  no",
+    ]
+
+
+def test_answers_come_together_with_the_node_first() -> None:
+    columns = [Column("a", ["1"], int)]
+    frame = text_frame([NodeRows("pg-1", columns), NodeRows("pg-2", reason="no"), NodeRows("pg-3", columns)])
     assert list(frame.columns) == ["node", "a", "refused"]
     assert frame["node"].tolist() == ["pg-1", "pg-2", "pg-3"]
     assert "<td" in frame._repr_html_()

@@ -23,7 +23,7 @@ from labhelpers.common.output_buffer import (
 from labhelpers.jupyter.magics import local_shell
 from labhelpers.jupyter.magics.local_shell import run_on_host
 from labhelpers.jupyter.magics.node_output import KEPT_CHARACTERS, Block
-from labhelpers.jupyter.magics.sql_execution import NodeFrame
+from labhelpers.jupyter.magics.sql_tables import NodeFrame
 
 LONG = 30_000_000
 """The length of one line. Such a line never finished when each chunk was concatenated to all previous ones."""

@@ -15,7 +15,7 @@ from labhelpers.jupyter.magics.arguments import duration, interpolate, nodes_of,
 from labhelpers.jupyter.magics.base import WorkshopMagics
 
 if TYPE_CHECKING:
-    from labhelpers.jupyter.magics.sql_execution import NodeFrame
+    from labhelpers.jupyter.magics.sql_tables import NodeFrame
 
 
 @magics_class
@@ -29,30 +29,37 @@ class SqlMagics(WorkshopMagics):
     @argument("--as-postgres", action="store_true", help="through psql on the node, as postgres")
     @argument("--timeout", type=duration, default=60.0, metavar="S", help="seconds that each node has (default: 60)")
     @argument("--expect-failure", action="store_true", help="the refusal is the lesson")
-    @argument("--into", metavar="NAME", help="also keep the DataFrame in this variable")
+    @argument("--into", metavar="NAME", help="keep the rows in this variable, as a DataFrame")
     @cell_magic
     def sql(self, line: str, cell: str) -> NodeFrame | None:
-        """Execute the cell's SQL on nodes; the last result of each in one DataFrame with a column for the node."""
+        """Execute the cell's SQL on nodes, and show the last result of each as psql does, with a column for the node.
+
+        In the DataFrame of --into, booleans and numbers have their types; all other values are PostgreSQL's text.
+        """
         # Importing pandas takes half the time of loading the magics, and many chapters have no SQL.
-        from labhelpers.jupyter.magics.sql_execution import ask_all_over_tcp, ask_through_psql, assemble
+        from labhelpers.jupyter.magics.sql_execution import ask_all_over_tcp, ask_through_psql
+        from labhelpers.jupyter.magics.sql_tables import text_frame, value_frame
 
         args = parse(self.sql, line)
         lab = self.session.lab()
         names = nodes_of(lab, interpolate(args.nodes, self.names))
         if args.as_postgres:
-            answers = ask_through_psql(lab, names, cell, database=args.database or "postgres", timeout=args.timeout)
+            results = ask_through_psql(lab, names, cell, database=args.database or "postgres", timeout=args.timeout)
         else:
-            answers = ask_all_over_tcp(
+            results = ask_all_over_tcp(
                 lab, names, cell, user=args.user, database=args.database or "app", timeout=args.timeout
             )
-        frame = assemble(answers)
-        reasons = {answer.node: answer.reason for answer in answers if answer.reason is not None}
+        for result in results:
+            for notice in result.notices:
+                print(f"{result.node}: {shortened(notice, LONGEST_QUOTE)}")
+        frame = text_frame(results)
+        reasons = {result.node: result.reason for result in results if result.reason is not None}
         if args.into:
-            self.names[args.into] = frame
-        if args.expect_failure and len(reasons) < len(answers):
-            raise CommandSucceededError([answer.node for answer in answers if answer.reason is None])
+            self.names[args.into] = value_frame(results)
+        if args.expect_failure and len(reasons) < len(results):
+            raise CommandSucceededError([result.node for result in results if result.reason is None])
         if reasons and not args.expect_failure:
-            if len(reasons) < len(answers):
+            if len(reasons) < len(results):
                 display(frame)
             details = "; ".join((f"{node}: {shortened(reason, LONGEST_QUOTE)}" for node, reason in reasons.items()))
             raise LabError(tr("The statement failed. {details}", details=details))

@@ -1,202 +1,113 @@
-"""Executes SQL on nodes and returns one DataFrame with a column for the node, for ``%%sql`` (``sql_cell.py``)."""
+"""Executes SQL on nodes for ``%%sql``: over the network, or through psql on the node.
+
+Both ways return each value as the text that PostgreSQL sent, which is what psql prints. Python's types can't hold every
+value (``infinity``, ``24:00:00``), and psycopg can't parse every ``DateStyle`` and ``IntervalStyle``.
+"""
 
 from __future__ import annotations
 
-import io
 import re
+import secrets
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from decimal import Decimal
 from typing import Any
 
-import pandas as pd
 import psycopg
 
 from labhelpers.common.errors import LabError, PostgresUnreachableError
 from labhelpers.common.i18n import tr
-from labhelpers.common.output_buffer import shortened
+from labhelpers.common.output_buffer import CommandResult
 from labhelpers.jupyter.magics.errors import CellInterruptedError
-from labhelpers.jupyter.widgets.output_display import MUTED, escape
 from labhelpers.lab.clients.postgres import answer_within
 
-_TAG = re.compile(r"[A-Z]+(?: [A-Z]+)*(?: \d+)*")
 STATEMENT_TIMEOUT_SECONDS = 60.0
 """The time limit for a cell's statements. Connecting has the client's own, shorter limit."""
 
-SHOWN_ROWS = 40
-LONGEST_VALUE = 2_000
-"""The number of characters that are shown of a value; the DataFrame has all of it."""
+Converter = Callable[[str], object]
 
 
-def shown(value: object) -> str:
-    """Format a value as psql shows it.
+def _boolean(text: str) -> bool:
+    return text == "t"
 
-    Args:
-        value: A cell of a result.
 
-    Returns:
-        The text: empty for NULL, and shortened if it is very long.
+_CONVERTERS: dict[int, Converter] = {
+    psycopg.postgres.types["bool"].oid: _boolean,
+    psycopg.postgres.types["numeric"].oid: Decimal,
+    **{psycopg.postgres.types[name].oid: int for name in ("int2", "int4", "int8", "oid")},
+    **{psycopg.postgres.types[name].oid: float for name in ("float4", "float8")},
+}
+
+_MESSAGE_START = re.compile(r"^(\S+):  [0-9A-Z]{5}: ", re.MULTILINE)
+_FIELD_START = re.compile(r"\n(DETAIL|HINT|QUERY|CONTEXT|LOCATION|[A-Z]+ NAME|LINE \d+): +")
+"""With ``VERBOSITY=verbose``, a message begins with its severity and SQLSTATE, and each further field with a label
+(https://github.com/postgres/postgres/blob/REL_17_STABLE/src/interfaces/libpq/fe-protocol3.c).
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Column:
+    """One column of a result.
+
+    Attributes:
+        name: The column's name, which need not be unique.
+        texts: Its values as PostgreSQL prints them; None for NULL.
+        converter: Converts such a text to the value for a DataFrame.
     """
-    return "" if value is None or value is pd.NA or value != value else shortened(str(value), LONGEST_VALUE)
 
-
-class NodeFrame(pd.DataFrame):
-    """A DataFrame that is shown without its index."""
-
-    @property
-    def _constructor(self) -> type[NodeFrame]:
-        return NodeFrame
-
-    def _repr_html_(self) -> str:
-        frame = pd.DataFrame(self).head(SHOWN_ROWS)
-        numeric = {name for name in frame.columns if pd.api.types.is_numeric_dtype(frame[name])}
-        numeric -= {name for name in frame.columns if pd.api.types.is_bool_dtype(frame[name])}
-        cell = "padding:2px 18px 2px 0;border:none;vertical-align:top;text-align:"
-        line = "border-bottom:1px solid rgba(128,128,128,0.4)"
-
-        def row(tag: str, values: Iterable[tuple[object, object]], style: str = "") -> str:
-            cells = (
-                f'<{tag} style="{cell}{"right" if name in numeric else "left"};{style}">{escape(shown(value))}</{tag}>'
-                for name, value in values
-            )
-            return f'<tr style="background-color:transparent">{"".join(cells)}</tr>'
-
-        head = row("th", ((name, name) for name in frame.columns), line)
-        body = "".join(row("td", zip(frame.columns, values, strict=True)) for values in frame.itertuples(index=False))
-        hidden_rows = len(self) - len(frame)
-        rest = tr("… {more} rows more", more=hidden_rows)
-        table = f'<table style="border:none;margin:2px 0"><thead>{head}</thead><tbody>{body}</tbody></table>'
-        return table + (f'<div style="{MUTED}">{rest}</div>' if hidden_rows > 0 else "")
-
-    def __repr__(self) -> str:
-        return str(
-            pd.DataFrame(self).to_string(index=False, max_rows=SHOWN_ROWS, max_colwidth=LONGEST_VALUE, na_rep="")
-        )
+    name: str
+    texts: Sequence[str | None]
+    converter: Converter = str
 
 
 @dataclass(frozen=True, slots=True)
 class NodeRows:
-    """One node's result of a statement.
+    """One node's result of a cell.
 
     Attributes:
         node: The node's name.
-        rows: The rows, or None if the statement failed.
+        columns: The last result set or, if there is none, one column with the statements' command tags.
         reason: Why the statement or the connection failed; None after a success.
+        notices: The server's notices and warnings, each with its severity.
     """
 
     node: str
-    rows: pd.DataFrame | None
+    columns: Sequence[Column] = ()
     reason: str | None = None
+    notices: Sequence[str] = ()
 
 
-def first_sentence(error: BaseException) -> str:
-    """Return an error's message in one line.
+@dataclass(frozen=True, slots=True)
+class Markers:
+    """The strings with which psql structures its output.
 
-    Args:
-        error: An error of psycopg, or any other.
+    CSV would not do: it distinguishes neither NULL from an empty string, nor a command tag from a row.
 
-    Returns:
-        PostgreSQL's message with its detail and hint, if present; otherwise the last line of the error.
+    Attributes:
+        title: Precedes each result set.
+        recordsep: Follows the title, the header and each row.
+        fieldsep: Separates the values of a row.
+        null: Stands for NULL.
     """
-    if isinstance(error, psycopg.Error) and error.diag.message_primary:
-        parts = [error.diag.message_primary, error.diag.message_detail, error.diag.message_hint]
-        return " — ".join(part for part in parts if part)
-    lines = [line.strip() for line in str(error).splitlines() if line.strip()]
-    return lines[-1] if lines else type(error).__name__
 
+    title: str
+    recordsep: str
+    fieldsep: str
+    null: str
 
-def last_result(cursor: psycopg.Cursor[Any]) -> pd.DataFrame:
-    """Fetch the last result set of a cursor.
-
-    Args:
-        cursor: A cursor that has executed one or more statements.
-
-    Returns:
-        The last result set, or one row with PostgreSQL's status message if there is none.
-    """
-    rows: pd.DataFrame | None = None
-    while True:
-        if cursor.description:
-            rows = pd.DataFrame(cursor.fetchall(), columns=[column.name for column in cursor.description])
-        status = cursor.statusmessage
-        if not cursor.nextset():
-            break
-    return rows if rows is not None else pd.DataFrame({tr("done"): [status]})
-
-
-def parse_psql(output: str) -> pd.DataFrame:
-    """Parse the output of ``psql --csv``.
-
-    A column of ``t`` and ``f`` becomes true and false, and a column of numbers becomes numeric if it would be printed
-    the same: the name of a WAL file also consists of digits, and stays a string.
-
-    Args:
-        output: The standard output of psql.
-
-    Returns:
-        The rows, or one row with the tag of a statement without rows (``CREATE ROLE``).
-    """
-    text = output.strip("\n")
-    if "\n" not in text and (not text or _TAG.fullmatch(text)):
-        return pd.DataFrame({tr("done"): [text or tr("nothing to do")]})
-    frame = pd.read_csv(io.StringIO(text), dtype=str, keep_default_na=False, na_values=[""])
-    return frame.apply(_convert_column) if len(frame) else frame
-
-
-def _convert_column(column: pd.Series[Any]) -> pd.Series[Any]:
-    values = column.dropna()
-    if column.isin(["t", "f"]).all():
-        return column == "t"
-    if len(values) and values.map(_is_printed_as(int)).all():
-        return column.astype("Int64")
-    if len(values) and values.map(_is_printed_as(float)).all():
-        return column.astype(float)
-    return column
-
-
-def _is_printed_as(kind: type[int] | type[float]) -> Callable[[str], bool]:
-    def same(text: str) -> bool:
-        try:
-            return str(kind(text)) == text and abs(kind(text)) < 2**63
-        except ValueError:
-            return False
-
-    return same
-
-
-def ask_over_tcp(lab: Any, node: str, sql: str, *, user: str, database: str, timeout: float) -> NodeRows:
-    """Connect to a node as an application does, and execute SQL.
-
-    Args:
-        lab: The lab that has the node.
-        node: The name of the PostgreSQL node.
-        sql: One or more statements.
-        user: The role that connects.
-        database: The database to connect to.
-        timeout: Seconds that the statements have.
-
-    Returns:
-        The last result. A failure is recorded in it, not raised.
-    """
-    try:
-        with (
-            lab.postgres.connect(node, user=user, dbname=database) as connection,
-            answer_within(connection, node, timeout),
-            connection.cursor() as cursor,
-        ):
-            cursor.execute(sql)
-            return NodeRows(node, last_result(cursor))
-    except PostgresUnreachableError as error:
-        return NodeRows(node, None, error.reason)
-    except (psycopg.Error, LabError) as error:
-        return NodeRows(node, None, first_sentence(error))
+    @classmethod
+    def random(cls) -> Markers:
+        """Return markers that no value will contain."""
+        return cls(*(f"<{secrets.token_hex(6)}>" for _ in range(4)))
 
 
 def ask_all_over_tcp(
     lab: Any, nodes: Sequence[str], sql: str, *, user: str, database: str, timeout: float = STATEMENT_TIMEOUT_SECONDS
 ) -> list[NodeRows]:
-    """Execute SQL on several nodes in parallel, so that one that does not answer does not delay the others.
+    """Connect to nodes as an application does, and execute SQL on all of them in parallel.
 
     Args:
         lab: The lab that has the nodes.
@@ -212,15 +123,67 @@ def ask_all_over_tcp(
     Raises:
         CellInterruptedError: A person stopped the cell.
     """
+
+    def execute(node: str) -> NodeRows:
+        notices: list[str] = []
+        try:
+            with (
+                lab.postgres.connect(node, user=user, dbname=database) as connection,
+                answer_within(connection, node, timeout),
+            ):
+                connection.add_notice_handler(lambda notice: notices.append(f"{notice.severity}: {_message(notice)}"))
+                return NodeRows(node, _last_result(connection.execute(sql)), notices=notices)
+        except (psycopg.Error, LabError) as error:
+            return NodeRows(node, reason=_reason(error), notices=notices)
+
     pool = ThreadPoolExecutor(len(nodes))
     try:
-        return list(
-            pool.map(lambda node: ask_over_tcp(lab, node, sql, user=user, database=database, timeout=timeout), nodes)
-        )
+        return list(pool.map(execute, nodes))
     except KeyboardInterrupt:
         raise CellInterruptedError(nodes) from None
     finally:
         pool.shutdown(wait=False)
+
+
+def _last_result(cursor: psycopg.Cursor[Any]) -> list[Column]:
+    encoding = cursor.connection.info.encoding
+    result, tags = None, []
+    while True:
+        if cursor.pgresult is not None and cursor.pgresult.status == psycopg.pq.ExecStatus.TUPLES_OK:
+            result = cursor.pgresult
+        elif cursor.statusmessage:
+            tags.append(cursor.statusmessage)
+        if not cursor.nextset():
+            break
+    if result is None:
+        return _tags_column(tags)
+    columns = []
+    for index in range(result.nfields):
+        values = (result.get_value(row, index) for row in range(result.ntuples))
+        texts = [None if value is None else value.decode(encoding, "replace") for value in values]
+        name = (result.fname(index) or b"").decode(encoding, "replace")
+        columns.append(Column(name, texts, _CONVERTERS.get(result.ftype(index), str)))
+    return columns
+
+
+def _tags_column(tags: Sequence[str]) -> list[Column]:
+    return [Column(tr("done"), tags or [tr("nothing to do")])]
+
+
+def _reason(error: Exception) -> str:
+    if isinstance(error, PostgresUnreachableError):
+        return error.reason
+    if isinstance(error, psycopg.Error) and error.diag.message_primary:
+        return _message(error.diag)
+    return " ".join(str(error).split()) or type(error).__name__
+
+
+def _message(diagnostic: psycopg.errors.Diagnostic) -> str:
+    return _joined(diagnostic.message_primary, diagnostic.message_detail, diagnostic.message_hint)
+
+
+def _joined(primary: str | None, detail: str | None, hint: str | None) -> str:
+    return " — ".join(filter(None, [primary, detail and f"DETAIL: {detail}", hint and f"HINT: {hint}"]))
 
 
 def ask_through_psql(
@@ -238,34 +201,63 @@ def ask_through_psql(
     Returns:
         One result for each node. A failure is recorded in it, not raised.
     """
-    script = (
-        f"psql -X --csv -v ON_ERROR_STOP=1 -v SHOW_ALL_RESULTS=off -v VERBOSITY=default "
-        f"-d {shlex.quote(database)} -c {shlex.quote(sql)}"
-    )
-    answers = []
-    for result in lab.nodes.try_run(nodes, script, user="postgres", timeout=timeout):
-        if result.ok:
-            answers.append(NodeRows(result.node, parse_psql(result.stdout)))
-        else:
-            stderr_lines = [line for line in result.stderr.splitlines() if line.strip()]
-            errors = [re.sub(r"^(psql: )?(ERROR|error|FATAL):\s*", "", line) for line in stderr_lines]
-            answers.append(NodeRows(result.node, None, errors[0] if errors else result.error or str(result.exited)))
-    return answers
+    markers = Markers.random()
+    argv = ["psql", "-X", "--no-align", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose", "-d", database, "-c", sql]
+    argv += [f"--pset={name}={marker}" for name, marker in asdict(markers).items()]
+    script = f"LC_ALL=C PGCLIENTENCODING=UTF8 {shlex.join(argv)}"  # libpq would translate the labels of the fields
+    return [
+        _read_psql(result, markers) for result in lab.nodes.try_run(nodes, script, user="postgres", timeout=timeout)
+    ]
 
 
-def assemble(answers: Sequence[NodeRows]) -> NodeFrame:
-    """Combine the results of all nodes.
+def _read_psql(result: CommandResult, markers: Markers) -> NodeRows:
+    _, *parts = _MESSAGE_START.split(result.stderr)
+    messages = []
+    for severity, text in zip(parts[::2], parts[1::2], strict=True):
+        primary, *labelled = _FIELD_START.split(text.rstrip("\n"))
+        fields = dict(zip(labelled[::2], labelled[1::2], strict=True))
+        messages.append((severity, _joined(primary, fields.get("DETAIL"), fields.get("HINT"))))
+    columns, reason = [], None
+    if result.ok:
+        columns = parse_psql(result.stdout, markers)
+    elif messages and (result.exited == 1 or messages[-1][0] in ("FATAL", "PANIC")):  # an error ends the statements
+        _, reason = messages.pop()
+    else:  # the connection failed, which libpq reports after the server's last message
+        own_text = re.split(r"\nLOCATION: .*", result.stderr)[-1].removeprefix("psql: error: ")
+        reason = result.error or " ".join(own_text.split()) or tr("exit status {exited}", exited=result.exited)
+    return NodeRows(result.node, columns, reason, [f"{severity}: {text}" for severity, text in messages])
+
+
+def parse_psql(output: str, markers: Markers) -> list[Column]:
+    """Parse the output of ``psql --no-align``.
+
+    psql does not print types. So a column of ``t`` and ``f`` counts as boolean, and a column of numbers as numeric if
+    Python would print them the same: the name of a WAL file also consists of digits, and stays a string.
 
     Args:
-        answers: One result for each node; at least one.
+        output: The standard output of psql.
+        markers: The strings that psql was given.
 
     Returns:
-        One frame with the column ``node`` first. A failure is a row too.
+        The last result set or, if there is none, one column with the command tags (``CREATE ROLE``).
     """
-    frames = []
-    for answer in answers:
-        rows = answer.rows if answer.rows is not None else pd.DataFrame({tr("refused"): [answer.reason]})
-        rows = rows.copy()
-        rows.insert(0, "node", answer.node, allow_duplicates=True)
-        frames.append(rows)
-    return NodeFrame(pd.concat(frames, ignore_index=True) if len(frames) > 1 else frames[0])
+    _, title, result = output.rpartition(markers.title + markers.recordsep)
+    if not title:
+        return _tags_column(output.splitlines())
+    header, *records, _footer = result.split(markers.recordsep)
+    rows = [[None if text == markers.null else text for text in record.split(markers.fieldsep)] for record in records]
+    columns = []
+    for index, name in enumerate(header.split(markers.fieldsep) if header else ()):
+        texts = [row[index] for row in rows]
+        columns.append(Column(name, texts, _guess_converter({text for text in texts if text is not None})))
+    return columns
+
+
+def _guess_converter(texts: set[str]) -> Converter:
+    if texts <= {"t", "f"}:
+        return _boolean
+    for number in (int, float):
+        with suppress(ValueError):
+            if all(str(number(text)) == text and abs(number(text)) < 2**63 for text in texts):
+                return number
+    return str
