@@ -8,6 +8,7 @@ import pytest
 
 from labhelpers import incidents
 from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import run_check
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.status import lab_status
 from tests.support import cluster_lab as eyes
@@ -28,6 +29,15 @@ open("{CONFIG}", "w").write(yaml.safe_dump(document))
 END
 systemctl restart patroni@17-main"""
 RESTORE = f"mv /root/before-test.yml {CONFIG}; rm -f {PEM}; systemctl restart patroni@17-main"
+RELOAD = "systemctl reload patroni@17-main"
+REST_API_CHANGES = {
+    "tls": f"sed -i 's#^restapi:#&\\n  certfile: {PEM}#' {CONFIG}",
+    "client certificate and password": (
+        f"sed -i 's#^restapi:#&\\n  certfile: {PEM}\\n  cafile: {PEM}\\n  verify_client: required"
+        f"\\n  authentication: {{username: u, password: p}}#' {CONFIG}"
+    ),
+    "another port": f"sed -i 's/:8008/:8018/' {CONFIG}",
+}
 
 ETCD_PEM = "/etc/etcd-test.pem"
 ETCD_WITH_TLS = f"""\
@@ -67,6 +77,31 @@ def test_cluster_whose_rest_api_wants_certificate_and_password_is_healthy_and_sw
     assert incidents.heal(lab).ok
 
 
+@pytest.mark.parametrize("change", REST_API_CHANGES.values(), ids=REST_API_CHANGES)
+def test_task_cards_judge_a_cluster_whose_rest_api_is_not_the_usual_one(lab: Lab, change: str) -> None:
+    certificate, leader = self_signed(), lab.patroni.wait_for_leader()
+    for node in lab.topology.postgres:
+        lab.nodes[node].write(PEM, certificate.certificate + certificate.key, owner="postgres:postgres", mode="600")
+
+    def passes(name: str, answer: object = "", timeout: float = 30) -> bool:
+        return run_check(lab, name, timeout=timeout, answers={name: str(answer)}).passed
+
+    ttl = lab.patroni.config()["ttl"]
+    lab.nodes.run(lab.topology.postgres, f"cp -p {CONFIG} /root/before-test.yml\n{change}\n{RELOAD}")
+    try:
+        for node in lab.topology.postgres:
+            lab.nodes[node].run("while curl -sf -m 2 $(hostname):8008/liveness; do sleep 0.5; done", timeout=60)
+        assert passes("task.resumed")
+        assert passes("task.leader", leader) and passes("task.ttl", ttl)
+        assert not passes("task.ttl", ttl + 1, timeout=0) and not passes("task.paused", timeout=0)
+    finally:
+        lab.nodes.run(lab.topology.postgres, f"mv /root/before-test.yml {CONFIG}; {RELOAD}")
+        for node in lab.topology.postgres:
+            lab.nodes[node].run("until curl -sf -m 2 $(hostname):8008/liveness; do sleep 0.5; done", timeout=60)
+        lab.nodes.run(lab.topology.postgres, f"rm {PEM}")
+    lab.patroni.wait_for_healthy()
+
+
 def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
     etcd_nodes, members = lab.topology.etcd, lab.topology.postgres
     names = ",".join(f"DNS:{node},IP:{lab.topology.node(node).address}" for node in etcd_nodes)
@@ -81,6 +116,7 @@ def test_cluster_whose_etcd_has_tls_and_a_password_is_healthy(lab: Lab) -> None:
     try:
         assert incidents.heal(lab).ok
         assert lab.etcd.has_quorum() and lab.etcd.get(lab.etcd.leader_key_path) == lab.patroni.leader()
+        assert run_check(lab, "task.etcd-leader", answers={"task.etcd-leader": str(lab.etcd.leader())}).passed
         assert not lab_status(lab.topology).problems
     finally:
         lab.nodes.run(members, "systemctl stop patroni@17-main", timeout=60)

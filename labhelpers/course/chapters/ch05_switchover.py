@@ -11,6 +11,7 @@ from labhelpers.course.chapters.shared_faults import PAUSED, PROTECTED_API
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import postgres_cell
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.lab.clients.patroni_responses import HistoryLine
 from labhelpers.lab.lab import Lab
@@ -103,7 +104,7 @@ LEADER_ELSEWHERE = RepairableFault(
     draws={"node": A_REPLICA},
     injection=(
         Script("leader", "patronictl switchover --candidate $node --force", "postgres"),
-        Script("node", "until curl -sf -o /dev/null http://$(hostname):8008/primary; do sleep 0.5; done"),
+        Script("node", 'until [ "$(psql -XAtc "select pg_is_in_recovery()")" = f ]; do sleep 0.5; done', "postgres"),
     ),
     repair=(Script("leader", "patronictl switchover --candidate pg-1 --force", "postgres"),),
 )
@@ -118,7 +119,7 @@ CHAPTER = ChapterSpec(
         question(
             "ended-timeline",
             LazyText("Find the timeline that ended when pg-3 took over"),
-            LookupTask("pg-1", "api cluster . >/dev/null && api history 'map(select(.[4] == \"pg-3\")) | last[0]'"),
+            LookupTask("pg-1", api("history", lambda lines: [line[0] for line in lines if line[4:5] == ["pg-3"]][-1:])),
             LazyText("Look for the last line with pg-3 as the new leader."),
             "patronictl history",
         ),

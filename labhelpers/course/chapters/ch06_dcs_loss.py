@@ -71,15 +71,19 @@ def writers(lab: Lab) -> Findings:
     yield Finding("writers", leader or lab.topology.postgres[0], observed, expected, hint, remedy, command)
 
 
+# etcdctl can disarm an alarm, but not raise one.
+_RAISE_ALARM = """\
+. /etc/default/etcd
+curl -skf ${ETCD_CERT_FILE:+--cert $ETCD_CERT_FILE --key $ETCD_KEY_FILE} \\
+  ${ETCD_ADVERTISE_CLIENT_URLS%%,*}/v3/maintenance/alarm -d '{"action": "ACTIVATE", "alarm": "NOSPACE"}'
+"""
+
 NO_SPACE = RepairableFault(
     cause="etcd",
     draws={"arbiter": ETCD_MEMBERS},
-    injection=(
-        Script("arbiter", "curl -sf http://127.0.0.1:2379/v3/maintenance/alarm "
-               "-d '{\"action\": \"ACTIVATE\", \"alarm\": \"NOSPACE\"}'"),
-    ),
+    injection=(Script("arbiter", _RAISE_ALARM),),
     repair=(Script("arbiter", "etcdctl alarm disarm"),),
-)  # fmt: skip
+)
 """etcd answers and has a majority, but accepts no writes."""
 
 CHAPTER = ChapterSpec(

@@ -19,6 +19,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import Facts, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.rest_conditions import STREAMS, THREE_MEMBERS, api, has_hba_rule
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.lab import Lab
@@ -214,6 +215,8 @@ REWIND_LOGIN = RepairableFault(
     repair=_rewind_login(f'$(runuser -u postgres -- psql -XAtc "{_FIND_REWIND_ROLE}")'),
 )
 
+_ONE_TIMELINE = api("cluster", lambda cluster: len({member.get("timeline") for member in cluster["members"]}) == 1)
+
 CHAPTER = ChapterSpec(
     "07",
     requires=("start.nodes", "start.healthy"),
@@ -226,17 +229,14 @@ CHAPTER = ChapterSpec(
         task(
             "pg-1-follows",
             LazyText("pg-1 streams on the leader's timeline"),
-            on("pg-1", "streams && api cluster '[.members[].timeline] | length == 3 and (unique | length == 1)'"),
+            on("pg-1", STREAMS, THREE_MEMBERS, _ONE_TIMELINE),
             LazyText("The command takes the names of the cluster and of the member."),
             "patronictl reinit 17-main … --force",
         ),
         task(
             "rewind-rule",
             LazyText("The dynamic configuration has the rule for rewind"),
-            on(
-                "pg-1",
-                "api cluster . && api config '.postgresql.pg_hba | any(test(\"^host +(postgres|all) +rewind \"))'",
-            ),
+            on("pg-1", has_hba_rule("host +(postgres|all) +rewind ")),
             LazyText("In a terminal, edit-config opens an editor. Add a line below pg_hba."),
             "sudo -iu postgres patronictl edit-config",
         ),

@@ -12,6 +12,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
@@ -222,7 +223,7 @@ CHAPTER = ChapterSpec(
         task(
             "connections-stored",
             LazyText("max_connections is 123 in the dynamic configuration"),
-            on("pg-2", "api config '.postgresql.parameters.max_connections | tostring == \"123\"'"),
+            on("pg-2", api("config", lambda config: str(config["postgresql"]["parameters"][PARAMETER]) == "123")),
             LazyText("PostgreSQL's settings are below postgresql.parameters."),
             "patronictl edit-config --force -p …=…",
         ),

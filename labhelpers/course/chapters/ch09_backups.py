@@ -26,7 +26,9 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
 )
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest, switch_over_to_each_node
+from labhelpers.course.toolkit.rest_conditions import api, members_with
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.lab.clients.etcd import encode
 from labhelpers.lab.clients.pgbackrest import STANZA, BackupInfoUnreadableError, Stanza
 from labhelpers.lab.diagnosis.node_reports import LINES, log_path
 from labhelpers.lab.lab import Lab
@@ -409,6 +411,18 @@ def _each_node_archives(lab: Lab) -> None:
 
 ARCHIVE = RepairTest(LazyText("each node becomes leader once, and archives"), _each_node_archives)
 
+
+def _leader_key_values(lab: Lab, node: str) -> list[str]:
+    """Return the leader's name, both plain and in base64, as etcd's gateway shows it."""
+    return [value for name in members_with("leader")(lab, node) or () for value in (name, encode(name))]
+
+
+def _archives_with_pgbackrest(config: Mapping[str, Any]) -> bool:
+    parameters = config["postgresql"]["parameters"]
+    is_enabled = parameters["archive_mode"] in (True, "on")
+    return is_enabled and bool(re.search("archive-push.*%p", parameters["archive_command"]))
+
+
 CHAPTER = ChapterSpec(
     "09",
     requires=("start.nodes", "start.healthy", "start.no-archiving"),
@@ -417,18 +431,14 @@ CHAPTER = ChapterSpec(
         question(
             "leader-key",
             LazyText("Read the leader's name in the leader key"),
-            LookupTask("pg-1", "api cluster '.members[] | select(.role == \"leader\").name | ., @base64'"),
+            LookupTask("pg-1", _leader_key_values),
             LazyText("The field value is encoded."),
             "echo … | base64 -d",
         ),
         task(
             "archiving-stored",
             LazyText("Archiving is in the dynamic configuration"),
-            on(
-                "pg-1",
-                "api cluster . && api config '.postgresql.parameters | (.archive_mode | . == true or . =="
-                ' "on") and (.archive_command | test("archive-push.*%p"))\'',
-            ),
+            on("pg-1", api("config", _archives_with_pgbackrest)),
             LazyText("PostgreSQL's settings are below postgresql.parameters."),
             "patronictl edit-config --force -p …=…",
         ),

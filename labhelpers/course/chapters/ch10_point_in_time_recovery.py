@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -13,7 +14,9 @@ from labhelpers.course.chapters.shared_faults import ANOTHER_SCOPE, FROZEN_ETCD_
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, on_cell, postgres_cell, probe, run_probes
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.clients.pgbackrest import STANZA
 from labhelpers.lab.lab import Lab
 
@@ -261,6 +264,15 @@ DELETED_ROW = RepairableFault(
     ),
 )
 
+
+def _has_forgotten_cluster(lab: Lab, node: str) -> bool:
+    return not any(key.startswith(patroni_key("17-main", "")) for key in lab.etcd.contents(node))
+
+
+def _restores_from_archive(config: Mapping[str, Any]) -> bool:
+    return bool(re.search("archive-get.*%f.*%p", config["postgresql"]["recovery_conf"]["restore_command"]))
+
+
 CHAPTER = ChapterSpec(
     "10",
     requires=("start.nodes", "start.healthy", "start.backup"),
@@ -304,7 +316,7 @@ CHAPTER = ChapterSpec(
         task(
             "cluster-forgotten",
             LazyText("The DCS has forgotten 17-main"),
-            on("e1", 'keys=$(etcdctl get --prefix --keys-only /postgresql-common/17-main/) && [ -z "$keys" ]'),
+            on("e1", _has_forgotten_cluster),
             LazyText("patronictl has a command for it, which takes the cluster's name."),
             "patronictl remove",
         ),
@@ -318,7 +330,7 @@ CHAPTER = ChapterSpec(
         task(
             "restore-command",
             LazyText("All members have a restore_command"),
-            on("pg-1", "api config '.postgresql.recovery_conf.restore_command | test(\"archive-get.*%f.*%p\")'"),
+            on("pg-1", api("config", _restores_from_archive)),
             LazyText("It belongs below postgresql.recovery_conf."),
             "patronictl edit-config --force -s …=…",
         ),

@@ -12,9 +12,9 @@ from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.ch06_dcs_loss import writers
 from labhelpers.course.chapters.ch07_failover import home
 from labhelpers.course.chapters.ch11_synchronous_replication import settings
-from labhelpers.course.chapters.shared_faults import PATRONI, UNIT
+from labhelpers.course.chapters.shared_faults import UNIT, change_patroni_file
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
-from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, change_file
+from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, probe
 from labhelpers.course.toolkit.task_checks import LookupTask, question
 from labhelpers.incidents.actions import RESTARTED_AFTER_SIGKILL
@@ -94,17 +94,9 @@ FROZEN_PATRONI = RepairableFault(
 NO_WATCHDOG = RepairableFault(
     cause="patroni",
     draws={"node": A_REPLICA, "device": ("/dev/no-watchdog", "/dev/lost-watchdog", "/dev/old-watchdog")},
-    injection=(
-        change_file("node", PATRONI, 'printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
-        Script("node", f"systemctl reload {UNIT}\n"
-               "until curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
-    ),
-    repair=(
-        change_file("node", PATRONI, f"{_REMOVE_WATCHDOG} $f"),
-        Script("node", f"systemctl reload {UNIT}\n"
-               "while curl -s http://$(hostname):8008/patroni | jq -e .watchdog_failed >/dev/null; do sleep 0.5; done"),
-    ),
-)  # fmt: skip
+    injection=change_patroni_file('printf "watchdog:\\n  mode: required\\n  device: $device\\n" >>$f'),
+    repair=change_patroni_file(f"{_REMOVE_WATCHDOG} $f"),
+)
 """A replica requires a watchdog device that does not exist. Never name a real device: it would be the host's."""
 
 CHAPTER = ChapterSpec(

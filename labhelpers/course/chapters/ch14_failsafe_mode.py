@@ -11,6 +11,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, postgres_cell
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
@@ -49,6 +50,9 @@ FAILSAFE = RepairableFault(
 )
 """Failsafe mode is on: a leader that loses the DCS stays primary as long as every member acknowledges it."""
 
+_THREE_FAILSAFE_MEMBERS = api("failsafe", lambda members: len(members) == 3)
+_NAME_IF_PRIMARY = api("patroni", lambda status: status["patroni"]["name"] if status["role"] == "primary" else None)
+
 CHAPTER = ChapterSpec(
     "14",
     requires=("start.nodes", "start.healthy"),
@@ -58,18 +62,14 @@ CHAPTER = ChapterSpec(
         task(
             "failsafe",
             LazyText("Failsafe mode is on"),
-            on("pg-1", "api config .failsafe_mode && api failsafe 'length == 3'"),
+            on("pg-1", api("config", lambda config: config["failsafe_mode"]), _THREE_FAILSAFE_MEMBERS),
             LazyText("The setting is failsafe_mode, at the top of the dynamic configuration."),
             "patronictl edit-config --force -s …=true",
         ),
         question(
             "writer",
             LazyText("Find the node that accepts writes"),
-            LookupTask(
-                "pg-1",
-                "for node in pg-1 pg-2 pg-3; do curl -s -m 3 $node:8008/patroni | jq -r 'select(.role == "
-                '"primary").patroni.name\'; done',
-            ),
+            LookupTask("pg-1", lambda lab, _: [_NAME_IF_PRIMARY(lab, node) for node in lab.topology.postgres]),
             LazyText("patronictl needs the DCS. Each member's own REST API does not."),
             "curl pg-1:8008/patroni",
         ),

@@ -15,6 +15,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import AcceptanceTest, CaseStudy, isolated_leader
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, probe
+from labhelpers.course.toolkit.rest_conditions import members_with, primary_among
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
@@ -115,14 +116,14 @@ CHAPTER = ChapterSpec(
         task(
             "quorum",
             LazyText("Both replicas are quorum standbys"),
-            on("pg-1", "api cluster '.members | map(select(.role == \"quorum_standby\")) | length == 2'"),
+            on("pg-1", lambda lab, node: len(members_with("quorum_standby")(lab, node) or ()) == 2),
             LazyText("The setting is synchronous_mode, at the top of the dynamic configuration."),
             "patronictl edit-config --force -s …=quorum",
         ),
         task(
             "new-leader",
             LazyText("The last replica is the leader"),
-            on("e1", "curl -sf -m 2 pg-2:8008/primary || curl -sf -m 2 pg-3:8008/primary"),
+            on("e1", primary_among("pg-2", "pg-3")),
             LazyText("Type it on the one PostgreSQL node that runs."),
             "patronictl failover --candidate … --force",
         ),

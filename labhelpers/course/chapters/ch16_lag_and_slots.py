@@ -14,6 +14,7 @@ from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config
 from labhelpers.course.toolkit.check_helpers import accepts_writes, leader_or_first, postgres_cell, probe
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import Settings
@@ -93,7 +94,7 @@ CHAPTER = ChapterSpec(
         question(
             "lag-limit",
             LazyText("Find the limit, in bytes"),
-            LookupTask("pg-1", "api config '.maximum_lag_on_failover // 1048576'"),
+            LookupTask("pg-1", api("config", lambda config: [1048576 if config.get(_LAG) is None else config[_LAG]])),
             LazyText("Its name begins with maximum_lag."),
             "sudo -iu postgres patronictl show-config",
         ),
@@ -107,14 +108,16 @@ CHAPTER = ChapterSpec(
         task(
             "no-second-start",
             LazyText("primary_start_timeout is 0"),
-            on("pg-1", "api config '.primary_start_timeout | tostring == \"0\"'"),
+            on("pg-1", api("config", lambda config: str(config["primary_start_timeout"]) == "0")),
             LazyText("It is a setting of Patroni, at the top of the dynamic configuration."),
             "patronictl edit-config --force -s …=…",
         ),
         task(
             "slots-limited",
             LazyText("A slot keeps 128 MB at most, and primary_start_timeout is gone"),
-            on("pg-1", "shows max_slot_wal_keep_size 128MB && api config '.primary_start_timeout == null'"),
+            on(
+                "pg-1", f"shows {KEEP} 128MB", api("config", lambda config: config.get("primary_start_timeout") is None)
+            ),
             LazyText("The value null removes a setting."),
             "patronictl edit-config --force -p …=… -s …=null",
         ),

@@ -7,7 +7,10 @@ from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.chapters.shared_faults import BIN, DATA, UNIT
 from labhelpers.course.toolkit import ChapterSpec
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script, run_sql
+from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.lab.clients.etcd import patroni_key
+from labhelpers.lab.lab import Lab
 
 FOREIGN_DATA = RepairableFault(
     cause="postgresql",
@@ -27,6 +30,13 @@ STARTS_AT_BOOT = RepairableFault(
     repair=(Script("node", "systemctl disable -q postgresql postgresql@17-main"),),
 )
 
+_LEADS_SHOP = (in_shop(LEADS), in_shop(api("config", lambda config: config["ttl"])))
+
+
+def _has_forgotten_shop(lab: Lab, node: str) -> bool:
+    return lab.etcd.contents(node).keys().isdisjoint(patroni_key("17-shop", name) for name in ("initialize", "config"))
+
+
 CHAPTER = ChapterSpec(
     "18",
     requires=("start.nodes", "start.healthy"),
@@ -43,7 +53,7 @@ CHAPTER = ChapterSpec(
         task(
             "empty-shop-leads",
             LazyText("Patroni runs 17-shop on pg-2"),
-            on("pg-2", "api=8009; leads && api config .ttl"),
+            on("pg-2", *_LEADS_SHOP),
             LazyText("The commands are those of chapter 04, with another name."),
             "pg_createconfig_patroni --port=…; systemctl start patroni@…",
         ),
@@ -57,11 +67,7 @@ CHAPTER = ChapterSpec(
         task(
             "shop-forgotten",
             LazyText("The DCS has forgotten 17-shop"),
-            on(
-                "e1",
-                "keys=$(etcdctl get --prefix --keys-only /postgresql-common/) && ! grep -E "
-                "'17-shop/(initialize|config)' <<<$keys",
-            ),
+            on("e1", _has_forgotten_shop),
             LazyText("patronictl has a command for it, which takes the cluster's name."),
             "patronictl remove",
         ),
@@ -79,7 +85,7 @@ CHAPTER = ChapterSpec(
         task(
             "shop-leads",
             LazyText("pg-1 is the shop's leader"),
-            on("pg-1", "api=8009; leads && api config .ttl"),
+            on("pg-1", *_LEADS_SHOP),
             LazyText("Leave PostgreSQL running."),
             "systemctl start patroni@…",
         ),

@@ -7,7 +7,9 @@ from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, run_sql
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
+from labhelpers.course.toolkit.rest_conditions import LEADS, api, in_shop
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
+from labhelpers.lab.clients.etcd import patroni_key
 from labhelpers.lab.lab import Lab
 
 _SEQUENCES_BEHIND = r"""
@@ -71,6 +73,13 @@ NO_STATISTICS = RepairableFault(
     repair=(run_sql("analyze", database="app"),),
 )  # fmt: skip
 
+_RUNS_17 = api("patroni", lambda status: status["server_version"] >= 170000)
+
+
+def _second_node_is_not_primary(lab: Lab, _: str) -> bool:
+    return not any(in_shop(api("primary"), version)(lab, "pg-2") for version in (15, 17))
+
+
 CHAPTER = ChapterSpec(
     "19",
     requires=("start.nodes", "start.healthy"),
@@ -87,7 +96,7 @@ CHAPTER = ChapterSpec(
         question(
             "old-shop-leader",
             LazyText("Find the leader of 15-shop"),
-            LookupTask("e1", "etcdctl get --print-value-only /postgresql-common/15-shop/leader"),
+            LookupTask("e1", lambda lab, node: [lab.etcd.get(patroni_key("15-shop", "leader"), node)]),
             LazyText("patronictl can show any cluster of the same DCS."),
             "patronictl list 15-shop",
         ),
@@ -115,10 +124,7 @@ CHAPTER = ChapterSpec(
         task(
             "shop-upgraded",
             LazyText("The shop's only leader runs version 17"),
-            on(
-                "pg-1",
-                "api=8009; leads && api patroni '.server_version >= 170000' && ! curl -sf -m 3 pg-2:8009/primary",
-            ),
+            on("pg-1", in_shop(LEADS), in_shop(_RUNS_17), _second_node_is_not_primary),
             LazyText("A member that is stopped cannot take over."),
             "systemctl stop patroni@15-shop; upgrade; shop join 17",
         ),

@@ -10,6 +10,7 @@ from labhelpers.course.chapters.shared_faults import PAUSED, UNIT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell, output_lines
+from labhelpers.course.toolkit.rest_conditions import STREAMS, api
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
@@ -37,6 +38,8 @@ NOT_RESTARTED = RepairableFault(
     repair=(Script("node", f"systemctl restart {UNIT}"),),
 )
 
+_RUNS_NEW_PATRONI = api("patroni", lambda status: status["patroni"]["version"] >= "4.1")
+
 CHAPTER = ChapterSpec(
     "20",
     requires=("start.nodes", "start.healthy"),
@@ -56,21 +59,21 @@ CHAPTER = ChapterSpec(
         question(
             "running-version",
             LazyText("Find the version that runs"),
-            LookupTask("pg-1", "api patroni .patroni.version"),
+            LookupTask("pg-1", api("patroni", lambda status: [status["patroni"]["version"]])),
             LazyText("Ask the process, not the program on the disk."),
             "curl pg-1:8008/patroni",
         ),
         task(
             "replicas-updated",
             LazyText("Both replicas stream with the new Patroni"),
-            on("pg-2 pg-3", "streams && api patroni '.patroni.version >= \"4.1\"'"),
+            on("pg-2 pg-3", STREAMS, _RUNS_NEW_PATRONI),
             LazyText("patronictl restart would only restart PostgreSQL."),
             "systemctl daemon-reload; systemctl restart",
         ),
         task(
             "first-updated",
             LazyText("pg-1 streams with the new Patroni"),
-            on("pg-1", "streams && api patroni '.patroni.version >= \"4.1\"'"),
+            on("pg-1", STREAMS, _RUNS_NEW_PATRONI),
             LazyText("Once it is a replica, clients do not notice its restart."),
             "patronictl switchover; systemctl restart",
         ),

@@ -13,6 +13,7 @@ from labhelpers.course.chapters.shared_faults import UNREAD_SLOT
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script, edit_config
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell
+from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api, primary_among
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -34,7 +35,7 @@ STANDBY_CLUSTER = RepairableFault(
     draws={"port": ("5441", "5442", "5443")},
     injection=(
         edit_config("standby_cluster.host=backup", "standby_cluster.port=$port"),
-        Script("pg-1", "until curl -s pg-1:8008/cluster | grep -q standby_leader; do sleep 0.5; done"),
+        Script("pg-1", "until patronictl list | grep 'Standby Leader'; do sleep 0.5; done", "postgres"),
         Script("leader", "until pg_isready -q; do sleep 0.5; done"),
     ),
     repair=(Script("pg-1", "patronictl edit-config --force -s standby_cluster=null", "postgres"),),
@@ -42,6 +43,10 @@ STANDBY_CLUSTER = RepairableFault(
 """The cluster is a standby cluster of a site that does not exist."""
 
 SLOT_OF_A_SITE = replace(UNREAD_SLOT, draws={"slot": ("lyon", "lille", "nantes")})
+
+_IS_STANDBY_LEADER = api("patroni", lambda status: status["role"] == "standby_leader")
+_PHYSICAL_SLOT_EXISTS = "holds \"select slot_type = 'physical' from pg_replication_slots where slot_name = 'lyon'\""
+_SLOT_IS_GONE = "holds \"select count(*) = 0 from pg_replication_slots where slot_name = 'lyon'\""
 
 CHAPTER = ChapterSpec(
     "21",
@@ -52,11 +57,7 @@ CHAPTER = ChapterSpec(
         task(
             "site-slot",
             LazyText("Paris has a permanent slot for Lyon"),
-            on(
-                "pg-1",
-                "api config '.slots | has(\"lyon\")' && holds \"select slot_type = 'physical' from "
-                "pg_replication_slots where slot_name = 'lyon'\"",
-            ),
+            on("pg-1", api("config", lambda config: "lyon" in config["slots"]), _PHYSICAL_SLOT_EXISTS),
             LazyText("The section is called slots. Each slot has a name and a type."),
             "patronictl edit-config -s slots.….type=…",
         ),
@@ -70,18 +71,14 @@ CHAPTER = ChapterSpec(
         task(
             "paris-writes",
             LazyText("Paris writes, and Lyon follows"),
-            on(
-                "pg-3",
-                "api patroni '.role == \"standby_leader\"' && streams && { curl -sf -m 3 pg-1:8008/primary "
-                "|| curl -sf -m 3 pg-2:8008/primary; }",
-            ),
+            on("pg-3", _IS_STANDBY_LEADER, STREAMS, primary_among("pg-1", "pg-2")),
             LazyText("The same three steps, with the sites exchanged."),
             "patronictl edit-config 17-lyon; patronictl edit-config 17-main",
         ),
         task(
             "lyon-writes",
             LazyText("Lyon accepts writes"),
-            on("pg-3", "leads"),
+            on("pg-3", LEADS),
             LazyText("It is the last of the three steps."),
             "patronictl edit-config 17-lyon",
         ),
@@ -90,8 +87,8 @@ CHAPTER = ChapterSpec(
             LazyText("The slot for Lyon is gone"),
             on(
                 "pg-1 pg-2",
-                "api config '.slots.lyon == null' && holds \"select count(*) = 0 from pg_replication_slots"
-                " where slot_name = 'lyon'\"",
+                api("config", lambda config: (config.get("slots") or {}).get("lyon") is None),
+                _SLOT_IS_GONE,
             ),
             LazyText("If you drop it by SQL, Patroni creates it again."),
             "patronictl edit-config",

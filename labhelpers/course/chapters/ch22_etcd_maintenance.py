@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import time
+from collections.abc import Mapping
+from typing import Any
+
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch03_etcd import RESTARTS
@@ -10,6 +14,7 @@ from labhelpers.course.chapters.shared_faults import ETCD_MEMBERS, change_etcd_f
 from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, Script
 from labhelpers.course.toolkit.check_helpers import on_cell
+from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, THREE_MEMBERS, api
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -42,6 +47,14 @@ NO_COMPACTION = RepairableFault(
     repair=change_etcd_file("echo ETCD_AUTO_COMPACTION_RETENTION=1h >>$f"),
 )
 
+
+def _seconds_without_dcs(status: Mapping[str, Any]) -> float:
+    return time.time() - status["dcs_last_seen"]  # the nodes have this machine's clock
+
+
+_SEES_LEADER = api("patroni", lambda status: not status.get("cluster_unlocked") and _seconds_without_dcs(status) < 10)
+_USES_HTTPS = "grep -E '^ +protocol: .?https' /etc/patroni/17-main.yml"
+
 CHAPTER = ChapterSpec(
     "22",
     requires=("start.nodes", "start.healthy"),
@@ -60,11 +73,7 @@ CHAPTER = ChapterSpec(
         task(
             "cluster-back",
             LazyText("A leader and two streaming replicas"),
-            on(
-                "postgres",
-                "leads || { streams && api patroni '.cluster_unlocked | not' && api patroni 'now - .dcs_last_seen < "
-                "10'; }",
-            ),
+            on("postgres", lambda lab, node: LEADS(lab, node) or (STREAMS(lab, node) and _SEES_LEADER(lab, node))),
             LazyText("Each of the three Patronis has to forget."),
             "systemctl restart",
         ),
@@ -83,18 +92,14 @@ CHAPTER = ChapterSpec(
         task(
             "dcs-secured",
             LazyText("Patroni reaches etcd with TLS and a password"),
-            on(
-                "postgres",
-                "grep -E '^ +protocol: .?https' /etc/patroni/17-main.yml && api cluster '.members | "
-                "length == 3' && api patroni 'now - .dcs_last_seen < 8'",
-            ),
+            on("postgres", _USES_HTTPS, THREE_MEMBERS, api("patroni", lambda status: _seconds_without_dcs(status) < 8)),
             LazyText("The four lines stand beside hosts. The protocol is https."),
             "systemctl restart patroni@17-main; journalctl -u patroni@17-main",
         ),
         task(
             "resumed",
             LazyText("No member is in maintenance mode"),
-            on("postgres", "api patroni '.pause | not'"),
+            on("postgres", api("patroni", lambda status: not status.get("pause"))),
             LazyText("It is the opposite of pause."),
             "patronictl resume",
         ),

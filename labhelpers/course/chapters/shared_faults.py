@@ -91,7 +91,9 @@ cat >leader.sh <<'END'
 #! /bin/bash
 SCOPE='SCOPE'
 KEY=$(printf "/postgresql-common/$SCOPE/leader" | base64 -w 0)
-curl -s http://e1:2379/v3/kv/range -d "{\\"key\\": \\"$KEY\\"}" | jq -r '.kvs[0].value | @base64d'
+for scheme in http https; do
+  curl -skf $scheme://e1:2379/v3/kv/range -d "{\\"key\\": \\"$KEY\\"}" && break
+done | jq -r '.kvs[0].value | @base64d'
 END
 sed -i "s/'SCOPE'/'$wanted'/" leader.sh""",
         "postgres",

@@ -7,18 +7,19 @@ hints: where to look, and the ``tool`` to use. The third is the chapter's soluti
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from labhelpers.common.errors import LabError
+from labhelpers.common.errors import LabError, ServiceUnreachableError
 from labhelpers.common.i18n import LazyText, tr
+from labhelpers.common.logs import suppress_and_log
 from labhelpers.course.toolkit.check_helpers import PROBE_SECONDS, lxc_option, run_probes
 from labhelpers.course.toolkit.check_spec import TASK, Check
 from labhelpers.course.toolkit.finding import Finding
+from labhelpers.course.toolkit.rest_conditions import Condition, Lookup
 from labhelpers.lab.lab import Lab
 
 TOOLS = """\
-api() { curl -sf -m 3 "http://$(hostname):${api:-8008}/$1" | jq -ern "input | $2"; }
 sql() { timeout 5 runuser -u postgres -- psql -XAtc "$@"; }
 holds() { [ "$(sql "$@")" = t ]; }
 shows() { [ "$(sql "show $1")" = "$2" ]; }
@@ -29,8 +30,6 @@ for rule in yaml.safe_load(sys.stdin)["bootstrap"]["dcs"]["postgresql"]["pg_hba"
 active() { systemctl is-active -q "$1"; }
 ended() { [[ $(systemctl is-active "$1") =~ ^(inactive|failed)$ ]]; }
 log() { journalctl -qu "${1:-patroni@17-main}" -o cat; }
-leads() { api primary '.role == "primary" and .state == "running"'; }
-streams() { api patroni '.replication_state == "streaming"'; }
 """
 """Shell functions that the scripts of tasks may call. The scripts run as root."""
 
@@ -38,23 +37,37 @@ Goal = Callable[["Lab"], list[str]]
 """A function that returns the nodes on which a task's goal is not reached yet."""
 
 
-def on(nodes: str, test: str) -> Goal:
-    """Build the goal that a shell command succeeds on several nodes.
+def on(nodes: str, *conditions: str | Condition) -> Goal:
+    """Build the goal that conditions hold on several nodes.
 
     Args:
         nodes: The names of nodes or groups, separated by spaces.
-        test: The command, which may call the functions of ``TOOLS``.
+        *conditions: Shell commands, which may call the functions of ``TOOLS``, or functions that use the lab's clients.
+            They are tested in order, up to the first that fails.
 
     Returns:
-        A function that returns the nodes on which the command fails or that do not answer.
+        A function that returns the nodes on which a condition fails or that do not answer.
     """
 
     def failing_nodes(lab: Lab) -> list[str]:
-        names = lab.topology.expand(nodes.split())
-        facts, _ = run_probes(lab, names, {"test": TOOLS + test})
-        return [node for node in names if node not in facts or not facts[node].ok("test")]
+        names = passing = list(lab.topology.expand(nodes.split()))
+        for condition in conditions:
+            passing = passing and _nodes_where(lab, passing, condition)
+        return [node for node in names if node not in passing]
 
     return failing_nodes
+
+
+def _nodes_where(lab: Lab, nodes: list[str], condition: str | Condition) -> list[str]:
+    if isinstance(condition, str):
+        facts, _ = run_probes(lab, nodes, {"test": TOOLS + condition})
+        return [node for node, fact in facts.items() if fact.ok("test")]
+    passing = []
+    for node in nodes:
+        with suppress_and_log(ServiceUnreachableError):
+            if condition(lab, node):
+                passing.append(node)
+    return passing
 
 
 def state(nodes: str, expected: str) -> Goal:
@@ -97,15 +110,15 @@ class LookupTask:
     """The source of the right answers to a task in which the trainee looks something up.
 
     Attributes:
-        node: The node on which the script runs.
-        script: A shell script that prints each right answer on a line.
+        node: The node that is asked.
+        source: A shell script that prints each right answer on a line, or a function that uses the lab's clients.
     """
 
     node: str
-    script: str
+    source: str | Lookup
 
     def answers(self, lab: Lab) -> list[str]:
-        """Run the script to get the right answers.
+        """Ask the node for the right answers.
 
         Args:
             lab: The lab to inspect.
@@ -116,10 +129,17 @@ class LookupTask:
         Raises:
             LabError: The lab has no answer at present.
         """
-        output = lab.nodes[self.node].try_run(TOOLS + self.script, timeout=PROBE_SECONDS).stdout.strip()
-        if output in ("", "null"):
+        values: Iterable[object] = ()
+        if isinstance(self.source, str):
+            output = lab.nodes[self.node].try_run(TOOLS + self.source, timeout=PROBE_SECONDS).stdout.strip()
+            values = () if output == "null" else output.splitlines()
+        else:
+            with suppress_and_log(ServiceUnreachableError):
+                values = self.source(lab, self.node) or ()
+        answers = [str(value) for value in values if value is not None]
+        if not answers:
             raise LabError(tr("The lab has no answer to this question now. Run the cells above it first."))
-        return output.splitlines()
+        return answers
 
 
 @dataclass(frozen=True, slots=True)

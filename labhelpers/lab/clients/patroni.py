@@ -218,6 +218,21 @@ class Patroni:
         """
         return self._get_any("config", via, responses.read_config)
 
+    def get(self, node: str, path: str) -> str:
+        """Read any endpoint of a node's REST API.
+
+        Args:
+            node: The name of a PostgreSQL node.
+            path: The endpoint without a leading slash, such as ``metrics``.
+
+        Returns:
+            The body of the answer.
+
+        Raises:
+            PatroniUnreachableError: Patroni does not answer, or answers with an error status, which is in ``status``.
+        """
+        return self._request("GET", node, path, None, TIMEOUT).text
+
     def refusal(self, node: str, sender: str | None = None) -> str | None:
         """Test whether a node's REST API accepts changes from ``patronictl``.
 

@@ -353,11 +353,7 @@ CHAPTER = ChapterSpec(
         question(
             "etcd-leader",
             LazyText("Find the name of etcd's leader"),
-            LookupTask(
-                "e1",
-                "for node in e1 e2 e3; do etcdctl --endpoints $node:2379 endpoint status | grep -q ', "
-                "true, false' && echo $node; done",
-            ),
+            LookupTask("e1", lambda lab, _: [lab.etcd.leader()]),
             LazyText("One table says which ID is the leader, another has the names."),
             "etcdctl endpoint status --cluster -w table; etcdctl member list",
         ),

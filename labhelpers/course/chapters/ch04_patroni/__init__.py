@@ -22,6 +22,7 @@ from labhelpers.course.toolkit.check_helpers import (
     run_probes,
     start_commands,
 )
+from labhelpers.course.toolkit.rest_conditions import has_hba_rule
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -289,7 +290,7 @@ CHAPTER = ChapterSpec(
         task(
             "app-rule",
             LazyText("The dynamic configuration has the rule for app"),
-            on("pg-1", "api cluster . && api config '.postgresql.pg_hba | any(test(\"^host +app +app \"))'"),
+            on("pg-1", has_hba_rule("host +app +app ")),
             LazyText("As postgres on pg-1: edit-config can apply a file."),
             "patronictl edit-config --apply … --force",
         ),

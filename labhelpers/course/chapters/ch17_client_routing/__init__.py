@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 
+from labhelpers.common.errors import PatroniUnreachableError
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
@@ -186,6 +187,16 @@ POOLER_BYPASSES_HAPROXY = RepairableFault(
 )
 """PgBouncer connects directly to a replica, as if that node had been the leader earlier."""
 
+
+def _status_at_primary(lab: Lab, node: str) -> list[int | None]:
+    """Return the HTTP status of a node's answer to ``GET /primary``; None if there is no answer."""
+    try:
+        lab.patroni.get(node, "primary")
+    except PatroniUnreachableError as error:
+        return [error.status]
+    return [200]
+
+
 CHAPTER = ChapterSpec(
     "17",
     requires=("start.nodes", "start.healthy", "start.rewind"),
@@ -194,7 +205,7 @@ CHAPTER = ChapterSpec(
         question(
             "replica-status",
             LazyText("Find the status that a replica gives at /primary"),
-            LookupTask("backup", "curl -s -m 3 -o /dev/null -w '%{http_code}' pg-2:8008/primary"),
+            LookupTask("pg-2", _status_at_primary),
             LazyText("It is a number of three digits, in the first line of the answer."),
             "curl -i pg-2:8008/primary",
         ),

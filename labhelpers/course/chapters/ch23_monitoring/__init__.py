@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from typing import Any
+
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.chapters import shared_tasks
 from labhelpers.course.chapters.ch04_patroni.cluster import cluster_findings
@@ -15,6 +18,7 @@ from labhelpers.course.toolkit.challenge_spec import A_REPLICA, Challenge, Repai
 from labhelpers.course.toolkit.challenge_spec import Script as Script
 from labhelpers.course.toolkit.challenge_spec import change_file as change_file
 from labhelpers.course.toolkit.check_helpers import on_cell, postgres_cell, query_rows
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import LookupTask, on, question, task
 from labhelpers.lab.lab import Lab
 
@@ -61,6 +65,12 @@ DELAYED_REPLAY = RepairableFault(
     repair=(edit_config("postgresql.recovery_conf.recovery_min_apply_delay=null"),),
 )
 
+
+def _previous_leader(history: list[list[Any]]) -> list[str]:
+    """Return the leader before the last promotion: pg-1, the first leader, unless the history names another."""
+    return [name for line in history[-2:-1] for name in line[4:5] if name] or ["pg-1"]
+
+
 CHAPTER = ChapterSpec(
     "23",
     requires=("start.nodes", "start.healthy", "start.rewind"),
@@ -70,7 +80,9 @@ CHAPTER = ChapterSpec(
         question(
             "replay-metric",
             LazyText("Find the metric's name"),
-            LookupTask("pg-2", "curl -s -m 3 pg-2:8008/metrics | grep -o '^patroni_xlog_paused'"),
+            LookupTask(
+                "pg-2", lambda lab, node: re.findall("(?m)^patroni_xlog_paused", lab.patroni.get(node, "metrics"))
+            ),
             LazyText("Patroni still calls the WAL xlog."),
             "curl -s pg-2:8008/metrics",
         ),
@@ -85,7 +97,7 @@ CHAPTER = ChapterSpec(
         question(
             "silent-member",
             LazyText("Find the member that did not answer"),
-            LookupTask("e1", "curl -s -m 3 pg-2:8008/history | jq -r '.[-2][4] // \"pg-1\"'"),
+            LookupTask("pg-2", api("history", _previous_leader)),
             LazyText("Look for the last warning before the promotion."),
             "journalctl -u patroni@17-main --reverse",
         ),

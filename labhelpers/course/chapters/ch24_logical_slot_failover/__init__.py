@@ -11,6 +11,7 @@ from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault,
 from labhelpers.course.toolkit.check_helpers import leader_or_first, postgres_cell, query_rows
 from labhelpers.course.toolkit.check_helpers import on_cell as on_cell
 from labhelpers.course.toolkit.repair_verification import HEALTHY_TIMEOUT_SECONDS, RepairTest
+from labhelpers.course.toolkit.rest_conditions import LEADS, STREAMS, api
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 
@@ -49,7 +50,7 @@ def _logical_slot(failover: str, sync_value: str) -> tuple[Script, ...]:
 patronictl show-config | grep 'all replicator' || patronictl show-config |
   sed '/pg_hba:/a\\  - host all replicator samenet scram-sha-256' | patronictl edit-config --replace - --force
 [ "$(psql -XAtc 'show wal_level')" = logical ] || {
-  until curl -s $(hostname):8008/cluster | jq -e '.members | all(.pending_restart)' >/dev/null; do sleep 0.5; done
+  until patronictl list -f json | jq -e 'all(."Pending restart" == "*")' >/dev/null; do sleep 0.5; done
   patronictl restart 17-main --force
 }""", "postgres"),
         run_sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots where slot_name = 'parcels'",
@@ -94,6 +95,10 @@ def _wait_for_slot_copies(lab: Lab) -> None:
 
 SLOT_COPIES: RepairTest = RepairTest(LazyText("a copy of the slot on each replica"), _wait_for_slot_copies)
 
+_IGNORES_WAREHOUSE = api(
+    "config", lambda config: any(slot.get("name") in (None, "warehouse") for slot in config["ignore_slots"])
+)
+
 CHAPTER = ChapterSpec(
     "24",
     requires=("start.nodes", "start.healthy"),
@@ -103,7 +108,7 @@ CHAPTER = ChapterSpec(
         task(
             "wal-logical",
             LazyText("wal_level is logical on all three"),
-            on("postgres", "shows wal_level logical && { leads || streams; }"),
+            on("postgres", "shows wal_level logical", lambda lab, node: LEADS(lab, node) or STREAMS(lab, node)),
             LazyText("Wait for the stars in the list before you restart."),
             "patronictl edit-config -p; patronictl restart",
         ),
@@ -122,11 +127,7 @@ CHAPTER = ChapterSpec(
         task(
             "slots-synchronised",
             LazyText("PostgreSQL copies slots, and Patroni leaves this one alone"),
-            on(
-                "postgres",
-                "shows sync_replication_slots on && shows hot_standby_feedback on && api config "
-                '\'.ignore_slots | any((.name // "warehouse") == "warehouse")\'',
-            ),
+            on("postgres", "shows sync_replication_slots on && shows hot_standby_feedback on", _IGNORES_WAREHOUSE),
             LazyText("ignore_slots is a list at the top of the dynamic configuration."),
             "patronictl edit-config -p … -s 'ignore_slots=[{name: …}]'",
         ),

@@ -1,0 +1,106 @@
+"""The conditions and answers of tasks that come from Patroni's REST API.
+
+They use the lab's client, never ``curl``, so that they also work with TLS, authentication or another port.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from labhelpers.common.errors import PatroniUnreachableError
+from labhelpers.common.logs import suppress_and_log
+from labhelpers.lab.lab import Lab
+
+Condition = Callable[[Lab, str], object]
+"""A function whose result is true if something holds on the named node."""
+Lookup = Callable[[Lab, str], Iterable[object] | None]
+"""A function that asks the named node for the right answers to a question."""
+
+_NO_VALUE = (PatroniUnreachableError, ValueError, LookupError, TypeError, AttributeError)
+"""The errors that mean: the node gives no JSON answer, or the answer lacks the value or has it with another type."""
+
+
+def api(path: str, extract: Callable[[Any], Any] = lambda document: True) -> Callable[[Lab, str], Any]:
+    """Build a function that reads a value from a node's REST API.
+
+    Args:
+        path: The endpoint without a leading slash, such as ``config``.
+        extract: Takes the value from the decoded JSON. By default, any successful answer gives True.
+
+    Returns:
+        A condition or a lookup. Its result is None if the request fails or the answer lacks the value.
+    """
+
+    def read(lab: Lab, node: str) -> Any:
+        with suppress_and_log(*_NO_VALUE):
+            if path in ("config", "history"):
+                lab.patroni.get(node, "cluster")  # makes Patroni read the DCS; these two come from its last reading
+            return extract(json.loads(lab.patroni.get(node, path)))
+        return None
+
+    return read
+
+
+def members_with(role: str, field: str = "name") -> Callable[[Lab, str], list[Any] | None]:
+    """Build the lookup of the members that have a role.
+
+    Args:
+        role: The role as ``GET /cluster`` names it, such as ``sync_standby``.
+        field: The field to read from each of these members.
+
+    Returns:
+        A function that returns the field's values.
+    """
+    return api("cluster", lambda cluster: [member[field] for member in cluster["members"] if member["role"] == role])
+
+
+def has_hba_rule(pattern: str) -> Condition:
+    """Build the condition that ``pg_hba`` in the dynamic configuration has a rule.
+
+    Args:
+        pattern: A regular expression for the beginning of the rule.
+
+    Returns:
+        The condition.
+    """
+    return api("config", lambda config: any(re.match(pattern, rule) for rule in config["postgresql"]["pg_hba"]))
+
+
+def in_shop(condition: Condition, version: int = 17) -> Condition:
+    """Apply a condition to the second cluster of chapters 18 and 19, whose PostgreSQL listens on port 5433.
+
+    Args:
+        condition: The condition, which then addresses that cluster's Patroni.
+        version: PostgreSQL's major version, which is part of the cluster's name.
+
+    Returns:
+        A condition that is false if the Patroni that answers runs another cluster.
+    """
+    scope = f"{version}-shop"
+    runs_shop = api("patroni", lambda status: status["patroni"]["scope"] == scope)
+
+    def holds(lab: Lab, node: str) -> object:
+        shop = lab.for_instance(scope, 5433)
+        return runs_shop(shop, node) and condition(shop, node)
+
+    return holds
+
+
+def primary_among(*nodes: str) -> Condition:
+    """Build the condition that one of several nodes answers ``GET /primary`` with success.
+
+    Args:
+        *nodes: The names of the PostgreSQL nodes to ask.
+
+    Returns:
+        A condition that ignores the node for which it is evaluated.
+    """
+    return lambda lab, _: any(api("primary")(lab, node) for node in nodes)
+
+
+LEADS = api("primary", lambda status: status["role"] == "primary" and status["state"] == "running")
+STREAMS = api("patroni", lambda status: status["replication_state"] == "streaming")
+THREE_MEMBERS = api("cluster", lambda cluster: len(cluster["members"]) == 3)

@@ -1,0 +1,54 @@
+"""The course asks Patroni and etcd through the lab's clients, which know about TLS, passwords and ports."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+PACKAGE = Path(__file__).parents[2] / "labhelpers"
+FIXED_ENDPOINT = re.compile(
+    r"curl\b.*:(800[89]|\$\{api)|curl\b.*http://\S*:2379|etcdctl (get --pr|--endpoints)|\bapi (cluster|config|patroni)"
+)
+SHOWN_BY = {"tr", "LazyText", "on_cell", "postgres_cell"}
+"""The functions whose arguments a trainee reads or types; the course does not execute them."""
+
+
+def executed_texts(node: ast.AST) -> Iterator[str]:
+    """Yield the strings of a syntax tree, except for hints."""
+    function = getattr(node.func, "id", "") if isinstance(node, ast.Call) else ""
+    if isinstance(node, ast.Constant | ast.JoinedStr):
+        text = str(node.value) if isinstance(node, ast.Constant) else ast.unparse(node).lstrip("f'\"")
+        if not text.startswith("%%"):
+            yield text
+    elif function not in SHOWN_BY:
+        children = list(ast.iter_child_nodes(node))
+        for child in children[:-1] if function in ("task", "question") else children:  # the last is the hint's command
+            yield from executed_texts(child)
+
+
+def fixed_endpoints(source: str) -> list[str]:
+    return [text for text in executed_texts(ast.parse(source)) if FIXED_ENDPOINT.search(text)]
+
+
+def test_no_check_task_fault_or_watch_condition_has_a_fixed_endpoint() -> None:
+    paths = [*PACKAGE.glob("course/**/*.py"), PACKAGE / "jupyter/magics/watch_conditions.py"]
+    sources = {path.relative_to(PACKAGE): path.read_text(encoding="utf-8") for path in paths}
+    suspects = {path: source for path, source in sources.items() if FIXED_ENDPOINT.search(source)}
+    assert not {path: texts for path, source in suspects.items() if (texts := fixed_endpoints(source))}
+
+
+@pytest.mark.parametrize(
+    ("source", "is_rejected"),
+    [
+        ("task(name, title, on('e1', 'curl -sf pg-2:8008/primary'), hint, 'patronictl list')", True),
+        ("Script('node', f'until curl -s http://{node}:8008/patroni; do sleep 1; done')", True),
+        ("Script('node', 'curl -sf http://127.0.0.1:2379/v3/maintenance/alarm')", True),
+        ("task(name, title, on('pg-2', LEADS), hint, 'curl pg-2:8008/primary')", False),
+    ],
+)
+def test_a_request_is_rejected_unless_it_is_a_hint(source: str, is_rejected: bool) -> None:
+    assert bool(fixed_endpoints(source)) == is_rejected
