@@ -195,8 +195,9 @@ def packages(lab: str, names: tuple[str, ...]) -> None:
 @workshop_command(
     tr("Show the nodes, the cluster and current incidents."),
     tr(
-        "It explains why a member does not replicate or why there is no leader, and reports an interrupted "
-        "`goto` or `snapshot`."
+        "It makes a test commit as the role `app` (as `postgres` until chapter 04 has created that role), which "
+        "changes no data. It explains why that commit fails, why a member does not replicate or why there is no "
+        "leader. It also reports pending restarts, failing WAL archiving, and an interrupted `goto` or `snapshot`."
     ),
     examples={"status": "", "status --json": tr("for a program")},
 )
@@ -210,7 +211,8 @@ def status(lab: str, as_json: bool) -> None:
     from labhelpers.lifecycle.status import lab_status
 
     topology = load_topology(lab)
-    current_status = lab_status(topology)
+    challenge = None if as_json else reminder(Lab(topology))
+    current_status = lab_status(topology, find_problems=challenge is None)
     unfinished = unfinished_text(lab)
     if as_json:
         json_schemas.print_document(current_status.to_json(unfinished))
@@ -218,7 +220,6 @@ def status(lab: str, as_json: bool) -> None:
     if current_status.is_absent:
         click.echo(LabNotFoundError(lab))
         return
-    challenge = reminder(Lab(topology))
     _print_tables(current_status, causes=challenge is None)
     if not any(node.state in ("running", "frozen") for node in current_status.nodes):
         click.echo(tr("All nodes are stopped. Start them again: {again}", again=command_hint("up", lab)))

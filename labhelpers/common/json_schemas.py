@@ -175,7 +175,7 @@ class StatusJson(TypedDict):
         cluster: The Patroni cluster; None if Patroni does not answer.
         other_clusters: Further clusters, by their scope. Earlier versions omit this field.
         incidents: The active incidents.
-        troubles: The reasons why the cluster is not healthy: objects of the class ``labhelpers.lab.diagnosis.Problem``.
+        troubles: The cluster's problems and warnings: objects of the class ``labhelpers.lab.diagnosis.Problem``.
         unfinished: A description of a ``goto`` or ``snapshot`` that is in progress or was interrupted.
     """
 

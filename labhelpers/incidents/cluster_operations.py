@@ -15,7 +15,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.lab.clients.endpoint_discovery import yaml_document
 from labhelpers.lab.cluster_state import Cluster
-from labhelpers.lab.diagnosis import Problem, diagnose, rejoin, why_etcd_fails
+from labhelpers.lab.diagnosis import Problem, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.simulation.config_allowlist import section
@@ -125,9 +125,8 @@ class LiveCluster:
         return {file.node: section(yaml_document(file.stdout), "watchdog") for file in files}
 
     def problems(self) -> list[Problem]:
-        """Return the present problems of the cluster."""
-        lab = self._lab
-        return diagnose(self.look(), lab.patroni, lab.etcd, self._nodes, lab.containers.states(), lab.topology)
+        """Return the present problems of the cluster, after a test commit."""
+        return health_problems(self._lab, self.look(), self._nodes)
 
     def etcd_problems(self) -> list[Problem]:
         """Return the present problems of etcd."""

@@ -50,7 +50,7 @@ def wait_for_health(
     timeout: float,
     progress: Callable[[str], None],
 ) -> Recovery:
-    """Wait for one leader, with the others streaming on its timeline and able to take over.
+    """Wait until a client can commit on the leader, and the others replay that commit and could take over.
 
     A diverged member is rebuilt from the leader, once.
 
@@ -108,6 +108,9 @@ class _Wait:
             if not any(problem.diverged for problem in self._problems):
                 self._rebuilder.observe(None, ())
                 dangers = [problem for problem in self._problems if problem.endangers_failover]
+                if any(problem.affects_clients for problem in self._problems):
+                    outcome.healthy = False
+                    return self._is_hopeless(time.monotonic(), MOMENT_SECONDS)  # no lease has to expire
                 outcome.healthy = healthy and not dangers
                 return healthy and all(problem.is_permanent for problem in dangers)
         now = time.monotonic()
@@ -117,7 +120,7 @@ class _Wait:
         if now - self._diagnosed_at >= LOOK_SECONDS:
             self._diagnose_and_rebuild()
             self._diagnosed_at = time.monotonic()
-        return self._is_hopeless(now)
+        return self._is_hopeless(now, GIVEN_UP_AFTER_SECONDS if cluster else MOMENT_SECONDS)
 
     def _help_onto_the_timeline(self, cluster: Cluster, now: float) -> None:
         """Let the leader begin its next WAL file if a replica waits for it; an idle leader never does so by itself.
@@ -141,17 +144,17 @@ class _Wait:
         )
         self._rebuilder.rebuild_overdue(self._problems)
 
-    def _is_hopeless(self, now: float) -> bool:
+    def _is_hopeless(self, now: float, limit_seconds: float) -> bool:
         """Return whether only lasting problems, or one that keeps Patroni from all repairs, have remained for long.
 
         Between two of Patroni's attempts they may look different for a moment. If no Patroni lists the cluster, there
         is no lease to wait for.
         """
-        lasting = [problem for problem in self._problems if problem.is_permanent]
-        if lasting and (len(lasting) == len(self._problems) or any(problem.halts_patroni for problem in lasting)):
+        problems = [problem for problem in self._problems if not problem.is_warning]
+        lasting = [problem for problem in problems if problem.is_permanent]
+        if lasting and (len(lasting) == len(problems) or any(problem.halts_patroni for problem in lasting)):
             self._lasting_at = now
             self._lasting_since = now if self._lasting_since is None else self._lasting_since
-            limit_seconds = GIVEN_UP_AFTER_SECONDS if self.outcome.cluster else MOMENT_SECONDS
             return now - self._lasting_since > limit_seconds * timeout_factor()
         if now - self._lasting_at > MOMENT_SECONDS * timeout_factor():
             self._lasting_since = None

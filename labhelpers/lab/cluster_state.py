@@ -35,6 +35,7 @@ class Member:
         node: The node that it runs on; the member's own name if its address does not belong to a node of the lab.
         pending_restart: Whether a changed parameter waits for a restart of PostgreSQL.
         tags: Its Patroni tags, such as ``nofailover``.
+        restart_reasons: The changes that wait for the restart, such as ``max_connections: 100 → 200``.
     """
 
     name: str
@@ -45,6 +46,7 @@ class Member:
     node: str = ""
     pending_restart: bool = False
     tags: Mapping[str, Any] = field(default_factory=dict)
+    restart_reasons: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if not self.node:

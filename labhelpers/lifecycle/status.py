@@ -7,16 +7,16 @@ from dataclasses import asdict, dataclass
 
 from labhelpers.common import json_schemas
 from labhelpers.common.errors import EtcdUnreachableError, PatroniRefusedError, PatroniUnreachableError
+from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
 from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.journal import Incident, Journal
 from labhelpers.lab.clients.etcd import Etcd
 from labhelpers.lab.clients.patroni import Patroni
 from labhelpers.lab.cluster_state import Cluster, Member
-from labhelpers.lab.diagnosis import Problem, diagnose
+from labhelpers.lab.diagnosis import Problem, health_problems, pending_restarts
+from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.container_states import State
-from labhelpers.lab.nodes.containers import Containers
-from labhelpers.lab.nodes.ssh import Nodes
 from labhelpers.lab.nodes.topology import Topology
 
 
@@ -94,15 +94,14 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
 
     Args:
         topology: The topology of the lab, which need not exist.
-        find_problems: Also run the diagnosis, which queries the nodes.
+        find_problems: Also run the diagnosis, which queries the nodes and makes a test commit.
 
     Returns:
         The status at this moment.
     """
-    containers = Containers(topology)
-    states = containers.states()
+    lab = Lab(topology)
+    states, patroni = lab.containers.states(), lab.patroni
     cluster, refusal = None, ""
-    patroni, nodes = Patroni(topology), Nodes(topology, containers)
     running = [name for name in topology.postgres if states[name] == "running"]
     if running:
         try:
@@ -112,13 +111,15 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
     others = _other_clusters(topology, running, states) if cluster else ()
     problems: list[Problem] = []
     if find_problems and running:
-        problems = diagnose(cluster, patroni, Etcd(topology), nodes, states, topology)
-        nodes.close()
+        problems = health_problems(lab, cluster, lab.nodes)
+        lab.close()
         # Not just any other scope: one that accepts writes beside the course's cluster may be a typing error.
         is_standby = cluster is not None and cluster.is_standby
         standing_by = {member.node for other in others if is_standby or other.is_standby for member in other.members}
         moved = [node for node in running if node in standing_by and patroni.runs_another(node)]
         problems = [problem for problem in problems if problem.node not in moved]
+        if cluster:
+            problems = _missing_leader(cluster, problems) + problems + pending_restarts(lab, cluster, problems, running)
     return LabStatus(
         lab=topology.lab,
         subnet=str(topology.subnet),
@@ -129,6 +130,14 @@ def lab_status(topology: Topology, *, find_problems: bool = True) -> LabStatus:
         refusal=refusal,
         others=others,
     )
+
+
+def _missing_leader(cluster: Cluster, problems: Sequence[Problem]) -> list[Problem]:
+    """Return the problem that there is no leader, unless one of the problems already says so."""
+    if cluster.leader or any(problem.kind.startswith("no-leader") for problem in problems):
+        return []
+    text = tr("there is no leader, so no client can write")
+    return [Problem("no-leader", None, text, affects_clients=True)]
 
 
 def _other_clusters(topology: Topology, running: Sequence[str], states: Mapping[str, str]) -> tuple[Cluster, ...]:

@@ -28,6 +28,7 @@ from labhelpers.course.execution.results import RunRecord
 from labhelpers.course.oncall import state
 from labhelpers.incidents.actions import Freeze
 from labhelpers.incidents.journal import Journal, new_incident
+from labhelpers.lab.clients.commit_probe import UsedXids, next_xid_without_test_commits
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.topology import LabConfig, LabConfigDamagedError, load_topology, read_lab_config
 from labhelpers.lab.playbook.files import preflight
@@ -154,6 +155,10 @@ def change_seen(paths: LabPaths) -> LabChange | None:
     return watch.change()
 
 
+def next_xid(paths: LabPaths) -> int:
+    return next_xid_without_test_commits(load_topology(paths.lab), "1.5", 704)
+
+
 FILES = [
     Kept("current/state.json", Position("0a1b2c3d", "mine", None, True, "f" * 64, NOTHING_EXPECTED), read_position),
     Kept("saves/0a1b2c3d.json", SNAPSHOT, read_snapshots, [SNAPSHOT], []),
@@ -161,6 +166,7 @@ FILES = [
     Kept("shift.json", state.ShiftState(1, 45, ("07",), False, "0a1b2c3d", "mine", 6), state.last),
     Kept("challenge.json", CHALLENGE, read_challenge),
     Kept("recordings/moved.json", LabChange("goto"), change_seen, damaged=LabChange("down", done=True)),
+    Kept("test-commits-17-main.json", UsedXids("1.5", 700, 704), next_xid, 700, 704),
     Kept("journal/1.notebook", KERNEL, lambda paths: Journal(paths.journal).notebooks(), [KERNEL], []),
 ]
 ELSEWHERE = {LabConfig, RunRequest, RunRecord, Holder, Batch, Guest}

@@ -701,3 +701,17 @@ def test_crash_is_over_once_another_postmaster_runs(
     driver.cluster.started["pg-1"] = entry.since + timedelta(seconds=9)
     auto_undo.look()
     assert engine.active() == []
+
+
+def test_cluster_in_which_no_client_can_commit_is_not_healthy(
+    engine: Engine, driver: ScriptedDriver, clock: Clock
+) -> None:
+    driver.cluster.ails = [Problem("read-only", "pg-1", "clients can't write", is_permanent=True, affects_clients=True)]
+    report = heal(engine)
+    assert report.healthy is False and report.unresolved == ["pg-1: clients can't write"]
+
+
+def test_warning_is_a_note_of_a_healthy_cluster(engine: Engine, driver: ScriptedDriver) -> None:
+    driver.cluster.ails = [Problem("archiving-fails", "pg-1", "WAL archiving fails", is_warning=True)]
+    report = heal(engine)
+    assert report.ok and report.notes == ["pg-1: WAL archiving fails"]

@@ -168,6 +168,15 @@ def _member(entry: object, nodes: Mapping[str, str]) -> Member | None:
         node=nodes.get(_text(entry.get("host")) or "", ""),
         pending_restart=bool(entry.get("pending_restart", False)),
         tags=dict(tags) if isinstance(tags, Mapping) else {},
+        restart_reasons=_restart_reasons(entry.get("pending_restart_reason")),
+    )
+
+
+def _restart_reasons(changes: object) -> tuple[str, ...]:
+    return tuple(
+        f"{name}: {change.get('old_value', '?')} → {change.get('new_value', '?')}"
+        for name, change in (changes.items() if isinstance(changes, Mapping) else ())
+        if isinstance(change, Mapping)
     )
 
 

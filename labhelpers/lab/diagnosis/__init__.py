@@ -1,8 +1,8 @@
 """Finds out why a member does not follow the leader, why there is no leader, and why etcd fails.
 
-Start with ``diagnose``, which examines the whole cluster.
+Start with ``health_problems``, which examines the whole cluster (``diagnose``) and tests it with a commit.
 
-**Invariant.** Nothing here changes the lab, and nothing is guessed: each ``Problem`` is proved by Patroni's member
+**Invariant.** Nothing here changes the lab's data, and nothing is guessed: each ``Problem`` is proved by the member
 list, by a log line, or by WAL positions and timelines. ``diverged`` is set only because of a message of PostgreSQL or
 Patroni, a position beyond the end of its timeline in the leader's history, or different records at that position in the
 leader's WAL. Healing deletes data for no other reason.
@@ -10,19 +10,23 @@ leader's WAL. Healing deletes data for no other reason.
 
 from __future__ import annotations
 
+from labhelpers.lab.diagnosis.cluster_health import health_problems
 from labhelpers.lab.diagnosis.connection_failures import without_answer
 from labhelpers.lab.diagnosis.etcd_members import rejoin, why_etcd_fails
 from labhelpers.lab.diagnosis.member_problems import why_not_following
 from labhelpers.lab.diagnosis.no_leader import why_nobody_leads
 from labhelpers.lab.diagnosis.node_reports import NodeReport
 from labhelpers.lab.diagnosis.problem import Problem, listed
+from labhelpers.lab.diagnosis.restart_needed import pending_restarts
 from labhelpers.lab.diagnosis.whole_cluster import diagnose
 
 __all__ = [
     "NodeReport",
     "Problem",
     "diagnose",
+    "health_problems",
     "listed",
+    "pending_restarts",
     "rejoin",
     "why_etcd_fails",
     "why_nobody_leads",

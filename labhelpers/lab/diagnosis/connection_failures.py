@@ -22,6 +22,22 @@ ENCRYPTION_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x30"
 https://www.postgresql.org/docs/17/protocol-flow.html"""
 
 
+def connection_error(address: tuple[str, int]) -> OSError | None:
+    """Test whether a TCP connection to a server can be made.
+
+    Args:
+        address: The server's host and port.
+
+    Returns:
+        The error, such as a timeout or a refusal; None if the connection was made.
+    """
+    try:
+        socket.create_connection(address, timeout=CONNECT_SECONDS * timeout_factor()).close()
+    except OSError as error:
+        return error
+    return None
+
+
 def is_ignored(address: tuple[str, int], seconds: float) -> bool:
     """Test whether a server accepts a TCP connection but does not answer on it.
 

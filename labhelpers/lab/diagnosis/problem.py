@@ -24,6 +24,8 @@ class Problem:
         is_permanent: Waiting does not repair the problem.
         endangers_failover: The members may look healthy, but the next failover may fail.
         prevents_leader: The problem is the reason why there is no leader.
+        affects_clients: The members may look healthy, but a client can't commit, or a replica does not replay.
+        is_warning: An administrator should know of it, but the cluster is healthy in spite of it.
     """
 
     kind: str
@@ -36,6 +38,8 @@ class Problem:
     is_permanent: bool = False
     endangers_failover: bool = False
     prevents_leader: bool = False
+    affects_clients: bool = False
+    is_warning: bool = False
 
     @property
     def halts_patroni(self) -> bool:

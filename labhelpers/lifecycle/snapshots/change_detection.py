@@ -3,7 +3,8 @@
 Untouched nodes still write logs and heartbeats. So only the files are compared that a node does not change by itself,
 together with the database's next transaction, the members' timelines, and all keys in etcd except Patroni's heartbeats.
 Anything unreadable counts as changed, so that a state is saved too often rather than lost. The same applies to a
-database without Patroni and to an etcd that does not answer, whose contents are not examined.
+database without Patroni and to an etcd that does not answer, whose contents are not examined. The test commits of
+``status``, ``check`` and ``heal`` are not a change.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from typing import Any
 
 from labhelpers.common.errors import EtcdUnreachableError, LabError
 from labhelpers.common.logs import suppress_and_log
+from labhelpers.lab.clients.commit_probe import SERVER_START, next_xid_without_test_commits
 from labhelpers.lab.cluster_state import health
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.snapshots.compatibility import present_layers
@@ -180,7 +182,9 @@ def _database(lab: Lab) -> list[Any]:
     leader = cluster.leader
     if leader is None:
         raise DiskError("no leader")
-    command = 'psql -XAtc "select pg_snapshot_xmax(pg_current_snapshot())"'
-    next_xid = lab.nodes[leader.node].run(command, user="postgres", timeout=10).stdout.strip()
+    command = f'psql -XAtc "select {SERVER_START}, pg_snapshot_xmax(pg_current_snapshot())"'
+    output = lab.nodes[leader.node].run(command, user="postgres", timeout=10).stdout
+    server_start, _, xmax = output.strip().partition("|")
+    next_xid = str(next_xid_without_test_commits(lab.topology, server_start, int(xmax)))
     members = [(member.name, member.role, member.timeline, member.pending_restart) for member in cluster.members]
     return [next_xid, members, cluster.paused]

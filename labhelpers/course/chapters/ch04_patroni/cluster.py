@@ -13,13 +13,13 @@ from labhelpers.course.toolkit.check_helpers import Facts, all_running, on_cell,
 from labhelpers.course.toolkit.etcd_remedies import etcd_wide_findings
 from labhelpers.lab.clients.postgres import SqlError
 from labhelpers.lab.cluster_state import Cluster
-from labhelpers.lab.diagnosis import Problem, diagnose
+from labhelpers.lab.diagnosis import Problem, health_problems
 from labhelpers.lab.lab import Lab
 
 
 @check("04.cluster", title=LazyText("A leader and two streaming replicas"))
 def cluster_findings(lab: Lab) -> Findings:
-    """Check that the cluster has a leader and two streaming replicas. Later chapters reuse this check."""
+    """Check that the cluster has a leader that commits and two replicas that replay. Later chapters reuse this."""
     stopped = list(all_running(lab, lab.topology.postgres + lab.topology.etcd))
     yield from stopped
     down = {finding.node for finding in stopped}
@@ -41,9 +41,26 @@ def cluster_findings(lab: Lab) -> Findings:
         if not inactive and not stopped:
             yield check_helpers.no_answer(error)
         return
-    problems = diagnose(cluster, lab.patroni, lab.etcd, lab.nodes, lab.containers.states(), lab.topology)
+    problems = [problem for problem in health_problems(lab, cluster, lab.nodes) if not problem.is_warning]
     yield from _cluster_wide_findings(lab, problems)
     yield from _member_findings(lab, cluster, facts, problems)
+    for problem in problems:
+        if (problem.affects_clients or problem.kind == "patroni-silent") and problem.node in facts:
+            yield _service_finding(lab, problem)
+
+
+def _service_finding(lab: Lab, problem: Problem) -> Finding:
+    """Return the finding for a member that the DCS lists as working, but that does not do its work."""
+    expected = tr("every Patroni answers, a client can commit, and the replicas replay the commit")
+    hint = tr("The list of members can't show this. Ask this node itself, as a client would.")
+    advice = tr("To repair it: {remedy}", remedy=problem.remedy)
+    node = problem.node or ""
+    return Finding(problem.kind, node, problem.text, expected, hint, advice, _show_logs(lab, node))
+
+
+def _show_logs(lab: Lab, node: str) -> str:
+    log = f"/var/log/postgresql/postgresql-{lab.topology.instance}.log"
+    return on_cell(node, f"tail -n 15 {log}; journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager")
 
 
 def _cluster_wide_findings(lab: Lab, problems: Sequence[Problem]) -> Findings:
@@ -80,7 +97,9 @@ def _member_findings(lab: Lab, cluster: Cluster, facts: dict[str, Facts], proble
     leader = cluster.leader
     leader_node = leader.node if leader else ""
     members = {member.node: member for member in cluster.members}
-    problem_by_node = {problem.node: problem for problem in problems if problem.kind != "member-name"}
+    problem_by_node = {
+        problem.node: problem for problem in problems if problem.kind != "member-name" and not problem.affects_clients
+    }
     for node, fact in facts.items():
         if leader and node != leader_node and _other_system(fact, facts.get(leader_node)):
             yield _not_wiped(lab, node)
@@ -174,9 +193,7 @@ def _not_streaming(lab: Lab, node: str, observed: str, expected: str, remedy: st
     advice = tr("If this lasts, the node's PostgreSQL log says what is refused.")
     if remedy:
         advice = tr("To repair it: {remedy}", remedy=remedy)
-    log = f"/var/log/postgresql/postgresql-{lab.topology.instance}.log"
-    command = on_cell(node, f"tail -n 15 {log}; journalctl -u {lab.topology.patroni_unit} -n 8 --no-pager")
-    return Finding("member-state", node, observed, expected, hint, advice, command)
+    return Finding("member-state", node, observed, expected, hint, advice, _show_logs(lab, node))
 
 
 @check("04.client", title=LazyText("An application can connect to each node"))

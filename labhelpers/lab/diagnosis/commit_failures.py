@@ -1,0 +1,171 @@
+"""Names the cause and the remedy when a client can't connect to the leader, or can't commit there."""
+
+from __future__ import annotations
+
+import re
+
+from labhelpers.common.command_hints import command_hint
+from labhelpers.common.i18n import LazyText, in_seconds, tr
+from labhelpers.lab.diagnosis.problem import Problem
+from labhelpers.lab.diagnosis.server_state import ServerState
+from labhelpers.lab.nodes.topology import Topology
+from labhelpers.simulation.patroni_settings import Settings
+
+_REFUSALS = {
+    r"pg_hba\.conf": LazyText(
+        "in postgresql.pg_hba (patronictl edit-config {scope}), put this before any line that rejects it: "
+        "host app app {subnet} scram-sha-256"
+    ),
+    "too many|connection slots": LazyText(
+        "end idle sessions (pg_stat_activity, pg_terminate_backend), or raise max_connections or the CONNECTION LIMIT "
+        "of the role or database"
+    ),
+    "password authentication failed": LazyText("give the role app the lab's password again; this shows how: {check}"),
+    "No space left": LazyText("free some room (df -h)"),
+}
+"""The remedy for each of PostgreSQL's reasons to refuse a connection."""
+_OTHER_REFUSAL = LazyText("in psql, see whether the role app may log in to the database app: \\du app, \\l app")
+_EVERY_ADDRESS = {"*", "0.0.0.0"}
+
+
+def client_problem(kind: str, node: str, text: str, remedy: str, *, is_permanent: bool = True) -> Problem:
+    """Describe a reason why the test commit fails.
+
+    Args:
+        kind: The problem's identifier.
+        node: The affected node.
+        text: The cause, in the user's language.
+        remedy: The repair.
+        is_permanent: Whether waiting does not repair it.
+
+    Returns:
+        A problem that makes the cluster unhealthy.
+    """
+    return Problem(kind, node, text, remedy=remedy, is_permanent=is_permanent, affects_clients=True)
+
+
+def why_port_is_closed(node: str, error: OSError, state: ServerState | None, topology: Topology) -> Problem:
+    """Explain why no TCP connection to the leader's PostgreSQL can be made.
+
+    Args:
+        node: The leader's node.
+        error: The error of the attempt.
+        state: The server's state, or None if it can't be queried on the node either.
+        topology: The lab's topology.
+
+    Returns:
+        The problem.
+    """
+    reason = error.strerror or tr("no answer")
+    text = tr("clients can't connect to the leader's port {port} ({reason})", port=topology.port, reason=reason)
+    if state is None:
+        text += tr(", and its PostgreSQL can't be queried on the node either")
+        remedy = f"df -h; journalctl -u {topology.patroni_unit} -n 20"
+        return client_problem("leader-down", node, text, remedy, is_permanent=False)
+    addresses = {address.strip() for address in state.listen_addresses.split(",")}
+    if addresses.isdisjoint({*_EVERY_ADDRESS, node, topology.node(node).address}):
+        text += tr(", because listen_addresses is {addresses!r}", addresses=state.listen_addresses)
+        remedy = tr(
+            "correct postgresql.listen in {file}, then: systemctl restart {unit}",
+            file=topology.patroni_config,
+            unit=topology.patroni_unit,
+        )
+        return client_problem("not-listening", node, text, remedy)
+    text += tr(", although PostgreSQL runs: a firewall or a route blocks new connections")
+    remedy = tr("on {node}, find the rule and delete it: nft -a list ruleset; ip route", node=node)
+    return client_problem("port-blocked", node, text, remedy)
+
+
+def why_client_is_refused(node: str, error: str, topology: Topology) -> Problem:
+    """Explain why the leader's PostgreSQL refuses the application's connection.
+
+    Args:
+        node: The leader's node.
+        error: libpq's error message.
+        topology: The lab's topology.
+
+    Returns:
+        The problem, which quotes the server's reason.
+    """
+    if "timeout expired" in error:
+        text = tr("the leader's port is open, but the application's login does not complete in time")
+        remedy = tr("see what the sessions wait for (wait_event in pg_stat_activity), and check the disk: df -h")
+        return client_problem("connection-hangs", node, text, remedy, is_permanent=False)
+    reason = error.rpartition("FATAL: ")[2].partition(" Multiple connection attempts")[0].strip()
+    advice = next((advice for pattern, advice in _REFUSALS.items() if re.search(pattern, reason)), _OTHER_REFUSAL)
+    check = command_hint("check 04 --solution", topology.lab)
+    remedy = advice.translate(scope=topology.scope, subnet=topology.subnet, check=check)
+    text = tr("the leader refuses the application's connections ({reason})", reason=reason)
+    if "the database system is" in reason:  # starting up, shutting down, or in crash recovery
+        remedy = f"journalctl -u {topology.patroni_unit} -n 20"
+        return client_problem("leader-down", node, text, remedy, is_permanent=False)
+    return client_problem("client-refused", node, text, remedy)
+
+
+def why_still_in_recovery(node: str, state: ServerState, topology: Topology) -> Problem:
+    """Explain why the holder of the leader key has not been promoted.
+
+    Args:
+        node: The leader's node.
+        state: Its server's state.
+        topology: The lab's topology.
+
+    Returns:
+        The problem.
+    """
+    text = tr("it holds the leader key, but its PostgreSQL is still in recovery and accepts no writes")
+    remedy = tr("if this lasts, see what the promotion waits for: journalctl -u {unit}", unit=topology.patroni_unit)
+    if state.startup_wait == "RestoreCommand":
+        text += tr(": the promotion waits for restore_command ({command})", command=state.restore_command)
+        remedy = tr("make the archive reachable, or correct restore_command and end the running one")
+    return client_problem("leader-in-recovery", node, text, remedy, is_permanent=False)
+
+
+def why_read_only(node: str, source: str) -> Problem:
+    """Explain why the application's transactions on a primary are read-only.
+
+    Args:
+        node: The leader's node.
+        source: The ``source`` of ``default_transaction_read_only`` in ``pg_settings``, in the application's session.
+
+    Returns:
+        The problem.
+    """
+    owner = {"user": "role app", "database": "database app", "database user": "role app in database app"}
+    if scope := (owner | {"global": "role all"}).get(source):
+        remedy = f"psql -c 'alter {scope} reset default_transaction_read_only'"
+    else:
+        remedy = tr(
+            "remove it where pg_file_settings shows it (ALTER SYSTEM RESET, or patronictl edit-config), and reload"
+        )
+    text = tr("clients can't write, because default_transaction_read_only is on")
+    return client_problem("read-only", node, text, remedy)
+
+
+def why_commit_waits(node: str, state: ServerState, settings: Settings, timeout: float) -> Problem:
+    """Explain why the test commit did not return.
+
+    Args:
+        node: The leader's node.
+        state: Its server's state.
+        settings: The dynamic configuration.
+        timeout: Seconds after which the commit was cancelled.
+
+    Returns:
+        The problem.
+    """
+    text = tr("a test commit did not return within {timeout}", timeout=in_seconds(timeout))
+    if not state.standby_names:
+        remedy = tr("see what the sessions wait for (wait_event in pg_stat_activity), and check the disk: df -h")
+        return client_problem("commit-hangs", node, text, remedy, is_permanent=False)
+    text += tr(": commits wait for a standby (synchronous_standby_names = {names!r})", names=state.standby_names)
+    is_altered = (state.standby_names_file or "").endswith("postgresql.auto.conf")
+    if is_altered:
+        remedy = "psql -c 'alter system reset synchronous_standby_names' -c 'select pg_reload_conf()'"
+    elif settings.synchronous == "off":
+        remedy = tr("bring that standby back, or remove synchronous_standby_names from postgresql.parameters")
+    elif settings.strict:
+        remedy = tr("bring a replica back: with synchronous_mode_strict, the leader does not commit alone")
+    else:
+        remedy = tr("bring that standby back, or wait until Patroni replaces it")
+    return client_problem("commits-wait", node, text, remedy, is_permanent=is_altered or settings.synchronous == "off")

@@ -1,0 +1,183 @@
+"""``status``, ``check`` and ``heal`` judge a real cluster by a client's commit, which disturbs nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from labhelpers import experiment, incidents
+from labhelpers.common.waiting import wait_until
+from labhelpers.course.checks import run_check
+from labhelpers.lab.diagnosis import Problem
+from labhelpers.lab.lab import Lab
+from labhelpers.lifecycle.snapshots.change_detection import fingerprint
+from labhelpers.lifecycle.status import lab_status
+from tests.support import cluster_lab
+
+pytestmark = pytest.mark.live
+
+UNIT = "patroni@17-main"
+DATA = "/var/lib/postgresql/17/main"
+TEST_BACKENDS = "select count(*) from pg_stat_activity where application_name = 'workshop-test-commit'"
+WRITTEN_ROWS = "select sum(n_tup_ins + n_tup_upd + n_tup_del) from pg_stat_all_tables"
+
+
+def psql(*statements: str) -> str:
+    return "runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1" + "".join(f' -c "{sql}"' for sql in statements)
+
+
+def alter_system(change: str) -> str:
+    return psql(f"alter system {change}", "select pg_reload_conf()")
+
+
+def firewall(verdict: str) -> str:
+    return (
+        "nft add table inet test; nft add chain inet test in '{ type filter hook input priority 0; }'; "
+        f"nft add rule inet test in iifname != lo tcp dport 5432 'tcp flags == syn' {verdict}"
+    )
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Lab]:
+    lab = cluster_lab.cluster_lab()
+    cluster_lab.ensure_app(lab)
+    assert incidents.heal(lab).ok
+    yield lab
+    incidents.heal(lab)
+    lab.close()
+
+
+@pytest.fixture
+def leader(lab: Lab) -> str:
+    return lab.patroni.wait_for_leader()
+
+
+@pytest.fixture
+def replica(lab: Lab) -> str:
+    return cluster_lab.replica_of(lab)
+
+
+def problems(lab: Lab) -> dict[str, Problem]:
+    return {problem.kind: problem for problem in lab_status(lab.topology).problems}
+
+
+@contextmanager
+def fault(lab: Lab, node: str, script: str, undo: str, kind: str) -> Iterator[Problem]:
+    """Yield the problem that ``status`` reports after the script, and wait until the undo has ended it."""
+    lab.nodes[node].run(script)
+    try:
+        yield wait_until(lambda: problems(lab).get(kind), goal=kind, timeout=30, last_state=lambda: str(problems(lab)))
+    finally:
+        lab.nodes[node].run(undo)
+    wait_until(lambda: kind not in problems(lab), goal=f"the end of {kind}", timeout=60)
+
+
+def failed_keys(lab: Lab) -> list[str]:
+    return [finding.key for finding in run_check(lab, "04.cluster").findings]
+
+
+LEADER_FAULTS = {
+    "absent standby": (
+        alter_system("set synchronous_standby_names = 'ANY 2 (a, b)'"),
+        alter_system("reset synchronous_standby_names"),
+        "commits-wait",
+        "alter system reset",
+    ),
+    "read-only database": (
+        psql("alter database app set default_transaction_read_only = on"),
+        psql("alter database app reset default_transaction_read_only"),
+        "read-only",
+        "alter database app reset",
+    ),
+    "firewall drops": (firewall("drop"), "nft delete table inet test", "port-blocked", "nft"),
+    "firewall rejects": (firewall("reject with tcp reset"), "nft delete table inet test", "port-blocked", "nft"),
+    "pg_hba rejects": (
+        f"sed -i '1i host app app all reject' /etc/postgresql/17/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
+        f"sed -i '/app all reject/d' /etc/postgresql/17/main/pg_hba.conf; {psql('select pg_reload_conf()')}",
+        "client-refused",
+        "postgresql.pg_hba",
+    ),
+    "no connection left": (
+        psql("alter role app connection limit 0"),
+        psql("alter role app connection limit -1"),
+        "client-refused",
+        "CONNECTION LIMIT",
+    ),
+    "full disk": (
+        f"d={DATA}/base/pgsql_tmp; install -d -o postgres $d; mount -t tmpfs -o size=4k,mode=777 full $d",
+        f"umount {DATA}/base/pgsql_tmp",
+        "commit-fails",
+        "df -h",
+    ),
+}
+
+
+@pytest.mark.parametrize(("script", "undo", "kind", "remedy"), LEADER_FAULTS.values(), ids=list(LEADER_FAULTS))
+def test_status_and_check_name_why_a_client_cannot_commit(
+    lab: Lab, leader: str, script: str, undo: str, kind: str, remedy: str
+) -> None:
+    with fault(lab, leader, script, undo, kind) as problem:
+        assert problem.node == leader and remedy in problem.remedy
+        assert failed_keys(lab) == [kind]
+
+
+def test_heal_fails_while_commits_wait_and_leaves_no_backend_waiting(lab: Lab, leader: str) -> None:
+    with fault(lab, leader, *LEADER_FAULTS["absent standby"][:3]):
+        report = incidents.heal(lab)
+        assert report.healthy is False and "synchronous_standby_names" in " ".join(report.unresolved)
+        assert lab.nodes[leader].run(psql(TEST_BACKENDS)).stdout.strip() == "0"
+
+
+def test_replica_that_streams_without_replaying_is_not_healthy(lab: Lab, replica: str) -> None:
+    signal = f"kill -{{}} $({psql('''select pid from pg_stat_activity where backend_type = 'startup' ''')})"
+    with fault(lab, replica, signal.format("STOP"), signal.format("CONT"), "replay-behind") as problem:
+        assert problem.node == replica and failed_keys(lab) == ["replay-behind"]
+
+
+def test_delayed_replica_is_reported_but_healthy(lab: Lab, replica: str) -> None:
+    delay = "postgresql.recovery_conf.recovery_min_apply_delay"
+    edit = f"patronictl -c /etc/patroni/17-main.yml edit-config --force -s {delay}="
+    with fault(lab, replica, f"{edit}1h", f"{edit}null", "replay-delayed") as problem:
+        assert "1h" in problem.text and failed_keys(lab) == []
+
+
+def test_frozen_patroni_is_named_while_the_dcs_still_lists_it(lab: Lab, replica: str) -> None:
+    signal = f"systemctl kill --kill-whom=main -s {{}} {UNIT}"
+    with fault(lab, replica, signal.format("STOP"), signal.format("CONT"), "patroni-silent") as problem:
+        assert problem.node == replica
+
+
+def test_pending_restart_is_shown_with_its_reason(lab: Lab, leader: str) -> None:
+    edit = "patronictl -c /etc/patroni/17-main.yml edit-config --force -p max_locks_per_transaction="
+    with fault(lab, leader, f"{edit}65", f"{edit}null", "pending-restart") as problem:
+        assert "max_locks_per_transaction" in problem.text and failed_keys(lab) == []
+
+
+def test_pending_restart_that_patroni_does_not_know_of_is_shown(lab: Lab, replica: str) -> None:
+    # RESET alone would leave PostgreSQL's flag set.
+    change = "set max_files_per_process = {}".format
+    undo = f"{alter_system(change(1000))}; {psql('alter system reset max_files_per_process')}"
+    with fault(lab, replica, alter_system(change(999)), undo, "pending-restart") as problem:
+        assert problem.node == replica and "max_files_per_process" in problem.text
+
+
+def test_test_commit_is_no_change_of_the_lab_but_a_clients_commit_is(lab: Lab, leader: str) -> None:
+    before, rows = fingerprint(lab), lab.postgres.query(leader, WRITTEN_ROWS)
+    assert not problems(lab) and not failed_keys(lab) and incidents.heal(lab).ok
+    assert before is not None and fingerprint(lab) == before
+    assert lab.postgres.query(leader, WRITTEN_ROWS) == rows
+    lab.postgres.query(leader, "select pg_current_xact_id()")
+    assert not problems(lab) and fingerprint(lab) != before
+
+
+def test_test_commit_does_not_disturb_a_recording(lab: Lab) -> None:
+    session = experiment.start(lab, "test-commit")
+    try:
+        for _ in range(3):
+            assert not problems(lab)
+        session.account()
+    finally:
+        session.stop()
+    assert session.accounts and not any(account.lost for account in session.accounts)
