@@ -13,12 +13,12 @@ from datetime import datetime
 from labhelpers.common.errors import EtcdUnreachableError, LabError, PatroniRefusedError
 from labhelpers.common.i18n import tr
 from labhelpers.common.logs import suppress_and_log
-from labhelpers.lab.clients.endpoint_discovery import yaml_document
+from labhelpers.incidents.member_details import read_member_details
+from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.diagnosis import Problem, health_problems, rejoin, why_etcd_fails
 from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes.ssh import Nodes
-from labhelpers.simulation.config_allowlist import section
 from labhelpers.simulation.patroni_settings import Settings
 
 SETTINGS_EVERY_SECONDS = 2.0
@@ -26,7 +26,6 @@ SETTINGS_EVERY_SECONDS = 2.0
 REJOIN_SECONDS = 40.0
 """Enough for an empty etcd to start and to copy the others' data."""
 SWITCH_SECONDS = 10.0
-READ_SECONDS = 2.0
 
 
 class LiveCluster:
@@ -42,6 +41,8 @@ class LiveCluster:
         self._settings, self._settings_at = Settings(), float("-inf")
         self._last_etcd_leader: str | None = None
         self._refused = ""
+        self._details: dict[str, MemberDetails] = {}
+        self._details_at = float("-inf")
 
     def look(self) -> Cluster | None:
         """Ask Patroni for the cluster's state.
@@ -112,17 +113,20 @@ class LiveCluster:
                 self._settings, self._settings_at = Settings.from_config(self._lab.patroni.config(*running)), now
         return self._settings
 
-    def watchdogs(self, nodes: Sequence[str]) -> dict[str, Mapping[str, object]]:
-        """Read the ``watchdog`` section of Patroni's configuration file, which the REST API does not report.
+    def details(self, nodes: Sequence[str], max_age_seconds: float = 0.0) -> dict[str, MemberDetails]:
+        """Read what a prediction needs and the REST API does not report, such as Patroni's configuration file.
 
         Args:
-            nodes: The nodes whose file is read.
+            nodes: The PostgreSQL nodes to ask.
+            max_age_seconds: The age up to which the last reading of the same nodes is returned instead.
 
         Returns:
-            The section by node; empty for a node that does not answer.
+            The details by node; empty ones for a node that does not answer.
         """
-        files = self._nodes.try_run(nodes, f"cat {self._lab.topology.patroni_config}", timeout=READ_SECONDS)
-        return {file.node: section(yaml_document(file.stdout), "watchdog") for file in files}
+        if self._details.keys() != set(nodes) or time.monotonic() - self._details_at >= max_age_seconds:
+            self._details = read_member_details(self._nodes, self._lab.topology, nodes)
+            self._details_at = time.monotonic()
+        return self._details
 
     def problems(self) -> list[Problem]:
         """Return the present problems of the cluster, after a test commit."""

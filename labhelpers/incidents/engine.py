@@ -49,9 +49,16 @@ class Engine:
         """Return the running incidents, oldest first."""
         return self.journal.entries()
 
-    def lab_state(self) -> LabState:
-        """Return the lab's present state, freshly queried."""
-        return LabState.of(self.driver, self.active())
+    def lab_state(self, details_age_seconds: float = 0.0) -> LabState:
+        """Query the lab's present state.
+
+        Args:
+            details_age_seconds: The age that the members' details may have, for a caller that polls.
+
+        Returns:
+            The state, with the running incidents.
+        """
+        return LabState.of(self.driver, self.active(), details_age_seconds)
 
     def possible(self, kind: str, nodes: Sequence[str] = (), lab_state: LabState | None = None) -> str | None:
         """Return the reason why an incident can't be injected now.
@@ -126,12 +133,11 @@ class Engine:
             targets = choose(kind.id, kind.target, before, requested)
             action = kind.action(self.driver.topology, *targets)
             fault = action.fault_on(self.driver)
-            watchdogs = self.driver.cluster.watchdogs(before.free(before.topology.postgres))
             entry = replace(
                 new_incident(name, targets, action, minutes=minutes, owner=owner),
                 fault=fault,
                 before=before.cluster,
-                question=replace(before.as_predicted_from(), watchdogs=watchdogs).ask(fault),
+                question=before.as_predicted_from().ask(fault),
                 instance=(before.topology.instance, before.topology.port),
             )
             try:

@@ -10,9 +10,13 @@ from labhelpers.incidents.journal import Incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.prediction import PredictionInput, Settings
 from labhelpers.incidents.prediction.from_lab import LONG_AGO_SECONDS
+from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.lab.cluster_state import Cluster
 from labhelpers.lab.nodes.topology import Topology
 from labhelpers.simulation import Fault
+
+_DELAY_ANSWERS = ("hang-postgres", "slow-link")
+"""The faults under which asking a node for its details would last until the timeout."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +31,7 @@ class LabState:
         active: The running incidents, oldest first.
         settings: The dynamic configuration.
         exact_to_seconds: The step to which predictions round up the age of the running incidents.
+        details: What the PostgreSQL nodes report beyond the REST API, by node.
     """
 
     topology: Topology
@@ -36,14 +41,16 @@ class LabState:
     active: tuple[Incident, ...]
     settings: Settings = field(default_factory=Settings)
     exact_to_seconds: int = 1
+    details: Mapping[str, MemberDetails] = field(default_factory=dict)
 
     @classmethod
-    def of(cls, driver: LabDriver, active: Sequence[Incident]) -> LabState:
+    def of(cls, driver: LabDriver, active: Sequence[Incident], details_age_seconds: float = 0.0) -> LabState:
         """Query the lab's present state. Nodes that do not run are not asked.
 
         Args:
             driver: The driver of the lab to query.
             active: The running incidents, oldest first.
+            details_age_seconds: The age that ``details`` may have. Reading them runs a command on each node.
 
         Returns:
             The state.
@@ -52,6 +59,7 @@ class LabState:
         running = {name for name, state in states.items() if state == "running"}
         running_postgres = running & set(driver.topology.postgres)
         running_etcd = running & set(driver.topology.etcd)
+        slow = {node for entry in active if entry.act.fault.kind in _DELAY_ANSWERS for node in entry.nodes}
         return cls(
             topology=driver.topology,
             states=states,
@@ -59,6 +67,7 @@ class LabState:
             etcd_leader=driver.cluster.etcd_leader() if running_etcd else None,
             active=tuple(active),
             settings=driver.cluster.settings() if running_postgres else Settings(),
+            details=driver.cluster.details(sorted(running_postgres - slow), details_age_seconds),
         )
 
     @property
@@ -107,7 +116,10 @@ class LabState:
         cluster = self.cluster or (earlier[-1] if earlier else Cluster(self.topology.scope))
         settings = replace(self.settings, paused=self.settings.paused or cluster.paused)
         faults, original = tuple(self._present_faults(cluster)), earlier[0] if earlier else None
-        return PredictionInput(cluster, settings, self.topology.etcd, self.etcd_leader, faults, original)
+        is_repository_up = all(self.free([node]) for node in self.topology.backup)
+        return PredictionInput(
+            cluster, settings, self.topology.etcd, self.etcd_leader, faults, original, self.details, is_repository_up
+        )
 
     def _present_faults(self, cluster: Cluster) -> Iterator[Fault]:
         """Yield the faults of nodes that were frozen or stopped by hand, then those of the incidents."""

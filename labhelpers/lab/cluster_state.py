@@ -91,11 +91,15 @@ class Cluster:
         scope: The cluster's name.
         members: Its members, including the leader.
         paused: Whether it is in maintenance mode.
+        has_scheduled_switchover: Whether a switchover is scheduled.
+        scheduled_restarts: The names of the members whose restart is scheduled.
     """
 
     scope: str
     members: tuple[Member, ...] = ()
     paused: bool = False
+    has_scheduled_switchover: bool = False
+    scheduled_restarts: tuple[str, ...] = ()
 
     @property
     def leader(self) -> Member | None:

@@ -137,9 +137,13 @@ class Marks:
         prediction = predict(question)
         with self._lock:
             if prediction.has_interval and self.questions[identity] == question:
-                interval = {"low_seconds": prediction.low_seconds, "high_seconds": prediction.high_seconds}
                 self.change(
-                    identity, **interval, leaders=tuple(sorted(prediction.leaders)), simulated=prediction.simulated
+                    identity,
+                    low_seconds=prediction.low_seconds,
+                    high_seconds=prediction.high_seconds,
+                    leaders=tuple(sorted(prediction.leaders)),
+                    simulated=prediction.simulated,
+                    has_caveat=bool(prediction.unmodelled),
                 )
 
 

@@ -15,8 +15,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, TypeAlias
 
+from labhelpers.common.i18n import LazyText, tr
 from labhelpers.common.i18n import seconds as format_seconds
-from labhelpers.common.i18n import tr
 from labhelpers.recording.record_types import Attempt, ClientInfo, KeyEvent, Mark, NodeEvent
 from labhelpers.recording.recorder_stalls import Stall, notable, running_seconds, stalls_between
 from labhelpers.recording.recording_file import Recording
@@ -36,6 +36,11 @@ BEFORE_SECONDS = 0.3
 """A mark is written just after its action, so the action's effects may precede the mark by this much."""
 
 PhaseName: TypeAlias = Literal["writes go on", "detect", "elect", "promote", "reconnect", "wait"]
+
+_RIGHT_TIME = LazyText("The leader and the time were as predicted: {seconds} measured, {interval} predicted.")
+_WRONG_TIME = LazyText(
+    "The prediction was right about the leader, but not about the time: {seconds} measured, {interval} predicted."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,7 +251,7 @@ class Outage:
             return tr("Clients noticed nothing: writes went on.")
         waited, new, old = self._bounds_text(), self.new_leader, self.old_leader
         if not self.is_over and self.is_measured:
-            return tr("Nobody has been able to write for {since}.", since=waited)
+            return " ".join([tr("Nobody has been able to write for {since}.", since=waited), *self._caveats()])
         if not self.is_over:
             sentences = [tr("The client has been waiting for {waited}.", waited=waited), self._stall_sentence()]
             if self.failed_over:
@@ -292,21 +297,24 @@ class Outage:
         duration = format_seconds(sum(stall.seconds for stall in self.stalls))
         return tr("The client itself did not run for {stood}, and measured nothing in that time.", stood=duration)
 
+    def _caveats(self) -> list[str]:
+        return [self.prediction.caveat()] if self.prediction is not None and self.prediction.unmodelled else []
+
     def _verdicts(self) -> list[str]:
-        """Return the sentences that compare the outcome and the duration with the prediction."""
-        sentences = []
-        if self.prediction is not None and self.outcome_predicted is not None:
-            sentences.append(
-                tr("The outcome was as predicted.")
-                if self.outcome_predicted
-                else tr(
-                    "The outcome was not as predicted. The prediction: {prediction}", prediction=self.prediction.short()
-                )
-            )
-        measured = self.measured_seconds
-        if self.prediction is not None and measured is not None:
-            sentences.append(self.prediction.verdict(measured))
-        return sentences
+        """Return the sentence that compares the outage with the prediction, and the prediction's caveat."""
+        prediction, measured = self.prediction, self.measured_seconds
+        if prediction is None:
+            return []
+        if self.outcome_predicted is False:  # the predicted time is that of an event that did not happen
+            return [tr("The outcome was not as predicted. The prediction: {prediction}", prediction=prediction.short())]
+        if measured is None:
+            verdicts = [tr("The outcome was as predicted.")] if self.outcome_predicted else []
+        elif self.outcome_predicted is None:
+            verdicts = [prediction.verdict(measured)]
+        else:
+            verdict = _RIGHT_TIME if self.within_prediction else _WRONG_TIME
+            verdicts = [verdict.translate(seconds=format_seconds(measured), interval=prediction.interval)]
+        return [*verdicts, *self._caveats()]
 
 
 @dataclass(frozen=True, slots=True)

@@ -355,6 +355,7 @@ class Mark:
         measured_seconds: The measured time of the same event.
         ordered_at: The start of the action, if ``at`` is its completion; None if both are the same.
         origin: The source of the mark (see ``Origin``).
+        has_caveat: Whether the cluster had something that bears on the prediction and was not simulated.
     """
 
     kind: ClassVar[str] = "mark"
@@ -373,6 +374,7 @@ class Mark:
     measured_seconds: float | None = None
     ordered_at: float | None = None
     origin: Origin = "told"
+    has_caveat: bool = False
 
     @property
     def begun_at(self) -> float:

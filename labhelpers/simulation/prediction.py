@@ -68,6 +68,7 @@ class Prediction:
         seed: The seed of a typical run.
         otherwise: The rarer outcomes, if chance decides.
         failure: The error message, if the simulation itself failed.
+        unmodelled: Translated names of what the real cluster has, bears on this outcome, and was not simulated.
     """
 
     mechanism: Mechanism
@@ -83,6 +84,7 @@ class Prediction:
     seed: int = 0
     otherwise: tuple[Prediction, ...] = ()
     failure: str = ""
+    unmodelled: tuple[str, ...] = ()
 
     @property
     def measure(self) -> Measure | None:
@@ -134,7 +136,13 @@ class Prediction:
             tr("But in {count} of {runs} runs: {outcome}", count=other.runs, runs=self.all_runs, outcome=other.short())
             for other in self.otherwise
         )
-        return " ".join([sentence, *rarer])
+        return " ".join([sentence, *rarer, self.caveat()]).rstrip()
+
+    def caveat(self) -> str:
+        """Return the sentence that names what the simulation left out; empty if there is nothing."""
+        if not self.unmodelled:
+            return ""
+        return tr("Not simulated, and may change the result: {names}.", names="; ".join(self.unmodelled))
 
     def after_healing(self) -> str:
         """Return a description of the cluster after healing, assuming that the incident has had its full effect."""

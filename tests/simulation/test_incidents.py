@@ -10,6 +10,7 @@ import pytest
 from labhelpers.incidents.catalogue import CATALOGUE
 from labhelpers.incidents.engine import Engine
 from labhelpers.incidents.prediction import Prediction, Settings, predict
+from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.lab.cluster_state import Cluster
 from tests.support.scripted_driver import HEALTHY, ScriptedDriver
 
@@ -120,7 +121,7 @@ def test_no_time_is_promised_where_commits_wait_for_a_stopped_replica(
 
 
 def test_who_needs_a_watchdog_and_has_none_is_not_promoted(engine: Engine, driver: ScriptedDriver) -> None:
-    driver.cluster.watchdog_of["pg-3"] = {"mode": "required"}
+    driver.cluster.details_of["pg-3"] = MemberDetails({"watchdog": {"mode": "required"}})
     assert engine.inject("primary-frozen").prediction.leaders == ("pg-2",)
 
 

@@ -15,6 +15,7 @@ from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.network_faults import Direction
 from labhelpers.incidents.prediction import Settings
 from labhelpers.incidents.prediction.from_lab import DEBIANS
+from labhelpers.incidents.prediction.unmodelled import MemberDetails
 from labhelpers.lab.cluster_state import Cluster, Member, health
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lab.nodes.topology import load_topology
@@ -151,7 +152,7 @@ class ScriptedCluster:
     def __init__(self) -> None:
         self.seen: Cluster | None = HEALTHY
         self.set_to = DEBIANS
-        self.watchdog_of: dict[str, dict[str, object]] = {}
+        self.details_of: dict[str, MemberDetails] = {}
         self.etcd_leads: str | None = "e1"
         self.confirmed_after = 0
         """The number of health checks in which the members still contradict the DCS."""
@@ -185,8 +186,8 @@ class ScriptedCluster:
     def settings(self) -> Settings:
         return self.set_to
 
-    def watchdogs(self, nodes: Sequence[str]) -> Mapping[str, Mapping[str, object]]:
-        return self.watchdog_of
+    def details(self, nodes: Sequence[str], max_age_seconds: float = 0.0) -> Mapping[str, MemberDetails]:
+        return {node: details for node, details in self.details_of.items() if node in nodes}
 
     def etcd_leader(self) -> str | None:
         return self.etcd_leads

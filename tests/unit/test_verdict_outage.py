@@ -180,10 +180,27 @@ def test_prediction_is_compared_with_the_event_that_it_predicts(
 
 def test_sentence_admits_a_wrong_prediction() -> None:
     assert replace(RESTART, prediction=EXPECT_FAILOVER).sentence() == (
-        f"{RESTART.sentence()} The outcome was not as predicted. The prediction: {EXPECT_FAILOVER.short()} "
-        f"{EXPECT_FAILOVER.verdict(4)}"
+        f"{RESTART.sentence()} The outcome was not as predicted. The prediction: {EXPECT_FAILOVER.short()}"
     )
     assert replace(RESTART, prediction=Prediction("unknown")).sentence() == RESTART.sentence()
+
+
+@pytest.mark.parametrize(
+    ("high_seconds", "verdict"),
+    [
+        (40, "The leader and the time were as predicted: 31.0 s measured, 20–40 s predicted."),
+        (25, "The prediction was right about the leader, but not about the time: 31.0 s measured, 20–25 s predicted."),
+    ],
+)
+def test_one_sentence_compares_the_leader_and_the_time(high_seconds: float, verdict: str) -> None:
+    outage = replace(FAILOVER, prediction=replace(EXPECT_FAILOVER, high_seconds=high_seconds))
+    assert outage.sentence() == f"{FAILOVER.sentence()} {verdict}"
+
+
+@pytest.mark.parametrize("outage", [FAILOVER, RESTART, ONGOING], ids=["right", "wrong", "open"])
+def test_sentence_names_once_what_was_not_simulated(outage: Outage) -> None:
+    prediction = replace(EXPECT_FAILOVER, unmodelled=("pre_promote (pg-2)",))
+    assert replace(outage, prediction=prediction).sentence().count("pre_promote (pg-2)") == 1
 
 
 # Which records belong to an outage

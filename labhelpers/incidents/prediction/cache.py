@@ -15,12 +15,14 @@ import tempfile
 import threading
 from collections.abc import Generator, Iterable, Sequence
 from contextlib import closing
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
 from labhelpers.common.child_environment import as_child, for_python, python_argv
 from labhelpers.common.state_files import decode, read
 from labhelpers.incidents.prediction.query import SimQuery
+from labhelpers.incidents.prediction.unmodelled import describe
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.prediction import Prediction
 
@@ -58,7 +60,10 @@ def cached_prediction(query: SimQuery | None) -> Prediction | None:
 
 
 def _read(query: SimQuery, answer: str | None) -> Prediction | None:
-    return None if answer is None else decode(query.with_names(answer), Prediction)
+    if answer is None:
+        return None
+    prediction = decode(query.with_names(answer), Prediction)
+    return replace(prediction, unmodelled=describe(query.unmodelled, prediction))
 
 
 @cache

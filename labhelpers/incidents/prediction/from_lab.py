@@ -12,9 +12,10 @@ from typing import Any
 
 from labhelpers import simulation
 from labhelpers.incidents.prediction.query import SimQuery
+from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled, find_unmodelled
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
-from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, own_settings_of, settings_of
+from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, own_settings_of, section, settings_of
 from labhelpers.simulation.patroni_settings import Settings
 
 LONG_AGO_SECONDS = 120.0
@@ -25,6 +26,10 @@ DEBIANS = Settings(
     check_timeline=True, written={"check_timeline": True, "postgresql": dict.fromkeys(OF_POSTGRESQL, True)}
 )
 """The settings of Debian's template, with which the course begins."""
+_WITHOUT_SHUTDOWN = ("freeze", "power-cut", "crash-postgres", "crash-patroni", "stop-patroni")
+"""The faults after which nobody shuts the node's PostgreSQL down."""
+_STOP_THE_UNIT = ("shutdown", "crash-patroni", "restart-patroni")
+"""The faults at which systemd runs the stop commands of Patroni's unit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +43,8 @@ class PredictionInput:
         etcd_leader: The leader of etcd; None if it is unknown.
         present: The faults that are already active, each with a time before now.
         earlier: The cluster before the first of those faults.
-        watchdogs: The ``watchdog`` section of each member's own configuration file, by node.
+        details: What the members' nodes report beyond the REST API, by node.
+        is_repository_up: Whether the backup server runs and has no incident.
     """
 
     cluster: Cluster
@@ -47,7 +53,8 @@ class PredictionInput:
     etcd_leader: str | None = None
     present: tuple[Fault, ...] = ()
     earlier: Cluster | None = None
-    watchdogs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    details: Mapping[str, MemberDetails] = field(default_factory=dict)
+    is_repository_up: bool = True
 
     def ask(self, fault: Fault) -> SimQuery | None:
         """Return the query that predicts the effect of a further fault.
@@ -65,8 +72,9 @@ class PredictionInput:
         members = {member.node: member for member in (*original.members, *self.cluster.members)}
         machines = {*members, *self.etcd_members, CLIENT}
         faults = [_among(machines, any_fault) for any_fault in (*self.present, *self._unexplained_faults(), fault)]
+        watchdogs = {node: section(details.config, "watchdog") for node, details in self.details.items()}
         member_settings = {
-            node: own_settings_of({"tags": member.tags, "watchdog": self.watchdogs.get(node)})
+            node: own_settings_of({"tags": member.tags, "watchdog": watchdogs.get(node)})
             for node, member in members.items()
         }
         # The course gives Patroni the etcd members' names, and they advertise their addresses.
@@ -85,7 +93,24 @@ class PredictionInput:
             led_before=original.leader.node if has_changed else "",
             etcd_leader=self._etcd_leader(faults),
         )
-        return SimQuery.of(cluster, faults, initial_state)
+        unmodelled = tuple(self._unmodelled(fault, cluster))
+        return replace(SimQuery.of(cluster, faults, initial_state), unmodelled=unmodelled)
+
+    def _unmodelled(self, fault: Fault, simulated: simulation.SimulatedCluster) -> Iterator[Unmodelled]:
+        """Yield what the simulation leaves out, except for what the faults cover or make irrelevant."""
+        is_repository_up = self.is_repository_up and set(fault.named_nodes) <= {*simulated.machines, CLIENT}
+        modelled = section(simulated.settings, "postgresql", "parameters")
+        for item in find_unmodelled(self.cluster, self.settings, self.details, is_repository_up=is_repository_up):
+            own_fault = fault.kind if item.node in fault.nodes else None
+            is_irrelevant = (
+                item.name in modelled
+                or (item.name in ("paused-replay", "unreadable") and item.node in self._faulty_nodes)
+                or (item.name == "unit-command" and own_fault not in _STOP_THE_UNIT)
+                or (item.stage == "shutdown" and own_fault in _WITHOUT_SHUTDOWN)
+                or (item.stage == "role change" and own_fault in ("freeze", "power-cut"))
+            )
+            if not is_irrelevant:
+                yield item
 
     @property
     def _faulty_nodes(self) -> set[str]:

@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass, replace
 
+from labhelpers.incidents.prediction.unmodelled import Unmodelled
 from labhelpers.simulation import Fault, InitialState, SimulatedCluster
 
 
@@ -22,10 +23,12 @@ class SimQuery:
     Attributes:
         text: The cluster, the faults and the initial state as JSON.
         names: The real names of ``node0``, ``node1``, … in the text.
+        unmodelled: What the real cluster has and the text leaves out, with real node names.
     """
 
     text: str
     names: tuple[str, ...]
+    unmodelled: tuple[Unmodelled, ...] = ()
 
     @classmethod
     def of(cls, cluster: SimulatedCluster, faults: Sequence[Fault], initial_state: InitialState) -> SimQuery:

@@ -209,7 +209,7 @@ class Panel:
             self._refresh()
 
     def _refresh(self) -> None:
-        lab_state = self._engine.lab_state()
+        lab_state = self._engine.lab_state(details_age_seconds=PREDICT_EVERY_SECONDS)
         now = time.monotonic()
         if lab_state.leader and (not self._leaders or self._leaders[-1][1] != lab_state.leader):
             self._leaders = [*self._leaders[-20:], (now, lab_state.leader)]

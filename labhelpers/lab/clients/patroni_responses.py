@@ -56,9 +56,14 @@ def read_cluster(document: object, scope: str, nodes: Mapping[str, str] = Mappin
     if not isinstance(document, Mapping):
         raise _bad_answer("/cluster", document)
     entries = document.get("members")
-    members = (_member(entry, nodes) for entry in entries) if isinstance(entries, list) else ()
-    own_scope = _text(document.get("scope"))
-    return Cluster(own_scope or scope, tuple(member for member in members if member), document.get("pause") is True)
+    listed = [(_member(entry, nodes), entry) for entry in entries] if isinstance(entries, list) else []
+    return Cluster(
+        _text(document.get("scope")) or scope,
+        tuple(member for member, _ in listed if member),
+        paused=document.get("pause") is True,
+        has_scheduled_switchover=bool(document.get("scheduled_switchover")),
+        scheduled_restarts=tuple(member.name for member, entry in listed if member and entry.get("scheduled_restart")),
+    )
 
 
 def read_history(document: object) -> list[HistoryLine]:

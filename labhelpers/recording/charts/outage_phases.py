@@ -60,7 +60,7 @@ def phases_figure(outage: Outage) -> Figure:
     annotations += _below(labelled_below, highest)
     if prediction is not None:
         shapes.append(_box(prediction.low_seconds, prediction.high_seconds, PREDICTION, palette.PALE_SAND, opacity=1))
-        text = predicted_words(prediction.interval, prediction.leaders)
+        text = predicted_words(prediction.interval, prediction.leaders, has_caveat=bool(prediction.unmodelled))
         text += "<br>" + tr("(a stroke for each simulated run; the dot was measured)")
         shapes += run_ticks(prediction.simulated, PREDICTION, "y")
         if outage.measured_seconds is not None:

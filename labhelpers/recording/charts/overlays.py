@@ -267,9 +267,10 @@ def band_annotations(chart_data: ChartData, window: Window) -> list[dict[str, An
         if not window.begin <= at <= window.end + window.span * 0.3:
             continue
         interval = f"{low:g}–{high:g} s"
-        text = predicted_words(interval, mark.leaders)
+        text = predicted_words(interval, mark.leaders, has_caveat=mark.has_caveat)
         if _width(text, window) > max(window.end - at, min(at, window.end) - window.begin):
-            text = predicted_words(interval)  # there is no room for a longer text on either side
+            # There is no room for a longer text on either side.
+            text = predicted_words(interval, has_caveat=mark.has_caveat)
         right_edge = at + _width(text, window) > window.end
         annotations.append(_annotation(min(at, window.end), 0.93, text, SAND_TEXT, right_edge))
     return annotations
@@ -280,17 +281,18 @@ def _width(text: str, window: Window) -> float:
     return len(text) * PIXELS_A_CHARACTER * window.span / window.pixels
 
 
-def predicted_words(interval: str, leaders: Sequence[str] | None = None) -> str:
+def predicted_words(interval: str, leaders: Sequence[str] | None = None, *, has_caveat: bool = False) -> str:
     """Build the label of a prediction, such as ``predicted 20–43 s: pg-2 or pg-3``.
 
     Args:
         interval: The predicted interval, as text.
         leaders: The possible next leaders; empty for no leader, None to leave them out.
+        has_caveat: Whether something that bears on the prediction was not simulated.
 
     Returns:
         The translated label.
     """
-    text = tr("predicted") + f" {interval}"
+    text = (tr("predicted (incomplete model)") if has_caveat else tr("predicted")) + f" {interval}"
     if leaders is None:
         return text
     names = tr(" or ").join(sorted(leaders)) or tr("no leader")
