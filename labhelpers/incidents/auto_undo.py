@@ -1,12 +1,16 @@
-"""The automatic undo: a process of the lab that undoes forgotten incidents.
+"""Runs a background process that undoes a lab's incidents when they expire or the process that injected them exits.
 
-It looks at the lab once a second. It undoes an incident after its time, or at once when the process that injected it
-has ended. It closes incidents that somebody repaired by hand. While a notebook has the lab open, it also adopts nodes
-that a cell froze with a plain ``lxc-freeze``. If no notebook is open, it heals the lab afterwards, so that no member
-stays diverged. It ends when there is nothing to watch: no incident, no open notebook, or no lab.
+Once a second, the process:
 
-A lock allows only one such process for each lab. The process runs in its own session, so it survives Ctrl-C and the
-exit of the Jupyter kernel.
+- undoes each incident whose time limit has passed, or whose injecting process has exited;
+- closes the journal entry of each incident that somebody has repaired by hand;
+- heals the lab after undoing the last incident, so that no member stays diverged. It skips this while a notebook has
+  the lab open, because the incident's effects may be part of the lesson;
+- while a notebook has the lab open, records any frozen node without an incident (after a plain ``lxc-freeze``) as a new
+  incident, so that this node is thawed automatically too.
+
+The process exits when the lab is removed, or when no incident, open notebook or pending healing is left. A lock allows
+only one such process for each lab. It runs in its own session, so it survives Ctrl-C and the Jupyter kernel's exit.
 
     python -m labhelpers.incidents auto_undo --lab main
 """

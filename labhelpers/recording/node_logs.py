@@ -1,9 +1,11 @@
-"""Reads events from the nodes' own logs, such as the exact time of a promotion.
+"""Reads the times of promotions, demotions, restarts and rewinds from the PostgreSQL nodes, for a recording.
 
-The new leader has two sources: the timeline's history file, which PostgreSQL writes at the end of recovery (its
-modification time is exact to the microsecond), and Patroni's log in the systemd journal. Containers share the machine's
-clock, so a node's wall-clock stamp and this machine's monotonic one differ by a constant that the recording's header
-holds.
+There are two sources. Patroni's log in the systemd journal is searched for known messages. A promotion is also dated by
+the modification time of the new timeline's history file, which PostgreSQL writes at the end of recovery. Replicas copy
+that file later, so only the earliest file of each timeline counts.
+
+Both sources give wall-clock times, but a recording uses the monotonic clock. The containers share this machine's clock,
+so the offset in the recording's header converts the times of all nodes.
 
 https://www.postgresql.org/docs/17/continuous-archiving.html#BACKUP-TIMELINES
 """

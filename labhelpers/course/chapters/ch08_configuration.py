@@ -1,4 +1,8 @@
-"""Declares chapter 08, on configuration: all instances use the dynamic configuration, and nothing overrides it."""
+"""Declares the checks, tasks, challenges and case study of chapter 08, on configuring PostgreSQL through Patroni.
+
+The checks verify that ``max_connections`` is set in the dynamic configuration and in effect on every member, that no
+member has a setting made by ``ALTER SYSTEM``, and that ``loop_wait + 2 * retry_timeout <= ttl``.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""The query for a simulation: a cluster, its faults and its initial state, independent of node names.
+"""Defines ``SimQuery``, the input of a simulation (cluster, faults, initial state) as JSON that can be cached.
 
-**Invariant.** A query's text names each node by its role in the cluster and in the faults. So the text is the same
-whichever member leads, and one prediction serves for all of them.
+**Invariant.** The JSON has aliases (``node0``, ``node1``, …) instead of node names, numbered by each node's role in the
+cluster and in the faults. So freezing the leader gives the same JSON whether pg-1 or pg-2 leads, and both cases share
+one cached prediction. ``SimQuery.with_names`` puts the real names back into the result.
 """
 
 from __future__ import annotations

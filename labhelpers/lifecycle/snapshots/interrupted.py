@@ -1,4 +1,4 @@
-"""Finds an interrupted ``goto`` or ``snapshot``, and says what to do."""
+"""Detects an unfinished ``workshop goto`` or ``workshop snapshot``, and builds the message that tells what to do."""
 
 from __future__ import annotations
 

@@ -1,18 +1,21 @@
-"""Restores a snapshot or takes one, by switching the lab to a new generation of disks.
+"""Takes and restores snapshots, by stopping the nodes and starting them on a new set of disks.
 
-The link ``current`` names the generation in use (see ``disk_generations``). A ``goto`` has these phases:
+A node's disk is an overlay: a writable directory above read-only layers. One set of disks for all nodes is a
+generation, and the symbolic link ``current`` points to the one in use (see ``disk_generations``).
 
-- look: checks the target, and finds out whether a snapshot already has the present state.
-- build: lets root make the next generation, with empty disks above the target's layers. The nodes still run.
-- stop: stops the nodes.
-- switch: renames the link. The old disks are now a snapshot if one was recorded for them, and garbage otherwise.
+Restoring a snapshot (``workshop goto``) has these phases:
+
+- look: checks that the snapshot is usable, and decides whether to keep the present state as an automatic snapshot.
+- build: creates the next generation, with empty writable directories above the snapshot's layers. The nodes still run.
+- stop: kills the nodes.
+- switch: points ``current`` to the new generation. The old disks are deleted later, unless a snapshot keeps them.
 - start: starts etcd, the leader and its replicas, and waits until the lab is as healthy as in the snapshot.
 
-A ``snapshot`` is a ``goto`` to the snapshot that it takes. It builds after the stop, since its layer changes until
-then.
+Taking a snapshot (``workshop snapshot``) stops the nodes cleanly first, because they write to their disks until then.
+Their writable directories become the snapshot's top layer, and build, switch and start follow as above.
 
-Before the switch the lab is wholly in the old state, and after it wholly in the new one. So after an interruption the
-nodes only have to be started. The former leader starts first, because its replicas may lack its last commits.
+The switch is atomic, so after an interruption the lab is in the old state or in the new one, and the nodes only have to
+be started. The former leader starts before its replicas, because they may lack its last commits.
 """
 
 from __future__ import annotations

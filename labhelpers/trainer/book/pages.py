@@ -1,4 +1,8 @@
-"""Renders the book's pages and its search index."""
+"""Renders the HTML pages and the search index of the book, the course's static website (``workshop book``).
+
+The pages are the chapters, the table of contents, the simulator and the choice of language. Each comes from a Jinja
+template. The functions return text and write no files.
+"""
 
 from __future__ import annotations
 
