@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import DIRECTORY, chapters_argument, lab_option, language_option
 from labhelpers.common import i18n

@@ -7,7 +7,7 @@ from functools import partial
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import lab_option, seed_option, warn_if_unfinished
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import program
@@ -49,11 +49,11 @@ def challenge(
     lab: str, seed: int | None, no_wait: bool, hint: bool, status: bool, give_up: bool, name: str | None
 ) -> int:
     from labhelpers.course.challenges.commands import answer
-    from labhelpers.lab import progress_log
+    from labhelpers.lab import trainee_progress
     from labhelpers.lab.lab import open_lab
 
     if sys.stdout.isatty():  # otherwise a program reads the output
-        progress_log.begin()
+        trainee_progress.begin()
     warn_if_unfinished(lab)
     run = partial(answer, lab, lambda: open_lab(lab), click.echo, steps=steps)
     return 0 if run(name=name, seed=seed, wait=not no_wait, hint=hint, status=status, give_up=give_up) else 1

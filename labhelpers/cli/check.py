@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import json_option, lab_option, warn_if_unfinished
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint
@@ -51,7 +51,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     from labhelpers.course.authoring.errors import UnknownChapterError
     from labhelpers.course.challenges.state import require_no_challenge
     from labhelpers.course.checks import chapters, nothing_to_check
-    from labhelpers.lab import progress_log
+    from labhelpers.lab import trainee_progress
     from labhelpers.lab.lab import open_lab
 
     with_checks, selected = chapters(), f"{chapter:0>2}" if chapter is not None else None
@@ -67,7 +67,7 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
     level = SOLUTION if solution else HINT if hint else 1
     opened_lab = open_lab(lab)
     if sys.stdout.isatty() and not as_json:  # otherwise a program reads the output
-        progress_log.begin()
+        trainee_progress.begin()
     warn_if_unfinished(lab)
     require_no_challenge(opened_lab)
     chapter_documents: list[json_schemas.CheckedChapterJson] = []
@@ -92,14 +92,14 @@ def check(lab: str, hint: bool, solution: bool, chapter: str | None, as_json: bo
 def _run_checks(lab: Lab, chapter: str, level: int) -> list[CheckResult]:
     """Run the chapter's checks, and record them and the hints given for them."""
     from labhelpers.course.checks import check_in_order, checks_of
-    from labhelpers.lab import progress_log
+    from labhelpers.lab import trainee_progress
 
     results = list(check_in_order(lab, [chapter_check.name for chapter_check in checks_of(chapter)]))
     for result in results:
-        progress_log.write(lab.paths, result.to_progress_entry())
+        trainee_progress.write(lab.paths, result.to_progress_entry())
     failed = [result.check.name for result in results if not result.passed]
     if failed and level > 1:
-        progress_log.write(lab.paths, progress_log.HintEntry(failed[0], level, chapter=chapter))
+        trainee_progress.write(lab.paths, trainee_progress.HintEntry(failed[0], level, chapter=chapter))
     return results
 
 

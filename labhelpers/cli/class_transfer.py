@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from labhelpers.cli.class_options import class_option, complete_hosts, host_steps, print_answers, print_problems
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import steps
 from labhelpers.common.command_hints import command_hint

@@ -15,7 +15,7 @@ import click
 from labhelpers.cli.class_options import class_option, host_steps, hosts_argument, print_answers, print_problems
 from labhelpers.cli.class_run import run
 from labhelpers.cli.class_transfer import fetch, return_
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import ALIASES, EXISTING_FILE, force_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps
 from labhelpers.cli.shift import shift_options

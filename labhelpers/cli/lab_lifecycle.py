@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import json_option, lab_option, yes_option
 from labhelpers.cli.printing import confirm, print_table, steps, warn
 from labhelpers.common import json_schemas
@@ -183,7 +183,7 @@ def labs(as_json: bool) -> None:
 )
 def packages(lab: str, names: tuple[str, ...]) -> None:
     from labhelpers.lab.lab import open_lab
-    from labhelpers.lifecycle.upgrade_packages import DIRECTORY, RELEASES, provide
+    from labhelpers.lifecycle.fetch_upgrade_packages import DIRECTORY, RELEASES, provide
 
     opened_lab = open_lab(lab)
     for name in names or RELEASES:

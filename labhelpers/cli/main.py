@@ -21,7 +21,7 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.help_format import NO_REWRAP
+from labhelpers.cli.command_decorators import NO_REWRAP
 from labhelpers.cli.options import ALIASES
 from labhelpers.common import json_schemas
 from labhelpers.common.command_hints import command_hint, program

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import json_option, lab_option
 from labhelpers.cli.printing import print_table
 from labhelpers.common import json_schemas
@@ -16,7 +16,7 @@ from labhelpers.common.i18n import duration, number, tr
 from labhelpers.common.paths import LabPaths
 
 if TYPE_CHECKING:
-    from labhelpers.lab.progress_log import ChallengeEntry, OutageEntry
+    from labhelpers.lab.trainee_progress import ChallengeEntry, OutageEntry
     from labhelpers.trainer.progress_summary import Calibration, ChapterTally, Tally
 
 SHOWN_OUTAGES = 20
@@ -38,13 +38,13 @@ SHOWN_OUTAGES = 20
 def progress(lab: str, as_json: bool) -> None:
     import msgspec
 
-    from labhelpers.lab import progress_log
+    from labhelpers.lab import trainee_progress
     from labhelpers.trainer.progress_summary import tally
 
     paths = LabPaths(lab)
     if not paths.exists:
         raise LabNotFoundError(lab)
-    lines = progress_log.read(paths)
+    lines = trainee_progress.read(paths)
     summary = tally(lines)
     if as_json:
         json_schemas.print_document({"lab": lab, **msgspec.to_builtins(summary)})

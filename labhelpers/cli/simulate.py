@@ -10,7 +10,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import FILE, json_option
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr

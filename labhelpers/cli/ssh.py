@@ -7,7 +7,7 @@ import shutil
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import complete_nodes, lab_option, warn_if_unfinished
 from labhelpers.common import command_hints
 from labhelpers.common.errors import HostError, LabError, LabNotFoundError

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.lab_lifecycle import ensure_up
 from labhelpers.cli.options import lab_option
 from labhelpers.cli.printing import warn

@@ -1,8 +1,8 @@
 """Installs Python packages from this site's package index, ignoring all other pip settings of the user or machine.
 
-``python -m labhelpers.lifecycle.site_pip install ARGUMENT…`` installs into that Python's environment. It uses uv if uv
-is installed, which takes a fifth of the time. If uv fails, pip tries: it supports more ways to reach an index, and
-``./workshop`` understands its error messages.
+``python -m labhelpers.lifecycle.pip_from_site_index install ARGUMENT…`` installs into that Python's environment. It
+uses uv if uv is installed, which takes a fifth of the time. If uv fails, pip tries: it supports more ways to reach an
+index, and ``./workshop`` understands its error messages.
 
 The index, the certificates and the proxy are taken from pip's files and from the environment. Nothing else is:
 ``user``, ``target`` and ``prefix`` would install beside the environment, and a ``constraint`` may contradict the pinned
@@ -27,7 +27,7 @@ PASSES = frozenset({
     "index-url", "extra-index-url", "no-index", "find-links", "trusted-host", "cert", "client-cert", "proxy",
     "keyring-provider", "timeout", "default-timeout", "retries", "cache-dir",
 })  # fmt: skip
-"""The pip settings that are passed on (https://pip.pypa.io/en/stable/cli/pip_install/)."""
+"""The pip settings that are passed on (https://pip.pypa.io/en/stable/cli/site_pip/)."""
 
 SECTIONS = ("global", "install", ":env:")
 """The sections in which pip finds a setting of ``install``; a later one overrides an earlier one."""

@@ -3,7 +3,7 @@ from .outage import Outage, Phase, measure_outage
 from .recording_file import Follower, Recording, RecordingWriter
 from .sampler import Sampler
 from .session import Session
-from .workload_process import Client, ClientSpec
+from .workload_launcher import Client, ClientSpec
 
 __all__ = [
     "Account",

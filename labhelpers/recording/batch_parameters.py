@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import tr
 from labhelpers.common.waiting import wait_until
-from labhelpers.recording.workload_process import RATE, ClientSpec
+from labhelpers.recording.workload_launcher import RATE, ClientSpec
 from labhelpers.simulation.patroni_settings import Timing
 
 if TYPE_CHECKING:

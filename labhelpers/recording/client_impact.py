@@ -14,7 +14,7 @@ from labhelpers.recording.commit_audit import lost_commits
 from labhelpers.recording.outage import least_gap_seconds
 from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.recorder_stalls import Stall, running_seconds
-from labhelpers.recording.workload_process import RATE
+from labhelpers.recording.workload_launcher import RATE
 
 if TYPE_CHECKING:
     from labhelpers.recording.session import Session

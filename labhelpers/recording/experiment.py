@@ -19,7 +19,7 @@ from labhelpers.common.errors import LabError, WaitTimeoutError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.common.waiting import wait_until
 from labhelpers.incidents.prediction import cache
-from labhelpers.incidents.prediction.query import parts_of
+from labhelpers.incidents.prediction.simulation_input import parts_of
 from labhelpers.recording import charts
 from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, ordinary_client, set_lease
 from labhelpers.recording.client_impact import Cost, await_commit, cost_of
@@ -28,7 +28,7 @@ from labhelpers.recording.outage import Outage, measure_outage
 from labhelpers.recording.record_types import Mark
 from labhelpers.recording.recording_file import Recording, latest_file
 from labhelpers.recording.session import Session
-from labhelpers.recording.workload_process import RATE, ClientSpec
+from labhelpers.recording.workload_launcher import RATE, ClientSpec
 from labhelpers.simulation.model import Fault, FaultKind
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from labhelpers.common.i18n import tr
 from labhelpers.incidents.catalogue import CATALOGUE, title_of
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 from labhelpers.recording.commit_audit import lost_commits
 from labhelpers.recording.outage import find_fault
 from labhelpers.recording.record_types import Mark
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from labhelpers.recording.commit_audit import Account
     from labhelpers.recording.outage import Outage
     from labhelpers.recording.recording_file import Recording
-    from labhelpers.recording.workload_process import Client
+    from labhelpers.recording.workload_launcher import Client
 
 SWITCHOVER = "switchover"
 """The name with which chapters mark a switchover, which is not an incident of the catalogue."""
@@ -84,14 +84,14 @@ def note_outage(session: EndedSession) -> None:
     Args:
         session: A recording that has ended.
     """
-    if not progress_log.is_kept() or not session.clients:
+    if not trainee_progress.is_kept() or not session.clients:
         return
     outage, fault = session.outage(), find_fault(session.recording)
     if outage is not None and outage.wrote_before and fault is not None:
-        entry = progress_log.OutageEntry(
+        entry = trainee_progress.OutageEntry(
             session.name, fault.what, outage.waited_seconds, lost_commits(session.accounts)
         )
-        progress_log.write(session.lab.paths, entry)
+        trainee_progress.write(session.lab.paths, entry)
 
 
 def without_commit(recording: Recording) -> str | None:

@@ -37,7 +37,7 @@ from labhelpers.recording.record_types import ClientEnd, Header, KeyEvent, Mark,
 from labhelpers.recording.recording_file import Follower, Recording, RecordingWriter, safe_name
 from labhelpers.recording.recording_lock import LabChange, LabChangeWatch, take_lock
 from labhelpers.recording.sampler import Sampler
-from labhelpers.recording.workload_process import Client, ClientSpec, leave_client_network, make_client
+from labhelpers.recording.workload_launcher import Client, ClientSpec, leave_client_network, make_client
 
 if TYPE_CHECKING:
     from labhelpers.lab.clients.patroni import Patroni

@@ -12,8 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from labhelpers.course.checks import chapters, checks_of
-from labhelpers.lab import progress_log
-from labhelpers.lab.progress_log import AnswerEntry, ChallengeEntry, CheckEntry, HintEntry, Line, OutageEntry
+from labhelpers.lab import trainee_progress
+from labhelpers.lab.trainee_progress import AnswerEntry, ChallengeEntry, CheckEntry, HintEntry, Line, OutageEntry
 
 SECONDS = "s"
 """The unit of a predicted duration (``%outcome … --unit s``)."""
@@ -100,7 +100,7 @@ class Tally:
     challenges: tuple[ChallengeEntry, ...]
     answers: tuple[AnswerEntry, ...] = ()
     stuck: Stuck | None = None
-    shifts: tuple[progress_log.ShiftEntry, ...] = ()
+    shifts: tuple[trainee_progress.ShiftEntry, ...] = ()
 
 
 def tally(lines: Sequence[Line]) -> Tally:
@@ -121,7 +121,7 @@ def tally(lines: Sequence[Line]) -> Tally:
         tuple(line for line in lines if isinstance(line, ChallengeEntry)),
         tuple(answers),
         stuck(lines),
-        tuple(line for line in lines if isinstance(line, progress_log.ShiftEntry)),
+        tuple(line for line in lines if isinstance(line, trainee_progress.ShiftEntry)),
     )
 
 
@@ -206,7 +206,7 @@ def _of_chapter(number: str, lines: Sequence[Line], answers: Sequence[AnswerEntr
         checks=len(names),
         passed=len(names & passed),
         hints=sum(isinstance(line, HintEntry) for line in entries),
-        solutions=sum(isinstance(line, progress_log.SolutionEntry) for line in entries),
+        solutions=sum(isinstance(line, trainee_progress.SolutionEntry) for line in entries),
         right=sum(right),
         wrong=len(right) - sum(right),
         last=max((line.at for line in entries), default=None),

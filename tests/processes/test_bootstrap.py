@@ -24,7 +24,7 @@ from pexpect.fdpexpect import fdspawn
 
 from labhelpers.common import json_schemas
 from labhelpers.course.authoring.chapter_index import clone_root
-from labhelpers.lifecycle.site_pip import PASSES
+from labhelpers.lifecycle.pip_from_site_index import PASSES
 from tests.support.documents import read_document
 
 ROOT = clone_root()
@@ -115,7 +115,7 @@ def test_what_only_tells_something_installs_nothing(clone: Path) -> None:
     assert set(clone.rglob("*")) == before
 
 
-@pytest.mark.parametrize("module", ["lifecycle.doctor", "lifecycle.site_pip"])
+@pytest.mark.parametrize("module", ["lifecycle.doctor", "lifecycle.pip_from_site_index"])
 def test_what_runs_before_the_environment_needs_pythons_own_library_alone(module: str) -> None:
     subprocess.run([sys.executable, "-S", "-c", f"import labhelpers.{module}"], cwd=ROOT, check=True)
 
@@ -178,7 +178,7 @@ def test_pip_keeps_the_sites_way_and_nothing_else_that_was_set(
     )
     environ = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "XDG_"))}
     success = subprocess.run(
-        [sys.executable, "-m", "labhelpers.lifecycle.site_pip", "config", "list"],
+        [sys.executable, "-m", "labhelpers.lifecycle.pip_from_site_index", "config", "list"],
         cwd=ROOT,
         text=True,
         check=True,
@@ -246,7 +246,7 @@ def site_install(package: str, home: Path, **variables: str) -> subprocess.Compl
     install = [
         sys.executable,
         "-m",
-        "labhelpers.lifecycle.site_pip",
+        "labhelpers.lifecycle.pip_from_site_index",
         "install",
         "--no-deps",
         "--target",

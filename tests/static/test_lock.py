@@ -138,7 +138,14 @@ def test_packages_without_a_wheel_are_built_from_a_directory_and_no_index(tmp_pa
     packages = locked_for(f"{sys.version_info.major}.{sys.version_info.minor}")
     entries.write_text("\n".join(packages[canonicalize_name(name)] for name in (*SOURCES, "setuptools")) + "\n")
     download = ["-m", "pip", "download", "--quiet", "--no-deps", "--dest", str(tmp_path / "disk")]
-    install = ["-m", "labhelpers.lifecycle.site_pip", "install", "--no-deps", "--target", str(tmp_path / "site")]
+    install = [
+        "-m",
+        "labhelpers.lifecycle.pip_from_site_index",
+        "install",
+        "--no-deps",
+        "--target",
+        str(tmp_path / "site"),
+    ]
     offline_variables = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path / "disk"), "PIP_CONFIG_FILE": os.devnull}
     for argv, settings in ((download, {}), (install, {**offline_variables, "HOME": str(tmp_path)})):
         result = subprocess.run(

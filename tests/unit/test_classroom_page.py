@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from labhelpers.cli.classroom import class_
 from labhelpers.course.checks import checks_of
-from labhelpers.lab.progress_log import AnswerEntry, CheckEntry, Line, OutageEntry
+from labhelpers.lab.trainee_progress import AnswerEntry, CheckEntry, Line, OutageEntry
 from labhelpers.trainer.chapter_titles import titles
 from labhelpers.trainer.classroom.cloud_init import user_data
 from labhelpers.trainer.classroom.inventory import Classroom

@@ -30,7 +30,7 @@ from labhelpers.lifecycle.list_labs import state_of
 from labhelpers.lifecycle.provision import _work_on_image
 from labhelpers.lifecycle.snapshots import export_import, operations
 from labhelpers.lifecycle.snapshots.records import read_snapshots, record_path
-from labhelpers.lifecycle.snapshots.restore import Transition
+from labhelpers.lifecycle.snapshots.take_and_restore import Transition
 from labhelpers.trainer.batch.parameters import require_in_range
 from tests.unit.test_snapshots_records import SNAPSHOT
 

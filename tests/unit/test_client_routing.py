@@ -12,13 +12,13 @@ from psycopg.conninfo import conninfo_to_dict
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import LANGUAGES, Language
 from labhelpers.course.authoring.chapter_index import read_course
-from labhelpers.course.chapters.ch17_client_routing import client_routing
-from labhelpers.course.chapters.ch17_client_routing.client_routing import ROUTES, RoutingExperiment, compare, state_of
+from labhelpers.course.chapters.ch17_client_routing import route_comparison
+from labhelpers.course.chapters.ch17_client_routing.route_comparison import ROUTES, RoutingExperiment, compare, state_of
 from labhelpers.lab.clients.postgres import Postgres
 from labhelpers.recording.outage import measure_outage
 from labhelpers.recording.record_types import Attempt, ClientInfo, Mark
 from labhelpers.recording.recording_file import Recording
-from labhelpers.recording.workload_process import TIME_LIMITS, Client
+from labhelpers.recording.workload_launcher import TIME_LIMITS, Client
 from tests.support.scripted_lab import topology
 
 NAMES = {"libpq": "app-1", **{way.name: f"{way.name}-at-1" for way in ROUTES if way.port}}
@@ -58,7 +58,7 @@ def test_silence_and_an_error_are_told_apart() -> None:
         "error",
         "error",
     ]
-    assert state_of(idle("unknown", client_routing.HANGS_SECONDS)) == "hangs"
+    assert state_of(idle("unknown", route_comparison.HANGS_SECONDS)) == "hangs"
 
 
 def test_the_table_has_each_ways_own_outage_beside_the_published_one(monkeypatch: pytest.MonkeyPatch) -> None:

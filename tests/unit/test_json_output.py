@@ -13,7 +13,7 @@ import pytest
 from labhelpers.cli.main import main
 from labhelpers.common import json_schemas, state_files
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 from labhelpers.lab.diagnosis import Problem
 from labhelpers.lifecycle import doctor, list_labs, status
 from labhelpers.simulation.report.clamped_settings import Correction
@@ -41,10 +41,10 @@ PROMISED = {
     progress_summary.ChapterTally: "chapter checks passed hints solutions right wrong last",
     progress_summary.Calibration: "answers right durations durations_right off_seconds",
     progress_summary.Stuck: "check since failures hints",
-    progress_log.AnswerEntry: "at chapter name said measured right off unit",
-    progress_log.OutageEntry: "fault seconds lost",
-    progress_log.ChallengeEntry: "solved seconds hints outage_seconds lost",
-    progress_log.ShiftEntry: "seed exam points most outage_seconds",
+    trainee_progress.AnswerEntry: "at chapter name said measured right off unit",
+    trainee_progress.OutageEntry: "fault seconds lost",
+    trainee_progress.ChallengeEntry: "solved seconds hints outage_seconds lost",
+    trainee_progress.ShiftEntry: "seed exam points most outage_seconds",
 }
 
 

@@ -23,7 +23,7 @@ from labhelpers.lab.lab import Lab
 from labhelpers.lab.nodes import host
 from labhelpers.lab.nodes.host import SUDO_REFUSED, RootNeedsPasswordError, as_root
 from labhelpers.lab.nodes.topology import PLAYBOOK, load_topology
-from labhelpers.lab.playbook.files import kernel, preflight
+from labhelpers.lab.playbook.files import kernel_features, preflight
 from labhelpers.lifecycle.doctor import MEMORY_MB_NEEDED, firewall, kernel_facts, room
 from labhelpers.lifecycle.provision import _failure
 
@@ -74,9 +74,9 @@ def test_doctor_says_what_a_kernel_without_a_feature_costs() -> None:
 
 
 def test_features_are_those_that_are_tried_and_name_incidents_that_exist() -> None:
-    probe_names = re.findall(r"\btry ([\w-]+) ", kernel.TRY.read_text())
-    assert set(probe_names) == set(kernel.FEATURES)
-    assert {name for feature in kernel.FEATURES.values() for name in feature.incidents} < set(CATALOGUE)
+    probe_names = re.findall(r"\btry ([\w-]+) ", kernel_features.TRY.read_text())
+    assert set(probe_names) == set(kernel_features.FEATURES)
+    assert {name for feature in kernel_features.FEATURES.values() for name in feature.incidents} < set(CATALOGUE)
 
 
 def test_two_names_that_come_to_one_network_are_told_apart(tmp_path: Path) -> None:

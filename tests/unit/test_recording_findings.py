@@ -12,7 +12,7 @@ import pytest
 
 from labhelpers.common.paths import LabPaths
 from labhelpers.incidents.prediction import Prediction
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 from labhelpers.recording.outage import find_fault, measure_outage
 from labhelpers.recording.outage_summary import note_outage, outage_finding, title_of_fault
 from labhelpers.recording.record_types import Mark, Record
@@ -55,16 +55,16 @@ def test_the_outage_of_a_recording_goes_into_the_progress_log(state: Path) -> No
     ended_session = session(scenes.frozen_primary())
     ended_session.clients, ended_session.lab = ["any"], SimpleNamespace(paths=paths)
     note_outage(ended_session)  # in a batch
-    progress_log.begin("07")
+    trainee_progress.begin("07")
     try:
         note_outage(ended_session)
         ended_session.clients = []
         note_outage(ended_session)  # nobody measured one
     finally:
-        progress_log.end()
-    [line] = progress_log.read(paths)
+        trainee_progress.end()
+    [line] = trainee_progress.read(paths)
     fault = find_fault(ended_session.recording)
-    assert isinstance(line, progress_log.OutageEntry) and fault is not None
+    assert isinstance(line, trainee_progress.OutageEntry) and fault is not None
     assert (line.name, line.fault, line.lost) == ("07-freeze", fault.what, None)
     assert line.seconds == pytest.approx(ended_session.outage().client_seconds)
 
@@ -78,12 +78,12 @@ def test_an_outage_that_was_not_measured_is_not_written_down(state: Path) -> Non
     ended_session.clients, ended_session.lab = ["any"], SimpleNamespace(paths=paths)
     finding = outage_finding(ended_session)
     assert finding is not None and finding["seconds"] is None
-    progress_log.begin("07")
+    trainee_progress.begin("07")
     try:
         note_outage(ended_session)
     finally:
-        progress_log.end()
-    assert progress_log.read(paths) == []
+        trainee_progress.end()
+    assert trainee_progress.read(paths) == []
 
 
 def test_no_fault_is_no_finding() -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from labhelpers.common.errors import LabError, UsageError
 from labhelpers.jupyter.magics.base import NotebookSession
-from labhelpers.jupyter.magics.predictions import OutcomeLine, PredictionMagics, evaluate, split_outcome
+from labhelpers.jupyter.magics.prediction_questions import OutcomeLine, PredictionMagics, evaluate, split_outcome
 from labhelpers.jupyter.widgets.nodemap import map_html, map_text
 from labhelpers.jupyter.widgets.prediction_question import outcome_html, outcome_text, parse_question, question_text
 from labhelpers.jupyter.widgets.quorum import Quorum, picture_html, table_text

@@ -22,7 +22,7 @@ from labhelpers.recording.batch_parameters import DEFAULT_TTL_SECONDS, set_lease
 from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.session import Session
-from labhelpers.recording.workload_process import Client
+from labhelpers.recording.workload_launcher import Client
 from labhelpers.simulation.patroni_settings import Settings
 
 Say = Callable[[str], None]

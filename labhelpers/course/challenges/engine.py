@@ -29,7 +29,7 @@ from labhelpers.course.toolkit.challenge_spec import Challenge, run_scripts
 from labhelpers.course.toolkit.check_helpers import NODE_AWAY
 from labhelpers.course.toolkit.check_spec import CheckResult
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.lab import exam_mode, progress_log
+from labhelpers.lab import exam_mode, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.provision import ProgressCallback, no_progress
 from labhelpers.lifecycle.snapshots import operations
@@ -263,14 +263,14 @@ def give_up(lab: Lab, *, progress: ProgressCallback = no_progress) -> RestoreRes
     result = operations.goto(lab, record.back, progress=progress, keep=False)
     delete_challenge(lab.paths)
     if record.began_at is not None and record.name in CHALLENGES:  # another version of the workshop may have begun it
-        progress_log.write(lab.paths, _log_entry(record, time.time(), solved=False))
+        trainee_progress.write(lab.paths, _log_entry(record, time.time(), solved=False))
     return result
 
 
-def _log_entry(record: ChallengeRecord, until: float, *, solved: bool) -> progress_log.ChallengeEntry:
+def _log_entry(record: ChallengeRecord, until: float, *, solved: bool) -> trainee_progress.ChallengeEntry:
     """Return the entry for the trainee's progress log."""
     cost = record.cost if record.application else None
-    return progress_log.ChallengeEntry(
+    return trainee_progress.ChallengeEntry(
         record.name,
         solved,
         until - (record.began_at or until),
@@ -388,7 +388,7 @@ def await_solution(lab: Lab, record: ChallengeRecord, say: Say) -> Solved | None
             return None
         unmark(lab)
         delete_challenge(lab.paths)
-    progress_log.write(lab.paths, _log_entry(record, solved_at, solved=True))
+    trainee_progress.write(lab.paths, _log_entry(record, solved_at, solved=True))
     return Solved(record, solved_at, lab.name)
 
 

@@ -41,8 +41,8 @@ from labhelpers.lifecycle.snapshots.records import (
     record_path,
     write_position,
 )
-from labhelpers.lifecycle.snapshots.restore import Transition
 from labhelpers.lifecycle.snapshots.restore_result import RestoreResult, naming_kept_snapshot, notify
+from labhelpers.lifecycle.snapshots.take_and_restore import Transition
 
 
 def goto(lab: Lab, target: str, *, progress: ProgressCallback = no_progress, keep: bool = True) -> RestoreResult:

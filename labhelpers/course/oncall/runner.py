@@ -26,7 +26,7 @@ from labhelpers.course.oncall.state import POINTS, Call, changing
 from labhelpers.course.toolkit.challenge_spec import run_scripts
 from labhelpers.course.toolkit.finding import Finding
 from labhelpers.incidents.engine import LONGEST_MINUTES
-from labhelpers.lab import exam_mode, progress_log
+from labhelpers.lab import exam_mode, trainee_progress
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.client_impact import await_commit, pauses_of
 from labhelpers.recording.session import Session
@@ -61,10 +61,12 @@ def serve(lab: Lab) -> None:
             shift.is_over, shift.problem = True, problem
             if session:
                 report.write(lab.paths, shift, session.recording)
-        progress_log.begin()
-        progress_log.write(
+        trainee_progress.begin()
+        trainee_progress.write(
             lab.paths,
-            progress_log.ShiftEntry(shift.seed, shift.exam, shift.points, POINTS * shift.planned, shift.outage_seconds),
+            trainee_progress.ShiftEntry(
+                shift.seed, shift.exam, shift.points, POINTS * shift.planned, shift.outage_seconds
+            ),
         )
 
 

@@ -20,7 +20,7 @@ from labhelpers.common.errors import CommandFailedError, LabError, ServiceUnreac
 from labhelpers.common.i18n import LazyText, tr
 from labhelpers.course.toolkit.check_helpers import no_answer, why_unreachable
 from labhelpers.course.toolkit.finding import Finding
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 from labhelpers.lab.lab import Lab
 
 Body = Callable[["Lab"], Iterable[Finding]]
@@ -95,10 +95,10 @@ class CheckResult:
         """True if there is no finding."""
         return not self.findings
 
-    def to_progress_entry(self) -> progress_log.CheckEntry:
+    def to_progress_entry(self) -> trainee_progress.CheckEntry:
         """Return the entry for the trainee's progress log."""
         keys = tuple(dict.fromkeys(finding.key for finding in self.findings))
-        return progress_log.CheckEntry(self.check.name, self.passed, keys, chapter=self.check.own_chapter)
+        return trainee_progress.CheckEntry(self.check.name, self.passed, keys, chapter=self.check.own_chapter)
 
 
 def check(name: str, *, title: LazyText) -> Callable[[Body], Check]:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from labhelpers.incidents.prediction.cache import BackgroundPredictor, cached_prediction, predict
 from labhelpers.incidents.prediction.from_lab import PredictionInput, healthy
-from labhelpers.incidents.prediction.query import SimQuery
+from labhelpers.incidents.prediction.simulation_input import SimQuery
 from labhelpers.simulation.patroni_settings import Settings, Timing
 from labhelpers.simulation.prediction import Prediction
 from labhelpers.simulation.trace import Mechanism

@@ -10,7 +10,7 @@ import json
 import sys
 from dataclasses import asdict
 
-from labhelpers.incidents.prediction.query import parts_of
+from labhelpers.incidents.prediction.simulation_input import parts_of
 from labhelpers.simulation import ImpossibleStateError, NotSimulatedError, simulate
 from labhelpers.simulation.prediction import Prediction
 from labhelpers.simulation.summary import prediction_from

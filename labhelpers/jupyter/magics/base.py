@@ -10,7 +10,7 @@ from IPython.core.magic import Magics, magics_class
 
 from labhelpers.common.errors import LabNotFoundError
 from labhelpers.common.paths import LabPaths
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 
 if TYPE_CHECKING:
     from labhelpers.jupyter.widgets.prediction_question import Quiz
@@ -74,11 +74,11 @@ class WorkshopMagics(Magics):
         namespace: dict[str, Any] = self.shell.user_ns if self.shell else {}
         return namespace
 
-    def log_progress(self, line: progress_log.Line) -> None:
+    def log_progress(self, line: trainee_progress.Line) -> None:
         """Add an entry to the progress log of the notebook's lab, if a person uses the notebook.
 
         Args:
             line: The entry to add.
         """
-        if progress_log.is_kept():
-            progress_log.write(LabPaths(self.session.lab_name()), line)
+        if trainee_progress.is_kept():
+            trainee_progress.write(LabPaths(self.session.lab_name()), line)

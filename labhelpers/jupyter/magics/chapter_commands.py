@@ -31,7 +31,7 @@ from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.errors import WrongStateError
 from labhelpers.jupyter.widgets.output_display import GOOD, MUTED, WARN, NotebookCanvas, card, escape
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 from labhelpers.lifecycle.snapshots.interrupted import unfinished_text
 
 SETTLE_SECONDS = 20.0
@@ -137,8 +137,8 @@ class CourseMagics(WorkshopMagics):
             raise UnknownChapterError(number, numbers)
         lab = self.session.lab()
         self.session.chapter = number
-        if progress_log.is_kept():
-            progress_log.begin(number)
+        if trainee_progress.is_kept():
+            trainee_progress.begin(number)
         self.names["lab"] = lab
         auto_undo.ensure(lab, os.getpid())
         if interruption := unfinished_text(lab.name):
@@ -220,7 +220,7 @@ class CourseMagics(WorkshopMagics):
         name = failed_result.check.name
         level = min(self.session.hints_given.get(name, 0 if name == self.session.task else 1) + 1, 3)
         self.session.hints_given[name] = level
-        self.log_progress(progress_log.HintEntry(name, level, chapter=failed_result.check.own_chapter))
+        self.log_progress(trainee_progress.HintEntry(name, level, chapter=failed_result.check.own_chapter))
         html = check_results.hints_html(failed_result.findings, level)
         NotebookCanvas().draw(html, check_results.result_text(failed_result, level))
 

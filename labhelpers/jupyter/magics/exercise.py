@@ -16,7 +16,7 @@ from labhelpers.jupyter.magics.arguments import parse, with_arguments
 from labhelpers.jupyter.magics.base import WorkshopMagics
 from labhelpers.jupyter.magics.check_results import task_html, task_text
 from labhelpers.jupyter.widgets.output_display import MUTED, NotebookCanvas, card, draw_widget, escape
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 
 if TYPE_CHECKING:
     from labhelpers.jupyter.magics.task_card import TaskCard
@@ -79,7 +79,7 @@ class ExerciseMagics(WorkshopMagics):
         canvas = NotebookCanvas()
         if isinstance(check, QuestionCheck):
             if not self._check(name, 0.0).passed:
-                self.log_progress(progress_log.SolutionEntry(name))
+                self.log_progress(trainee_progress.SolutionEntry(name))
             self._run(name, cell)
             _show_note(canvas, tr("The answer: {answer}", answer=check.lookup.answers(self.session.lab())[0]))
             return
@@ -91,7 +91,7 @@ class ExerciseMagics(WorkshopMagics):
             canvas.draw_success(tr("Already done: the solution is not needed."))
             return
         _show_note(canvas, tr("{name} does not pass yet: running the solution.", name=name))
-        self.log_progress(progress_log.SolutionEntry(name))
+        self.log_progress(trainee_progress.SolutionEntry(name))
         if self._card:
             self._card.close()
         self._run(name, cell)

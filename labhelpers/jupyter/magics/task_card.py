@@ -14,7 +14,7 @@ from labhelpers.common.i18n import tr
 from labhelpers.course.checks import CheckResult, run_check
 from labhelpers.course.toolkit.task_checks import QuestionCheck
 from labhelpers.jupyter.magics.check_results import merged, task_html
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 
 if TYPE_CHECKING:
     from labhelpers.lab.lab import Lab
@@ -38,7 +38,7 @@ class TaskCard:
         self,
         result: CheckResult,
         open_lab: Callable[[], Lab],
-        log_progress: Callable[[progress_log.Line], None],
+        log_progress: Callable[[trainee_progress.Line], None],
         answers: dict[str, str],
     ) -> None:
         self._result, self._open_lab, self._log_progress = result, open_lab, log_progress
@@ -88,7 +88,7 @@ class TaskCard:
     def _give_hint(self) -> None:
         self._hints += 1
         self._hint.disabled = self._hints == 3
-        self._log_progress(progress_log.HintEntry(self._name, self._hints))
+        self._log_progress(trainee_progress.HintEntry(self._name, self._hints))
         self._draw()
 
     def _draw(self) -> None:

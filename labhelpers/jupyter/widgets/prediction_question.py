@@ -18,7 +18,7 @@ import yaml
 from labhelpers.common.errors import UsageError
 from labhelpers.common.i18n import decimal, tr
 from labhelpers.jupyter.widgets.output_display import BAD, GOOD, LINE, MUTED, NotebookCanvas, card, draw_widget, escape
-from labhelpers.lab import progress_log
+from labhelpers.lab import trainee_progress
 
 YES, NO = ("true", "yes", "oui", "vrai"), ("false", "no", "non", "faux")
 
@@ -365,7 +365,7 @@ def outcome_text(quiz: Quiz | None, measured: Any, unit: str = "", *, known: boo
     return f"{text} | {verdict}" if verdict else text
 
 
-def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> progress_log.AnswerEntry | None:
+def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> trainee_progress.AnswerEntry | None:
     """Return the progress log's entry for a prediction.
 
     Args:
@@ -380,7 +380,7 @@ def to_progress_entry(quiz: Quiz, measured: Any, unit: str = "") -> progress_log
     if is_right is None or not quiz.touched:
         return None
     distance = quiz.answers[quiz.chosen].distance(measured) if unit else None
-    return progress_log.AnswerEntry(quiz.key, quiz.label, measured_text(measured, unit), is_right, distance, unit)
+    return trainee_progress.AnswerEntry(quiz.key, quiz.label, measured_text(measured, unit), is_right, distance, unit)
 
 
 def ask(quiz: Quiz) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from labhelpers.common.i18n import plural
 from labhelpers.incidents.prediction.from_lab import DEBIANS, healthy
-from labhelpers.incidents.prediction.query import SimQuery, parts_of
+from labhelpers.incidents.prediction.simulation_input import SimQuery, parts_of
 from labhelpers.simulation import Fault, Trace, simulate
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.patroni_settings import TIMES, Settings

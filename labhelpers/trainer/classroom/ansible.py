@@ -50,7 +50,7 @@ PLAYBOOK_TIMEOUT_SECONDS = 4 * 3600.0
 EXIT_TIMEOUT_SECONDS = 20.0
 
 SETTINGS = {
-    "ANSIBLE_STDOUT_CALLBACK": "one_line",
+    "ANSIBLE_STDOUT_CALLBACK": "json_lines",
     "ANSIBLE_CALLBACK_PLUGINS": str(PLAYBOOKS / "callback_plugins"),
     "ANSIBLE_PIPELINING": "True",
     "ANSIBLE_SSH_RETRIES": "1",
@@ -183,7 +183,7 @@ def answer_of(host: TraineeHost, event: Mapping[str, Any]) -> HostResult:
 
     Args:
         host: The machine on which the step ran.
-        event: A line of the ``one_line`` callback plugin, decoded.
+        event: A line of the ``json_lines`` callback plugin, decoded.
 
     Returns:
         The machine's result so far.

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from labhelpers.lab.progress_log import AnswerEntry, OutageEntry
+from labhelpers.lab.trainee_progress import AnswerEntry, OutageEntry
 from labhelpers.recording.outage_summary import known_title
 from labhelpers.trainer.batch.statistics import nearest_rank
 from labhelpers.trainer.chapter_titles import Titles

@@ -32,7 +32,7 @@ from labhelpers.recording.outage_summary import SWITCHOVER, title_of_fault
 from labhelpers.recording.record_types import Attempt
 from labhelpers.recording.session import Session
 from labhelpers.recording.workload import Writer
-from labhelpers.recording.workload_process import Client, ClientSpec
+from labhelpers.recording.workload_launcher import Client, ClientSpec
 
 RATE = 10.0
 """Commits per second of each client behind a proxy."""

@@ -12,7 +12,7 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 
 DOCUMENTATION = """
-name: one_line
+name: json_lines
 type: stdout
 short_description: one line of JSON for each event
 description: [For labhelpers.trainer.classroom.ansible.]
@@ -22,11 +22,11 @@ RESULT_FIELDS = ("stdout", "stderr", "msg", "rc")
 
 
 class CallbackModule(CallbackBase):
-    """The ``one_line`` callback, which Ansible finds by this class name."""
+    """The ``json_lines`` callback, which Ansible finds by this class name."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "stdout"
-    CALLBACK_NAME = "one_line"
+    CALLBACK_NAME = "json_lines"
 
     def _print_event(self, event: str, host: Any, task: Any, result: Any = None) -> None:
         fields = {name: result[name] for name in RESULT_FIELDS if name in result} if result else {}
