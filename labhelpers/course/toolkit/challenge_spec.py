@@ -182,7 +182,9 @@ def run_scripts(lab: Lab, scripts: Iterable[Script], values: Mapping[str, str]) 
     Raises:
         CommandFailedError: A script failed.
     """
+    # Without PGHOST, Debian's psql looks for the socket in postgresql.conf, and fails while Patroni rewrites that file.
+    variables = {"PGHOST": "/var/run/postgresql", **values}
     for script in scripts:
         node = script.node(values, lab.patroni.known_leader())
         text = f"set -e -o pipefail\n{script.text}"
-        lab.nodes[node].run(text, user=script.user, login=True, env=values, timeout=SCRIPT_TIMEOUT_SECONDS)
+        lab.nodes[node].run(text, user=script.user, login=True, env=variables, timeout=SCRIPT_TIMEOUT_SECONDS)
