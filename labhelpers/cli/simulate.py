@@ -8,7 +8,7 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from labhelpers.cli.help_format import workshop_command
+from labhelpers.cli.command_decorators import workshop_command
 from labhelpers.cli.options import FILE, json_option
 from labhelpers.cli.simulate_options import cluster_options
 from labhelpers.common.errors import UsageError

@@ -22,7 +22,6 @@ from labhelpers.incidents.eventlog import say
 from labhelpers.incidents.journal import Group, Incident, Journal, new_incident
 from labhelpers.incidents.lab_driver import LabDriver
 from labhelpers.incidents.lab_state import LabState
-from labhelpers.incidents.prediction import PredictionInput
 from labhelpers.incidents.target_selection import choose, groups_of
 
 DEFAULT_MINUTES = 5.0
@@ -50,9 +49,16 @@ class Engine:
         """Return the running incidents, oldest first."""
         return self.journal.entries()
 
-    def lab_state(self) -> LabState:
-        """Return the lab's present state, freshly queried."""
-        return LabState.of(self.driver, self.active())
+    def lab_state(self, details_age_seconds: float = 0.0) -> LabState:
+        """Query the lab's present state.
+
+        Args:
+            details_age_seconds: The age that the members' details may have, for a caller that polls.
+
+        Returns:
+            The state, with the running incidents.
+        """
+        return LabState.of(self.driver, self.active(), details_age_seconds)
 
     def possible(self, kind: str, nodes: Sequence[str] = (), lab_state: LabState | None = None) -> str | None:
         """Return the reason why an incident can't be injected now.
@@ -131,7 +137,7 @@ class Engine:
                 new_incident(name, targets, action, minutes=minutes, owner=owner),
                 fault=fault,
                 before=before.cluster,
-                question=self._prediction_input(before).ask(fault),
+                question=before.as_predicted_from().ask(fault),
                 instance=(before.topology.instance, before.topology.port),
             )
             try:
@@ -147,14 +153,6 @@ class Engine:
                 raise LabError(self._failure_message(name, str(error), is_undone)) from error
         self.say(tr("{title}: {where}", title=kind.title, where=entry.where))
         return entry
-
-    def _prediction_input(self, lab_state: LabState) -> PredictionInput:
-        """Add what only the nodes themselves can tell, which is too slow to read each time the state is shown."""
-        cluster, nodes = self.driver.cluster, lab_state.free(lab_state.topology.postgres)
-        state = replace(lab_state.as_predicted_from(), local_configs=cluster.local_configs(nodes))
-        if lab_state.leader and lab_state.leader in nodes and state.depends_on_senders:
-            return replace(state, senders=cluster.senders(lab_state.leader))
-        return state
 
     def _failure_message(self, kind: str, reason: str, is_undone: bool) -> str:
         undo = tr("Undo the part that took effect: {heal}", heal=command_hint("heal", self.driver.topology.lab))

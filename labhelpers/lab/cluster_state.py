@@ -35,6 +35,7 @@ class Member:
         node: The node that it runs on; the member's own name if its address does not belong to a node of the lab.
         pending_restart: Whether a changed parameter waits for a restart of PostgreSQL.
         tags: Its Patroni tags, such as ``nofailover``.
+        restart_reasons: The changes that wait for the restart, such as ``max_connections: 100 → 200``.
     """
 
     name: str
@@ -45,6 +46,7 @@ class Member:
     node: str = ""
     pending_restart: bool = False
     tags: Mapping[str, Any] = field(default_factory=dict)
+    restart_reasons: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if not self.node:
@@ -89,11 +91,15 @@ class Cluster:
         scope: The cluster's name.
         members: Its members, including the leader.
         paused: Whether it is in maintenance mode.
+        has_scheduled_switchover: Whether a switchover is scheduled.
+        scheduled_restarts: The names of the members whose restart is scheduled.
     """
 
     scope: str
     members: tuple[Member, ...] = ()
     paused: bool = False
+    has_scheduled_switchover: bool = False
+    scheduled_restarts: tuple[str, ...] = ()
 
     @property
     def leader(self) -> Member | None:

@@ -1,4 +1,8 @@
-"""Declares chapter 08, on configuration: all instances use the dynamic configuration, and nothing overrides it."""
+"""Declares the checks, tasks, challenges and case study of chapter 08, on configuring PostgreSQL through Patroni.
+
+The checks verify that ``max_connections`` is set in the dynamic configuration and in effect on every member, that no
+member has a setting made by ``ALTER SYSTEM``, and that ``loop_wait + 2 * retry_timeout <= ttl``.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +16,7 @@ from labhelpers.course.toolkit import ChapterSpec, Finding, Findings, check
 from labhelpers.course.toolkit.case_study_spec import CaseStudy, acceptance_tests
 from labhelpers.course.toolkit.challenge_spec import Challenge, RepairableFault, edit_config, run_sql
 from labhelpers.course.toolkit.check_helpers import Facts, leader_or_first, on_cell, postgres_cell, probe
+from labhelpers.course.toolkit.rest_conditions import api
 from labhelpers.course.toolkit.task_checks import on, task
 from labhelpers.lab.lab import Lab
 from labhelpers.simulation.patroni_settings import TIMES, dynamic_configuration
@@ -222,7 +227,7 @@ CHAPTER = ChapterSpec(
         task(
             "connections-stored",
             LazyText("max_connections is 123 in the dynamic configuration"),
-            on("pg-2", "api config '.postgresql.parameters.max_connections | tostring == \"123\"'"),
+            on("pg-2", api("config", lambda config: str(config["postgresql"]["parameters"][PARAMETER]) == "123")),
             LazyText("PostgreSQL's settings are below postgresql.parameters."),
             "patronictl edit-config --force -p …=…",
         ),

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labhelpers import simulation
-from labhelpers.incidents.prediction.query import SimQuery
+from labhelpers.incidents.prediction.simulation_input import SimQuery
+from labhelpers.incidents.prediction.unmodelled import MemberDetails, Unmodelled, find_unmodelled
 from labhelpers.lab.cluster_state import Cluster, Member
 from labhelpers.simulation import CLIENT, Fault
 from labhelpers.simulation.config_allowlist import OF_POSTGRESQL, chosen, own_settings_of, section, settings_of
@@ -26,6 +27,10 @@ DEBIANS = Settings(
     check_timeline=True, written={"check_timeline": True, "postgresql": dict.fromkeys(OF_POSTGRESQL, True)}
 )
 """The settings of Debian's template, with which the course begins."""
+_WITHOUT_SHUTDOWN = ("freeze", "power-cut", "crash-postgres", "crash-patroni", "stop-patroni")
+"""The faults after which nobody shuts the node's PostgreSQL down."""
+_STOP_THE_UNIT = ("shutdown", "crash-patroni", "restart-patroni")
+"""The faults at which systemd runs the stop commands of Patroni's unit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,8 +44,8 @@ class PredictionInput:
         etcd_leader: The leader of etcd; None if it is unknown.
         present: The faults that are already active, each with a time before now.
         earlier: The cluster before the first of those faults.
-        local_configs: Each member's own configuration file, by node, as far as it was read.
-        senders: The nodes that stream from the leader, in the order of its WAL senders; empty if it is unknown.
+        details: What the members' nodes report beyond the REST API, by node.
+        is_repository_up: Whether the backup server runs and has no incident.
     """
 
     cluster: Cluster
@@ -49,18 +54,8 @@ class PredictionInput:
     etcd_leader: str | None = None
     present: tuple[Fault, ...] = ()
     earlier: Cluster | None = None
-    local_configs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
-    senders: tuple[str, ...] = ()
-
-    @property
-    def depends_on_senders(self) -> bool:
-        """Whether ``synchronous_standby_names`` has or may get a ``*``, which ranks replicas by their WAL senders.
-
-        In strict mode, Patroni sets ``*`` when no replica may be synchronous.
-        """
-        configs = (self.settings.written, *self.local_configs.values())
-        has_star = any("*" in str(_parameters(config).get("synchronous_standby_names")) for config in configs)
-        return has_star or (self.settings.strict and any(member.tags for member in self.cluster.replicas))
+    details: Mapping[str, MemberDetails] = field(default_factory=dict)
+    is_repository_up: bool = True
 
     def ask(self, fault: Fault) -> SimQuery | None:
         """Return the query that predicts the effect of a further fault.
@@ -94,12 +89,47 @@ class PredictionInput:
             stuck=stuck,
             led_before=original.leader.node if has_changed else "",
             etcd_leader=self._etcd_leader(faults),
-            senders=() if has_changed else tuple(node for node in self.senders if node in members),
+            senders=() if has_changed else self._senders(),
         )
-        return SimQuery.of(cluster, faults, initial_state)
+        unmodelled = tuple(self._unmodelled(fault, cluster))
+        return replace(SimQuery.of(cluster, faults, initial_state), unmodelled=unmodelled)
+
+    def _unmodelled(self, fault: Fault, simulated: simulation.SimulatedCluster) -> Iterator[Unmodelled]:
+        """Yield what the simulation leaves out, except for what the faults cover or make irrelevant."""
+        is_repository_up = self.is_repository_up and set(fault.named_nodes) <= {*simulated.machines, CLIENT}
+        for item in find_unmodelled(self.cluster, self.settings, self.details, is_repository_up=is_repository_up):
+            modelled = {**_parameters(simulated.settings), **_parameters(self._config(item.node))}
+            own_fault = fault.kind if item.node in fault.nodes else None
+            is_irrelevant = (
+                item.name in modelled
+                or (item.name in ("paused-replay", "unreadable") and item.node in self._faulty_nodes)
+                or (item.name == "unit-command" and own_fault not in _STOP_THE_UNIT)
+                or (item.stage == "shutdown" and own_fault in _WITHOUT_SHUTDOWN)
+                or (item.stage == "role change" and own_fault in ("freeze", "power-cut"))
+            )
+            if not is_irrelevant:
+                yield item
+
+    def _config(self, node: str) -> Mapping[str, Any]:
+        return self.details.get(node, MemberDetails()).config
+
+    def _senders(self) -> tuple[str, ...]:
+        """Return the leader's standbys in the order of its WAL senders, if that order can matter.
+
+        It ranks the replicas where ``synchronous_standby_names`` has a ``*``. In strict mode, Patroni sets ``*`` when
+        no replica may be synchronous.
+        """
+        configs = (self.settings.written, *(details.config for details in self.details.values()))
+        has_star = any("*" in str(_parameters(config).get("synchronous_standby_names")) for config in configs)
+        may_get_star = self.settings.strict and any(member.tags for member in self.cluster.replicas)
+        leader = self.cluster.leader
+        if not (has_star or may_get_star) or leader is None or leader.node not in self.details:
+            return ()
+        nodes = {member.name: member.node for member in self.cluster.replicas}
+        return tuple(nodes[name] for name in self.details[leader.node].wal_senders if name in nodes)
 
     def _own_settings(self, member: Member) -> dict[str, Any]:
-        config = self.local_configs.get(member.node, {})
+        config = self._config(member.node)
         settings = own_settings_of({"tags": member.tags, "watchdog": config.get("watchdog")})
         parameters = _parameters(config)
         return {**settings, "postgresql": {"parameters": parameters}} if parameters else settings
