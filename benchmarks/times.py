@@ -34,14 +34,14 @@ from labhelpers.incidents.prediction import Timing
 from labhelpers.jupyter.widgets.partition import sides_of
 from labhelpers.lab.lab import Lab
 from labhelpers.lifecycle.down import destroy
-from tests.simulation import records
-from tests.simulation.records import Record
+from tests.support import recorded_trials
 from tests.support.cluster_lab import trial_lab
+from tests.support.recorded_trials import Record
 from tests.trials.outcomes import Writers, seen
 from tests.trials.predictions import settings, wait_until_in_force
 
 COLUMNS = ("settings", "what", "etcd_leader", "kind", "seconds")
-UNSET = dict.fromkeys(name for values in records.SETTINGS.values() for name in values)
+UNSET = dict.fromkeys(name for values in recorded_trials.SETTINGS.values() for name in values)
 """A run that was killed may have left any of these."""
 
 
@@ -49,7 +49,7 @@ def to_be_done(results: Sequence[Record]) -> list[list[Record]]:
     """The timed records that are not among these, in groups with the same settings; the largest group first."""
     counts = Counter(map(str, results))
     groups = defaultdict(list)
-    for record in (*records.read("trials"), *records.read("cuts")):
+    for record in (*recorded_trials.read("trials"), *recorded_trials.read("cuts")):
         if record.seconds:
             counts[str(record)] -= 1
             if counts[str(record)] < 0:
@@ -147,12 +147,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
     with ThreadPoolExecutor(len(names)) as pool:
         try:
-            list(pool.map(on_a_free_lab, to_be_done(records.read("times", options.folder))))
+            list(pool.map(on_a_free_lab, to_be_done(recorded_trials.read("times", options.folder))))
         except KeyboardInterrupt:
             say("Interrupted. The runs that have begun are finished first.")
         finally:
             stop.set()
-    if remaining_count := sum(map(len, to_be_done(records.read("times", options.folder)))):
+    if remaining_count := sum(map(len, to_be_done(recorded_trials.read("times", options.folder)))):
         say(f"{remaining_count} runs are still to be done. Give the same command again.")
         return 1
     for name in names:

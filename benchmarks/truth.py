@@ -38,7 +38,7 @@ from labhelpers.lifecycle.up import ensure_up
 from labhelpers.recording import experiment
 from labhelpers.recording.batch_parameters import ordinary_client, set_lease
 from labhelpers.recording.invariants import dual_acknowledgement
-from tests.simulation import records
+from tests.support import recorded_trials
 from tests.support.cluster_lab import trial_lab
 from tests.support.options import lab_to_break
 from tests.trials.outcomes import EVERY_SECONDS, PAUSE_SECONDS, judge
@@ -291,10 +291,12 @@ def run(lab: Lab, plan: Sequence[tuple[int, Case]], results: Path, minutes: floa
 
 def print_simulated(only: str) -> bool:
     """The table from the simulation, line by line; whether it agrees with all that was recorded."""
-    observed_records, mismatches = [record for record in records.read("cuts") if only in str(record)], 0
+    observed_records, mismatches = [record for record in recorded_trials.read("cuts") if only in str(record)], 0
     print("| partition | settings | simulated | on the lab | |\n|---|---|---|---|---|")
     with Pool() as pool:
-        for record, prediction in zip(observed_records, pool.imap(records.predicted, observed_records), strict=True):
+        for record, prediction in zip(
+            observed_records, pool.imap(recorded_trials.predicted, observed_records), strict=True
+        ):
             right, partition = record.agrees_with(prediction), record.what.replace("|", "\\|")
             observation = f"{record.kind} {_seconds(record.seconds or 0)}".strip()
             print(

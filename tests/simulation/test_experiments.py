@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.simulation.experiments import EXPERIMENTS, Result, read_results
+from tests.support.recorded_experiments import EXPERIMENTS, Result, read_results
 
 MEASURED = [result for result in read_results() if result.outcome]
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import pytest
 
 from labhelpers.incidents.prediction import Prediction
-from tests.simulation.records import Record, predicted, read
+from tests.support.recorded_trials import Record, predicted, read
 
 INSIDE_SHARE = 0.95
 WIDEST_SECONDS = 7.0

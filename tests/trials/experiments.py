@@ -1,4 +1,4 @@
-"""``python -m tests.trials.experiments``: runs the experiments of ``tests.simulation.experiments`` on a lab.
+"""``python -m tests.trials.experiments``: runs the experiments of ``tests.support.recorded_experiments`` on a lab.
 
 All predictions are written to the results file before the lab is touched. The same command continues from that file.
 The exit status is 0 if every result agrees with its prediction.
@@ -21,7 +21,9 @@ from labhelpers.incidents.actions import Action, Freeze, Partition, PauseReplay
 from labhelpers.lab.lab import Lab
 from labhelpers.recording.batch_parameters import Lease, set_lease
 from labhelpers.simulation import Fault
-from tests.simulation.experiments import (
+from tests.support.cluster_lab import trial_lab
+from tests.support.options import lab_to_break
+from tests.support.recorded_experiments import (
     EXPERIMENTS,
     POLL_SECONDS,
     Experiment,
@@ -30,9 +32,7 @@ from tests.simulation.experiments import (
     read_results,
     write_results,
 )
-from tests.simulation.records import MEMBERS, STANDBY
-from tests.support.cluster_lab import trial_lab
-from tests.support.options import lab_to_break
+from tests.support.recorded_trials import MEMBERS, STANDBY
 from tests.trials.outcomes import Writers, seen
 from tests.trials.predictions import wait_until_in_force
 

@@ -18,7 +18,7 @@ from labhelpers.incidents.prediction.worker import answer
 from labhelpers.simulation import CLIENT, Fault
 from labhelpers.simulation.model import RUNS
 
-HERE = Path(__file__).parent
+RECORDS = Path(__file__).parents[1] / "simulation"
 
 
 MEMBERS = ("pg-1", "pg-2", "pg-3")
@@ -81,7 +81,7 @@ _MECHANISMS = {
 """To a client that waits, read-only after a moment is nobody."""
 
 
-def read(name: str, folder: Path = HERE) -> list[Record]:
+def read(name: str, folder: Path = RECORDS) -> list[Record]:
     """The records of ``trials``, ``cuts`` or ``times``."""
     with (folder / f"{name}.csv").open(encoding="utf-8", newline="") as file:
         return [

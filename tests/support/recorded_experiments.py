@@ -20,9 +20,9 @@ from labhelpers.simulation.engine.world import World
 from labhelpers.simulation.model import RUNS
 from labhelpers.simulation.run import survives
 from labhelpers.simulation.summary import span
-from tests.simulation.records import ETCD_MEMBERS, LEADER, MEMBERS, OTHER, STANDBY
+from tests.support.recorded_trials import ETCD_MEMBERS, LEADER, MEMBERS, OTHER, RECORDS, STANDBY
 
-RESULTS = Path(__file__).with_name("experiments.csv")
+RESULTS = RECORDS / "experiments.csv"
 POLL_SECONDS = 0.1
 
 
